@@ -34,11 +34,11 @@ pub struct NodeActor {
     pub(super) machine: Machine,
 }
 
-/// The source of the inputs that the deterministic protocol code cannot produce itself. These are
-/// the time, new epoch numbers, and whether the node starts for the first time or restarts.
+/// Supplies the inputs that the deterministic protocol code cannot compute: the time, unused epoch
+/// numbers for version counters, and whether a start is the first one.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Machine {
-    /// The wall clock of a spawned actor.
+    /// A spawned actor reads these values from the wall clock.
     Real,
     /// In a model, the checker sets these values before each step.
     Model(Ambient, Start),
@@ -48,9 +48,10 @@ pub(super) enum Machine {
 #[derive(Clone, Debug)]
 pub struct NodeState {
     pub(super) node: Node<Disk>,
-    /// The client address of each pending request.
+    /// For each pending request, the address of the client that sent it.
     pub(super) callers: BTreeMap<RequestId, Id>,
-    /// The effects of the last step, for the model to read. Equality and hashing ignore them.
+    /// The effects of the node's last step. The model reads them, but equality and hashing ignore
+    /// them.
     pub(super) effects: Effects,
 }
 
@@ -62,11 +63,11 @@ pub enum LocalEvent {
     Flush,
     /// The disk becomes full, or has room again.
     Full(bool),
-    /// See [`Input::Verify`].
+    /// Makes a restarted node check whether its disk is an old backup. See [`Input::Verify`].
     Verify(Incarnation, ClientId),
     /// The node raises its rollback counter, see [`Input::Mark`].
     Mark,
-    /// See [`Input::Suspect`].
+    /// The node's failure detector suspects this peer. See [`Input::Suspect`].
     Suspect(NodeId),
     /// An operator gives these commands.
     Commands(Vec<Command>),

@@ -6,9 +6,9 @@
 //! | the wrapper | says which actions are within the scenario's bounds, plays the clients, loses messages and disks |
 //!
 //! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
-//! The wrapper takes these bounds, the clients and the property checks from the cluster model
-//! (`cluster_model.rs`). So both encodings have the same actions, and a counterexample of one
-//! replays in the other.
+//! So the wrapper reuses the fault limits, the clients and the property checks of the cluster model
+//! (`cluster_model.rs`). Both models therefore have the same actions, and a counterexample from one
+//! model can be replayed in the other.
 
 use super::actor::{LocalEvent, Machine, NodeActor, NodeState};
 use super::history::{History, reaped};
@@ -36,19 +36,20 @@ type Actors = ActorModel<NodeActor, (), Hashed<History>>;
 type ActorsState = ActorModelState<NodeActor, Hashed<History>>;
 type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 
-/// The actor encoding of a scenario. It is a [`stateright::Model`]: call `checker()` on it.
+/// A scenario, modelled with Stateright actors. This type implements [`stateright::Model`], so you
+/// can call `checker()` on it.
 ///
-/// It has an `always` for each property of the scenario, and a `sometimes` for each mechanism in
-/// `reaches`. `converges` is checked only in states where nothing is left to do, so a livelock goes
-/// unnoticed. `can-converge` and `available-*` are left out. [`Check`](crate::check::Check) with
-/// [`Encoding::Actor`](crate::check::Encoding::Actor) decides all of these fully.
+/// The model has an `always` property for each property of the scenario, and a `sometimes` property
+/// for each mechanism in `reaches`. `converges` is checked only in states where nothing is left to
+/// do, so a livelock goes unnoticed. `can-converge` and `available-*` are not checked. To check all
+/// three fully, use [`Check`](crate::check::Check) with
+/// [`Encoding::Actor`](crate::check::Encoding::Actor).
 #[derive(Clone)]
 pub struct ActorCluster {
     pub(super) cluster: ClusterModel,
     pub(super) claims: Vec<Claim>,
-    /// The protocol mechanisms (such as read repair) that the search wants to see together in one
-    /// run. Empty if it looks for no such run. Each state records which of them its run has
-    /// exercised so far.
+    /// The search looks for one run that uses all of these protocol mechanisms, such as read
+    /// repair. The set is empty if the search has no such goal.
     pub(super) goal: Marks,
     actors: Actors,
 }
@@ -57,25 +58,26 @@ pub struct ActorCluster {
 #[derive(Clone)]
 pub struct ActorState {
     pub(super) actors: ActorsState,
-    /// The same state in the cluster model's form, with clients and spent faults. Properties are
-    /// checked on this.
+    /// The same state in the form that the cluster model uses, which includes the clients and the
+    /// faults so far. The property checks read this field.
     pub(super) cluster: State,
-    /// A set of protocol mechanisms, from two sources. From the scenario's `reaches`, it has those
-    /// that the last step exercised. From `ActorCluster::goal`, it has those that any step of the
-    /// run exercised.
+    /// The protocol mechanisms (such as read repair) that were used. A mechanism from the
+    /// scenario's `reaches` is in the set if the last step used it. A mechanism from
+    /// `ActorCluster::goal` is in the set if any step of the run used it.
     pub(super) reached: Marks,
 }
 
 impl ActorCluster {
     /// Builds the actors of a scenario. To check `linearizable`, use
-    /// `ActorCluster::new(cluster.with_history())` instead. With zones or weights, a key's position
-    /// on the ring can change a verdict. This model has only one position for each key, but
-    /// [`Check`](crate::check::Check) tries all.
+    /// `ActorCluster::new(cluster.with_history())` instead. If nodes have zones or weights, a key's
+    /// position on the ring can change a verdict. This model tries only one position for each key,
+    /// whereas [`Check`](crate::check::Check) tries all positions.
     pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
         Ok(ActorCluster::new(ClusterModel::new(scenario)?))
     }
 
-    /// Builds the actors of a cluster model. They use that model's bounds and reductions.
+    /// Builds the actors for a cluster model. The actors get the same fault limits and state-space
+    /// reductions as that model.
     pub fn new(cluster: ClusterModel) -> ActorCluster {
         let nodes = (0..cluster.scenario().cluster.nodes).map(|node| address(NodeId(node.into())));
         let actors = ActorModel::new((), Hashed::new(History::of(&cluster)))
@@ -84,7 +86,8 @@ impl ActorCluster {
         ActorCluster { claims: Claim::all_of(&cluster), goal: Marks::default(), cluster, actors }
     }
 
-    /// Records the clients' answers in the state, which increases the number of states.
+    /// Makes each state record the answers that clients have received. This increases the number of
+    /// states.
     pub(super) fn keep_answers(&mut self) {
         self.actors.init_history.answers.get_or_insert_default();
     }
@@ -236,7 +239,8 @@ impl Step<'_> {
         *in_flight(&mut self.actors).entry(message).or_default() += 1;
     }
 
-    /// The address of a request's client. Clients come after the nodes.
+    /// Returns the actor id of the client that sent `request`. Client ids follow the ids of the
+    /// nodes.
     fn client(&self, request: RequestId) -> Id {
         Id::from(self.actors.crashed.len() + client_of(request.client))
     }

@@ -1,11 +1,11 @@
-//! Computes a hash of everything that can change the result of an exploration: the sources, their
-//! dependencies and the compiler. Results saved under another hash are stale.
+//! Computes a hash of everything that can change the result of a search: the sources, their
+//! dependencies and the compiler. A saved result is reused only if this hash is unchanged.
 
 use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs, io};
 
-/// Our other crates whose code takes part in a search.
+/// The other crates of this workspace whose code runs during a search.
 const CRATES: [&str; 4] = ["protocol", "judge", "engine", "proofs"];
 
 fn main() -> io::Result<()> {

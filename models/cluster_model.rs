@@ -1,8 +1,8 @@
 //! The cluster model: the protocol's own nodes, a network, scripted clients, and faults with
 //! budgets.
 //!
-//! A step of a node is a call of [`Node::handle`](dynamo_protocol::node::Node::handle). The model
-//! repeats no rule of the protocol.
+//! To run a node, the model calls [`Node::handle`](dynamo_protocol::node::Node::handle). The model
+//! has no copy of the protocol's logic.
 //!
 //! | at run time | in the model |
 //! |---|---|
@@ -16,9 +16,9 @@
 //! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
 //! | a node refuses a restored disk, and the operator empties it | [`Action::Wipe`] |
 //!
-//! Normally each lost message counts against the fault budget. A loss is free if the receiver is
-//! down or cut off, or if the sender crashed after it sent the message. The last rule also models a
-//! crash between commit and send, which is not a separate step.
+//! Normally each lost message uses up one fault of the budget. A loss is free if the receiver is
+//! down or cut off, or if the sender crashed after sending. The last case also models a crash
+//! between commit and send, which is not a separate step.
 
 use super::client::Answers;
 use super::driver::Driver;
@@ -48,13 +48,13 @@ pub struct ClusterModel {
     pub(super) with_history: bool,
     /// For each client, the other client that must start before it, if any (symmetry reduction).
     pub(super) begins_after: Vec<Option<usize>>,
-    /// Whether pruning is off, so that messages that can no longer have an effect stay in flight.
+    /// If true, messages that can no longer have an effect stay in flight instead of being pruned.
     pub(super) is_unpruned: bool,
     pub(super) prunes_unchecked: bool,
     pub(super) setup: Arc<Vec<Action>>,
     /// Overrides the initial state, see [`ClusterModel::continued`].
     pub(super) reached: Option<Arc<State>>,
-    /// A cache of node steps. All clones share it, because they have the same configuration.
+    /// A cache of node steps. Clones of this model share it, because their settings are equal.
     pub(super) memo: Arc<Memo>,
     pub(super) views: Arc<Views>,
 }
@@ -69,7 +69,7 @@ pub enum ModelError {
     /// The cluster's settings are invalid.
     #[error(transparent)]
     Config(#[from] Problem),
-    /// A step of the setup is impossible, or does not lead to the state that it names.
+    /// A step of the scenario's `setup` is impossible, or cannot reach the phase that it names.
     #[error("step `{0}` of the setup cannot happen at that point, or leads to no state")]
     Setup(String),
     /// The scenario's `[past]` puts a write on a node where the protocol would never store it.
@@ -131,8 +131,8 @@ impl ClusterModel {
         self
     }
 
-    /// Starts the search from `state`, to find what can still follow it. Do not combine this with
-    /// reductions: they assume the usual initial state.
+    /// Makes the search start from `state`, to find the runs that continue from there. Do not
+    /// combine this with state-space reductions, which assume the usual initial state.
     #[must_use]
     pub fn continued(mut self, state: &State) -> ClusterModel {
         self.reached = Some(Arc::new(state.clone()));
@@ -163,8 +163,8 @@ impl ClusterModel {
         &self.plan
     }
 
-    /// Returns a phrase about state-space reductions, to append to the bounds in a report. It is
-    /// empty by default, when message pruning is on and symmetry reduction is off.
+    /// Returns a phrase about state-space reductions, for the report's summary of what was checked.
+    /// The phrase is empty by default (message pruning on, symmetry reduction off).
     #[doc(hidden)]
     pub fn leaves_out(&self) -> &'static str {
         match (self.is_unpruned, self.is_symmetric()) {
@@ -174,9 +174,8 @@ impl ClusterModel {
         }
     }
 
-    /// Returns whether the history is recorded, whether symmetry reduction is on, and whether
-    /// pruning is off. A checkpoint's key includes these flags, to tell models of one scenario
-    /// apart.
+    /// Returns three flags: history recorded, symmetry reduction on, and pruning off. Checkpoints
+    /// store these flags, so that a search never resumes with a different model.
     pub(crate) fn flags(&self) -> [bool; 3] {
         [self.has_history(), self.is_symmetric(), self.is_unpruned]
     }
@@ -209,7 +208,7 @@ impl ClusterModel {
         })
     }
 
-    /// The actions that lead from [`ClusterModel::founded`] to [`ClusterModel::initial`].
+    /// Returns the actions of the scenario's `setup`, which lead to [`ClusterModel::initial`].
     pub fn setup(&self) -> &[Action] {
         &self.setup
     }
@@ -230,7 +229,7 @@ impl ClusterModel {
         self.explain(before, action, &mut |_, _| {})
     }
 
-    /// The state after an action. If a node takes part in the step, `watch` gets its effects.
+    /// Returns the state after `action`. If a node runs in this step, `watch` receives its effects.
     pub fn explain(
         &self,
         before: &State,
@@ -244,8 +243,8 @@ impl ClusterModel {
         after
     }
 
-    /// Runs the first half of a step: applies the action and checks the answers to clients. The
-    /// result overwrites `after`, which may hold any state of this model. Parts that `after`
+    /// Runs the first half of a step: applies `action` and checks the answers to clients. Writes
+    /// the result to `after`, whose old content does not matter. To save time, parts that `after`
     /// already shares with `before` are not copied.
     pub(super) fn act(
         &self,
@@ -370,17 +369,17 @@ impl ClusterModel {
         self.memo.handle(&self.config, host, event)
     }
 
-    /// Returns the time and an unused epoch number for a node's next input. The deterministic core
-    /// cannot produce them. All clocks agree unless the scenario skews them. Epochs count from 0.
+    /// Returns the time and an unused epoch (a part of a write's id) for a node's next input. All
+    /// clocks agree unless the scenario skews them. Epochs are numbered from 0.
     pub(super) fn ambient(&self, state: &State, node: NodeId) -> Ambient {
         let epoch = Epoch(u64::from(state.run.epochs[node.0 as usize]));
         let ahead = if self.faults().skewed_clocks { node.0 } else { 0 };
         Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
     }
 
-    /// The model offers a node an epoch number with each input. This moves on to the next number
-    /// only if the node has just stored a counter under the offered one. A new number at every step
-    /// would only multiply the states.
+    /// Each input gives the node an unused epoch number, with which it may start a new version
+    /// counter. This function advances that number only after the node has used it. Advancing it at
+    /// every step would multiply the number of states.
     fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
         let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };
         if let Some(Record::Counter { epoch, .. }) = disk.get(&RecordKey::Counter(key.clone()))
@@ -390,7 +389,7 @@ impl ClusterModel {
         }
     }
 
-    /// Clears the caches. They only make the search faster.
+    /// Clears the caches. This never changes a result, because the caches exist only for speed.
     #[doc(hidden)]
     pub fn forget_steps(&self) {
         self.memo.clear();

@@ -1,5 +1,5 @@
-//! Deprecated names from earlier releases. Each forwards to its replacement, and is re-exported
-//! from the module that had it.
+//! Deprecated names from earlier releases. Each name forwards to its replacement, and is still
+//! exported from its original module.
 
 #![allow(deprecated)]
 
@@ -20,8 +20,8 @@ pub(crate) mod check {
     #[deprecated(note = "use `check::Options`")]
     pub type How = crate::check::Options;
 
-    /// Deprecated helpers that turned background repair off. The checker's abstraction covers
-    /// background repair, also under faults.
+    /// Deprecated helpers that turned background repair off. They are no longer needed, because the
+    /// checker now over-approximates background repair, with or without faults.
     pub mod repair {
         use crate::scenario::{ReadRepair, Scenario, Versioning};
         use dynamo_protocol::policy::Policy;
@@ -30,8 +30,8 @@ pub(crate) mod check {
         pub const WHOLE_STATES: u64 = 250_000;
 
         /// Returns a copy of a fault-free scenario with background repair turned off. Returns
-        /// `None` if the scenario has no background repair, or if repair could deliver data that a
-        /// put's own messages do not.
+        /// `None` if repair is already off. Also returns `None` if repair could matter, that is, if
+        /// it could deliver data that the put itself does not deliver.
         #[deprecated(note = "`check` abstracts repair by itself")]
         pub fn without_repair(scenario: &Scenario) -> Option<Scenario> {
             let cluster = &scenario.cluster;

@@ -66,7 +66,8 @@ pub use questions::{incident, moment, shrink, theorems, ways};
 use shared::placements;
 pub use shared::{hashed, numbers, situation};
 
-/// A hash of the sources of the core, the engine and this crate. Checkpoints and cached results are
-/// reused only under the same hash, because different code may give different results.
+/// A hash of the source code of the protocol, the search engine and this crate. Checkpoints and
+/// cached results are reused only if this hash is unchanged, because different code may give
+/// different results.
 #[doc(hidden)]
 pub const SOURCES: &str = env!("DYNAMO_SOURCES");

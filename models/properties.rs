@@ -149,10 +149,10 @@ impl ActorCluster {
 
 /// One state of a cluster, as seen by a user-defined property.
 ///
-/// Nodes are n0, n1, ..., in the order of the first key's preference list. The puts of a scenario
-/// write `v1`, `v2`, ..., in the order of its scripts. With zones or weights, the search tries each
-/// placement of a key on the ring: the key is then renamed (`cart~5`), and any node may be its
-/// first owner.
+/// Nodes are named n0, n1, ..., in the order of the first key's preference list. Puts write the
+/// values `v1`, `v2`, ..., in the order in which the scenario lists them. If nodes have zones or
+/// weights, the search moves a key around the ring by renaming it (`cart~5`). Any node may then be
+/// the key's first owner.
 pub struct Snapshot<'a> {
     state: &'a ActorState,
 }
@@ -163,7 +163,8 @@ pub struct Snapshot<'a> {
 pub struct Stored<'a> {
     /// The node that stores it.
     pub node: NodeId,
-    /// The owner that a hint is kept for. For an owner's own copy this equals `node`.
+    /// For a hint, the owner to which it must be delivered. For an owner's own copy, this equals
+    /// `node`.
     pub home: NodeId,
     /// The key.
     pub key: &'a Key,
@@ -199,16 +200,16 @@ impl<'a> Snapshot<'a> {
         })
     }
 
-    /// The messages in flight between nodes. With reductions on, a message that can have no effect
-    /// any more is left out.
+    /// Returns the messages in flight between nodes. If state-space reductions are on, messages
+    /// that can no longer have an effect are missing.
     pub fn messages(&self) -> impl Iterator<Item = &'a Envelope> + use<'a> {
         self.state.cluster.network.iter().map(|envelope| &**envelope)
     }
 
     /// Returns the answers that clients have received so far, each with the client's index. They
-    /// are sorted by client and then by step. The final read, which the checker adds after the
-    /// scripts, belongs to an extra last client. The writes in the scenario's `[past]` have no
-    /// answers.
+    /// are sorted by client, and then in request order. The checker adds one read at the end of a
+    /// run; its answer belongs to an extra, last client. Writes from the scenario's `[past]` have
+    /// no answers here.
     pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
         let answers = self.state.actors.history.answers.iter().flatten();
         answers.map(|(id, answer)| (client_of(id.client), answer))

@@ -43,8 +43,9 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// Whether this engine can check `property` in this encoding. Always true for the actor
-    /// encoding, because our own engine then checks the properties that Stateright cannot decide.
+    /// Whether this engine can check `property` on the given model (`encoding`). Always true for
+    /// the actor model, because our own engine then checks every property that Stateright cannot
+    /// check.
     #[doc(hidden)]
     pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
         match self {
@@ -57,9 +58,9 @@ impl Engine {
     }
 }
 
-/// A builder that checks a scenario. `Check::new(&scenario).run()` decides each property with the
-/// cheapest sufficient search, in memory and without limits. The other methods change these
-/// defaults.
+/// A builder that checks a scenario. By default, `Check::new(&scenario).run()` runs in memory and
+/// has no limits. For each property it uses the cheapest search that gives a verdict. The other
+/// methods change these defaults.
 #[must_use]
 pub struct Check<'a> {
     scenario: &'a Scenario,
@@ -137,8 +138,8 @@ impl<'a> Check<'a> {
     /// Runs a variant of the protocol: every node calls `handle` in place of [`Node::handle`].
     ///
     /// `handle` usually calls `node.handle(input)`, and changes the input, the effects or the disk.
-    /// Its result must depend on its arguments alone, because the search caches it. With a variant,
-    /// the search uses neither symmetry reduction nor the abstract model.
+    /// Its result must depend only on its arguments, because the search caches that result. A
+    /// variant turns off symmetry reduction and the smaller, over-approximating model.
     pub fn variant(
         self,
         handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
@@ -146,10 +147,10 @@ impl<'a> Check<'a> {
         Check { variant: Variant::new(handle), ..self }
     }
 
-    /// Adds an invariant: a condition that must be true in every state. Stateright checks it on the
-    /// actors, in an extra search with the same limits. A check accepts up to 16 invariants and
-    /// goals. Their names must differ from each other, and from all built-in properties and
-    /// mechanisms.
+    /// Adds an invariant: a condition that must be true in every state. Stateright checks the
+    /// invariant on the actor model, in an extra search with the same limits. You can add up to 16
+    /// invariants and goals in total. Each needs a unique name that no built-in property or
+    /// mechanism has.
     #[cfg(feature = "stateright")]
     pub fn always(
         mut self,
@@ -185,13 +186,14 @@ impl<'a> Check<'a> {
         Check { overflow: Some(folder), ..self }
     }
 
-    /// Keeps the visited states on disk in `folder`, and resumes a search found there.
+    /// Stores the visited states on disk, in `folder`. If the folder contains an unfinished search,
+    /// that search is resumed.
     pub fn on_disk(self, folder: &'a Path) -> Self {
         Check { disk: Some(folder), ..self }
     }
 
     /// Makes this check one worker of a distributed search [on disk](Check::on_disk). A distributed
-    /// search always explores the full model, never its abstraction.
+    /// search always explores the full model, and never a smaller approximation.
     pub fn team(self, team: &'a mut dyn Team) -> Self {
         Check { team: Some(team), ..self }
     }
@@ -263,8 +265,8 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// Checks the scenario with its keys at one fixed position on the ring (a placement). `is_only`
-    /// is true if the scenario has no other placement to check.
+    /// Checks the scenario with each key at one fixed position on the ring. `is_only` is true if no
+    /// other positions have to be checked.
     fn run_placed(
         &mut self,
         scenario: &Scenario,

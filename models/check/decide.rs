@@ -1,19 +1,20 @@
-//! Decides each property of a model with the cheapest sufficient search. `check`, `trace`,
-//! `promises` and the web page all use this.
+//! Decides each property of a model, using the cheapest search that gives a verdict. The commands
+//! `check`, `trace` and `promises` use this module, and so does the web page.
 //!
-//! The searches run in stages (`pass.rs`). Each stage takes the properties that are still
+//! The searches run in stages (`pass/mod.rs`). Each stage checks the properties that are still
 //! undecided:
 //!
-//! 1. The whole model, up to a state limit. Most small scenarios end here, with shortest
-//!    counterexamples.
-//! 2. The abstraction, first briefly and then to its end. A property holds if it has no abstract
-//!    counterexample (*candidate*), and the core meets the abstraction's premises. For each
-//!    candidate, narrowed parts of the model are searched for a real counterexample.
-//! 3. Narrowed parts of the model, not guided by a candidate.
-//! 4. The whole model, to its end.
+//! 1. Search the whole model, up to a state limit. This decides most small scenarios, and finds
+//!    shortest counterexamples.
+//! 2. Search the *abstraction*, a smaller model that allows every real run and more. A property
+//!    holds if it has no counterexample there, and if the protocol code meets the abstraction's
+//!    assumptions. For each abstract counterexample (*candidate*), search a subset of the real runs
+//!    for a real counterexample.
+//! 3. Search subsets of the real runs, without a candidate as a guide.
+//! 4. Search the whole model exhaustively.
 //!
-//! Stages are limited by states, not by time. So the results are the same on every machine, unless
-//! one of the caller's limits is hit.
+//! Each stage has a state limit, not a time limit. So the results are the same on every machine,
+//! unless a search hits one of the caller's limits.
 
 use super::Verdict;
 use super::pass::{Pass, STAGES};
@@ -48,24 +49,24 @@ impl Method {
     }
 }
 
-/// What to search for, and with how much effort.
+/// The aim and the limits of the searches on one model.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Strategy {
-    /// The caller's limits. The state limit is shared by all stages.
+    /// The limits that the caller has set. The state limit applies to the sum of all searches.
     pub limits: Limits,
     /// If true, the search finds a counterexample for each minimal set of faults. If false, it
     /// finds one counterexample for each property.
     pub every_way: bool,
-    /// The state limit of the first stage, which searches the whole model.
+    /// The state limit of the first search, which explores the whole model.
     pub first_states: u64,
 }
 
 impl Strategy {
-    /// Chooses the strategy for a scenario. The first stage of a check searches the whole model, up
-    /// to a state limit. Anti-entropy makes the model large, so it lowers that limit, and the check
-    /// moves on to the abstraction sooner. The exception is a scenario with expected verdicts. It
-    /// is a test of the protocol code, so its verdicts should not rely on the abstraction.
+    /// Chooses the strategy for a scenario. A check first searches the whole model, up to a state
+    /// limit, and then switches to a smaller over-approximation. With anti-entropy the whole model
+    /// is large, so the check switches sooner. A scenario with expected verdicts keeps the higher
+    /// limit, because it should test the protocol code itself and not an approximation.
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
         match scenario.cluster.anti_entropy && !is_test {
@@ -85,8 +86,8 @@ impl From<Limits> for Strategy {
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Decision {
-    /// The counterexamples and the summed statistics of all stages. The exercised mechanisms and
-    /// the action coverage come only from searches of the whole model.
+    /// The counterexamples and the total statistics of all searches. Only searches of the whole
+    /// model count towards the mechanisms and the kinds of action that were seen.
     pub exploration: Exploration<Action>,
     /// The decided properties, each with the search that decided it.
     pub methods: Vec<(Property, Method)>,

@@ -1,5 +1,5 @@
-//! Looks up the results of a [`Report`] by name, each with its trace. Covers built-in and
-//! user-defined properties.
+//! Looks up the results in a [`Report`] by name. This works for built-in and user-defined
+//! properties, and each result includes its trace.
 
 use super::{Judgement, Report, Verdict};
 use crate::numbers::counted;
@@ -22,16 +22,17 @@ pub struct Finding {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Status {
-    /// The property is true in every run within the bounds.
+    /// The property is true in every run that the scenario allows.
     Holds,
     /// A run violates the property.
     Refuted,
     /// A run reaches the goal.
     Reached,
-    /// No run within the bounds reaches the goal.
+    /// No run that the scenario allows reaches the goal.
     Unreachable,
-    /// The search hit a limit. A user-defined property also gets this verdict if a protocol variant
-    /// violates `only-merges`, because the state-space reductions are then unsound.
+    /// The search hit a limit. A user-defined property is also inconclusive if a protocol variant
+    /// drops data from a copy (violates `only-merges`). The state-space reductions are unsound in
+    /// that case.
     Inconclusive,
 }
 
@@ -61,8 +62,9 @@ impl Report {
         Finding { name: property.name(), status, trace }
     }
 
-    /// Checks the user-defined properties and goals in every placement of the keys, and adds the
-    /// results. Symmetry reduction is off, because a condition may refer to a particular client.
+    /// Checks the user-defined properties and goals for each position of the keys on the ring, and
+    /// adds the results to this report. Symmetry reduction is off, because a user's condition may
+    /// refer to a particular client.
     #[cfg(feature = "stateright")]
     pub(super) fn with_own(
         mut self,
@@ -135,7 +137,7 @@ impl fmt::Debug for Finding {
     }
 }
 
-/// Prints one line for each finding, then the bounds.
+/// Prints one line for each result, and then one line that says what was checked.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.findings().try_for_each(|finding| writeln!(f, "{finding}"))?;

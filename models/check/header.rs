@@ -1,4 +1,4 @@
-//! Describes what was checked: the cluster, its clients, and the bounds.
+//! Describes what was checked: the cluster, its clients, and the faults that were allowed.
 
 use super::Report;
 use crate::numbers::counted;
@@ -6,7 +6,8 @@ use crate::scenario::{Batches, Fault, Membership, Property};
 use crate::world::Kind;
 
 impl Report {
-    /// The bounds of the search as a sentence. Excluded faults are not mentioned.
+    /// Returns a sentence that says what was checked: the numbers of nodes, keys, clients,
+    /// operations and faults. It does not list the kinds of fault that were not allowed.
     pub fn bounds(&self) -> String {
         let scenario = self.model.scenario();
         let taken =
@@ -88,8 +89,8 @@ impl Report {
         is_judged.then(|| self.model.fairness())
     }
 
-    /// Lists what cannot happen in this scenario: each kind of fault that it does not allow, and
-    /// layout changes if it has none.
+    /// Lists what cannot happen in this scenario. The list has each kind of fault that is not
+    /// allowed. It also has membership changes, if the scenario has none.
     pub fn excluded(&self) -> Vec<&'static str> {
         let scenario = self.model.scenario();
         let faults = Fault::ALL.iter().filter(|&&fault| scenario.faults[fault] == 0);

@@ -1,8 +1,8 @@
 //! Checks a scenario: [`Check`] runs the necessary searches and sums them up in a [`Report`].
 //!
-//! A check has up to two *passes*, each with its own model. `linearizable` needs the order of all
-//! operations in the state, which multiplies the states, so it gets the *history pass*. The *main
-//! pass* checks all other properties. `decide.rs` chooses the searches of a pass.
+//! A check has up to two *passes*, and each pass searches its own model. The *history pass* checks
+//! `linearizable`. Its states record the order of all operations, so there are many more of them.
+//! The *main pass* checks all other properties. `decide.rs` chooses the searches within a pass.
 
 mod builder;
 mod decide;
@@ -41,10 +41,11 @@ use std::time::Duration;
 #[allow(deprecated)]
 pub use crate::compat::check::{How, repair};
 
-/// The result for one property. `Holds` is not a proof: it covers only the stated bounds.
+/// The result for one property. `Holds` is not a general proof: it applies only to the cluster,
+/// requests and faults of the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// True at every state within the bounds.
+    /// The property is true in every state that the scenario can reach.
     Holds,
     /// These actions violate the property. [`Report::method`] tells whether a shorter
     /// counterexample may exist.
@@ -67,7 +68,7 @@ pub struct Judgement {
 /// The result of a [`Check`]. Start with [`Report::findings`], or print it.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// The model of the main pass.
+    /// The model on which all properties except `linearizable` were checked.
     pub model: ClusterModel,
     /// The search for all properties except `linearizable`. `None` if the scenario has no such
     /// property.
@@ -78,9 +79,9 @@ pub struct Report {
     /// The verdicts, in the scenario's order. Properties that the chosen engine cannot check are
     /// left out.
     pub judgements: Vec<Judgement>,
-    /// True if at least one `holds` verdict comes from the abstraction, an over-approximation of
-    /// the model. The abstraction does not run the code of anti-entropy and read repair. Instead,
-    /// it lets replicas merge their copies at any time.
+    /// True if at least one `holds` verdict comes from an over-approximation of the model. That
+    /// approximation does not run the code of anti-entropy and read repair. Instead, it lets
+    /// replicas merge their copies at any time.
     pub omits_repair: bool,
     /// The search that decided each property.
     pub methods: Vec<(Property, Method)>,
@@ -95,10 +96,10 @@ pub struct Report {
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Whether to use the state-space reductions that are sound for the scenario. There are three.
-    /// The first is symmetry between clients ([`ClusterModel::up_to_symmetry`]). The second removes
+    /// Turns three state-space reductions on or off, where they are sound for the scenario. The
+    /// first uses symmetry between clients ([`ClusterModel::up_to_symmetry`]). The second removes
     /// messages that can no longer have an effect (see [`ClusterModel::without_pruning`]). The
-    /// third is an abstract model, for large scenarios.
+    /// third replaces a large model by a smaller over-approximation.
     pub reductions: Switch,
     /// The limits of the check. A check has up to two passes: one for `linearizable`, and one for
     /// all other properties. The passes share the time limit, but the other limits apply to each
@@ -148,7 +149,7 @@ pub enum CheckError {
 pub enum Outcome {
     /// Every verdict is the expected one, or the scenario expects none.
     AsExpected,
-    /// A search hit a limit, and no verdict differs from what is expected.
+    /// A search hit a limit, but all verdicts that were reached are as expected.
     Inconclusive,
     /// Some verdict differs from what is expected.
     Different,
@@ -240,7 +241,8 @@ impl Judgement {
 }
 
 impl Report {
-    /// Builds the report from the results of the main pass and the history pass, in that order.
+    /// Builds the report from the results of two searches. The first checked all properties except
+    /// `linearizable`, and the second checked `linearizable`.
     fn of(
         model: &ClusterModel,
         passes: [Option<Decision>; 2],
@@ -276,8 +278,9 @@ impl Report {
         self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
     }
 
-    /// Tries to refute this report's inconclusive properties with the counterexamples of a smaller
-    /// scenario. A counterexample is adopted only if it also replays in this scenario.
+    /// Tries to refute this report's inconclusive properties, using the counterexamples from a
+    /// smaller scenario. A counterexample is accepted only if it is also a valid counterexample in
+    /// this report's scenario.
     #[doc(hidden)]
     pub fn adopt(&mut self, smaller: &Report) {
         for place in 0..self.judgements.len() {
@@ -293,7 +296,8 @@ impl Report {
         }
     }
 
-    /// The worst outcome of all properties, goals and required mechanisms.
+    /// Returns the worst outcome among all properties, user-defined goals, and mechanisms that the
+    /// scenario requires in `reaches`.
     pub fn outcome(&self) -> Outcome {
         let reached = match self.unreached().next() {
             None => Outcome::AsExpected,
@@ -304,15 +308,15 @@ impl Report {
         self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
 
-    /// The mechanisms that some step exercised.
+    /// Returns the protocol mechanisms, such as read repair, that at least one explored step used.
     pub fn reached(&self) -> impl Iterator<Item = Mechanism> {
         let marks = self.marks();
         Mechanism::ALL.iter().copied().filter(move |&it| marks.has(it as u32))
     }
 
-    /// Returns the mechanisms that the scenario lists in `reaches` but that no step exercised. The
-    /// result is empty if every property was refuted, because the search then stopped early. That
-    /// is harmless: `reaches` only guards against vacuous `holds` verdicts.
+    /// Returns the protocol mechanisms that the scenario requires in `reaches`, but that no
+    /// explored step used. The list is empty if every property was refuted, because the search then
+    /// stops early. This is safe, because `reaches` exists only to detect vacuous `holds` verdicts.
     pub fn unreached(&self) -> impl Iterator<Item = Mechanism> {
         let marks = self.marks();
         let claims = self.passes().any(|pass| pass.stopped != Some(Stopped::AllRefuted));
@@ -324,12 +328,12 @@ impl Report {
         self.passes().fold(Marks::default(), |all, pass| all.with(pass.marks))
     }
 
-    /// The number of steps taken for each [`Kind`] of action, summed over both passes.
+    /// Returns how many steps of each [`Kind`] of action the searches took in total.
     pub fn coverage(&self) -> Coverage {
         self.passes().fold(Coverage::default(), |all, pass| all.with(pass.coverage))
     }
 
-    /// The kinds of action that the scenario allows, but that no step took.
+    /// Returns the kinds of action that the scenario allows, but that never occurred in the search.
     pub fn never_taken(&self) -> impl Iterator<Item = Kind> {
         let coverage = self.coverage();
         self.allowed().filter(move |&kind| coverage.of(kind as u8).steps == 0)
@@ -340,37 +344,38 @@ impl Report {
         Kind::ALL.iter().copied().filter(|kind| kind.is_allowed(self.model.scenario()))
     }
 
-    /// The results of the passes that ran.
+    /// Returns the results of up to two searches: the main one, and the one for `linearizable`.
     pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
         self.main.iter().chain(&self.history)
     }
 
-    /// The number of unique states, summed over both passes.
+    /// The number of unique states, summed over the main search and the search for `linearizable`.
     pub fn unique(&self) -> u64 {
         self.passes().map(|pass| pass.progress.unique).sum()
     }
 
-    /// The number of generated states including duplicates, summed over both passes.
+    /// The number of generated states, including duplicates, summed over all searches.
     pub fn generated(&self) -> u64 {
         self.passes().map(|pass| pass.progress.generated).sum()
     }
 
-    /// The greatest depth that a pass reached.
+    /// The greatest depth that any search reached.
     pub fn depth(&self) -> u32 {
         self.passes().map(|pass| pass.progress.depth).max().unwrap_or(0)
     }
 
-    /// The running time, summed over both passes.
+    /// The total running time of all searches.
     pub fn elapsed(&self) -> Duration {
         self.passes().map(|pass| pass.elapsed).sum()
     }
 
-    /// Why a checkpoint or an overflow folder could not be written, if that failed.
+    /// Returns the error if the search could not write a checkpoint, or could not move its states
+    /// to disk.
     pub fn unkept(&self) -> Option<&str> {
         self.passes().find_map(|pass| pass.unkept.as_deref())
     }
 
-    /// What stopped a search early, as a phrase such as `the limit of time`.
+    /// Returns the limit that stopped a search early, as a phrase such as `the limit of time`.
     pub fn limited_by(&self) -> Option<&'static str> {
         let limited = self.passes().find(|pass| pass.hit_limit())?;
         limited.stopped.map(|stopped| match stopped {
@@ -380,8 +385,8 @@ impl Report {
     }
 }
 
-/// A text for reports that lists what the model cannot express, and so what no verdict covers.
-/// `docs/check.md` has the full list.
+/// A text for reports. It lists the things that the model cannot express, so no verdict applies to
+/// them. `docs/check.md` has the full list.
 #[doc(hidden)]
 pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 

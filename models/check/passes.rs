@@ -1,4 +1,5 @@
-//! Schedules the searches of a scenario's two passes, and divides the time between them.
+//! Divides the time between a scenario's two *passes*: the searches for `linearizable`, and the
+//! searches for all other properties.
 
 use super::pass::{Pass, STAGES, Stage};
 use super::storage::Storage;
@@ -21,8 +22,9 @@ pub(super) fn models(
     Ok([model.clone(), model.with_history()])
 }
 
-/// Checks the properties in stages. Both passes (main and history) finish a stage before either
-/// starts the next, so that a long search does not use up the time of a short one.
+/// Checks the properties in stages, from cheap searches to expensive ones. Each stage runs on both
+/// models (with and without the history of operations) before the next stage starts. So a long
+/// search on one model cannot use up the time that the other model needs.
 pub(super) fn in_stages(
     models: &[ClusterModel; 2],
     options: &Options,
@@ -57,8 +59,8 @@ pub(super) fn in_stages(
             }
             told = so_far.methods;
         }
-        // The search for `linearizable` (the history pass) usually ends early. Run it before the
-        // main pass, which could otherwise use up all the time.
+        // Run the search for `linearizable` first, because it usually ends early. The search for
+        // the other properties could otherwise use up all the time.
         if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
             passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
         }
@@ -67,8 +69,9 @@ pub(super) fn in_stages(
     Ok(report_of(&passes).with_premise(options.limits, report))
 }
 
-/// Runs one search for the main pass and one for the history pass. The closure `pass` searches a
-/// model for the given properties. `can_judge` says which properties that closure can check.
+/// Runs one search on each of the two models: the main model, and the model for `linearizable`. The
+/// closure `pass` searches a model for the given properties. `can_judge` says which properties that
+/// closure can check.
 pub(super) fn one_by_one(
     models: &[ClusterModel; 2],
     options: &Options,
@@ -79,8 +82,8 @@ pub(super) fn one_by_one(
     let asked =
         models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
     let mut decisions = [None, None];
-    // Run the search for `linearizable` (the history pass) first, with half of the time. It usually
-    // ends early, and the main pass then gets all the time that is left.
+    // Run the search for `linearizable` first, with half of the time. It usually ends early, and
+    // the search for the other properties then gets all the time that is left.
     for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
         let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
         let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);

@@ -1,5 +1,5 @@
-//! Checks a scenario for each placement of its keys on the ring (`placements.rs`), and merges the
-//! reports. A property holds if it holds in all placements.
+//! Checks a scenario for each distinct position of its keys on the ring (each *placement*, see
+//! `placements.rs`), and merges the reports. A property holds if it holds in all placements.
 
 use super::{CheckError, Judgement, Method, Options, Report, Verdict};
 use crate::clock::Instant;
@@ -9,24 +9,25 @@ use crate::placements::Placements;
 use crate::scenario::{Placement, Property, Scenario};
 use crate::world::{Action, ClusterModel};
 
-/// The key placements that a report covers.
+/// Records which positions of the keys on the ring (*placements*) were checked for a report.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Placed {
-    /// The number of placements within the bounds.
+    /// The number of distinct key positions on the ring that were checked.
     count: usize,
-    /// The number of placements that were skipped, because no key was found that hashes to them.
+    /// The number of ring positions that were skipped, because no key name was found that hashes to
+    /// them.
     missed: usize,
     /// The properties that were refuted only after a key was moved to another position on the ring.
-    /// Each comes with the model that has the key at that position.
+    /// Each entry includes the model with the moved key.
     refuting: Vec<(Property, ClusterModel)>,
 }
 
-/// A function that checks one placement of the keys. Its last argument is true if the scenario has
-/// no other placement.
+/// A function that checks a scenario with its keys at one position on the ring. The last argument
+/// is true if no other position has to be checked.
 type Check<'a> = dyn FnMut(&Scenario, &Options, bool) -> Result<Report, CheckError> + 'a;
 
-/// Runs `check` for every placement of the keys on the ring, and merges the reports. The limits
-/// apply to all placements together.
+/// Runs `check` for each distinct position of the keys on the ring, and merges the reports. The
+/// limits apply to the sum of all these checks.
 pub(super) fn in_each(
     scenario: &Scenario,
     options: &Options,
@@ -42,8 +43,9 @@ pub(super) fn in_each(
             continue;
         }
         let states = options.limits.states.map(|states| states.saturating_sub(all.unique()));
-        // With checkpoints, each key placement gets the full time limit. Otherwise the earlier
-        // placements could use up the time in every resumed run, and this one would never advance.
+        // With checkpoints, give each ring position of the keys the full time limit. Otherwise the
+        // earlier positions could use up the time in every resumed check, and this position would
+        // never be finished.
         let spent =
             if options.checkpoints.is_some() { Default::default() } else { began.elapsed() };
         let time = options.limits.time.map(|time| time.saturating_sub(spent));
@@ -59,8 +61,8 @@ impl Report {
         self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
     }
 
-    /// Merges the report of another key placement into this report. `other` covers only the
-    /// properties that held in all earlier placements.
+    /// Merges `other`, the report for another ring position of the keys, into this report. `other`
+    /// contains only the properties that held for all earlier positions.
     fn add(&mut self, other: Report) {
         for judgement @ Judgement { property, verdict, .. } in &other.judgements {
             let method = other.method(*property);
@@ -71,9 +73,8 @@ impl Report {
             if let Verdict::Refuted(_) = verdict {
                 self.placed.refuting.push((*property, other.model.clone()));
             }
-            // This report may have no verdict for the property yet. That happens for `only-merges`
-            // and `refines`, which get a verdict only in a key placement that violates them
-            // (`premise.rs`).
+            // This report may not list the property yet. `only-merges` and `refines` are added to a
+            // report only when a search finds them violated (`premise.rs`).
             if self.judgements.iter().all(|it| it.property != *property) {
                 self.judgements.push(judgement.clone());
             }
@@ -89,15 +90,15 @@ impl Report {
         }
     }
 
-    /// Returns the model of the key placement in which `property` was refuted. If it was not
-    /// refuted, returns the model of the first placement.
+    /// Returns the model with the keys at the ring position where `property` was refuted. If the
+    /// property was not refuted, returns the model with the original keys.
     pub(super) fn placed_model(&self, property: Property) -> &ClusterModel {
         let refuting = self.placed.refuting.iter().find(|(refuted, _)| *refuted == property);
         refuting.map_or(&self.model, |(_, model)| model)
     }
 
-    /// Returns the part of [`Report::bounds`] that says how many key placements were checked. It is
-    /// empty if the cluster has no zones or weights.
+    /// Returns the part of [`Report::bounds`] that says how many ring positions of the keys were
+    /// checked. The text is empty if the cluster has neither zones nor weights.
     pub(super) fn placements(&self) -> String {
         let Placed { count, missed, .. } = self.placed;
         let scenario = self.model.scenario();

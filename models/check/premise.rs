@@ -1,6 +1,7 @@
-//! Reports violations of `only-merges` and `refines`. Every search checks these two properties at
-//! each step, even if the scenario does not ask for them. Pruning messages is sound only if
-//! `only-merges` holds. The theorems of `models/proofs/` apply to the core only if `refines` holds.
+//! Reports violations of two properties that searches check at each step, even if the scenario does
+//! not list them. `only-merges` says that a node never drops data from a copy; pruning messages is
+//! sound only if that is true. `refines` says that the protocol code follows the proved model; the
+//! theorems in `models/proofs/` apply to the code only if that is true.
 
 use super::{Judgement, Method, Report, Verdict, asking, decide};
 use crate::explore::{Limits, Progress, Space as _};
@@ -9,20 +10,20 @@ use crate::world::DEVIATED;
 pub use dynamo_proofs::refinement::Outside;
 use std::fmt;
 
-/// Whether the protocol core refines the abstract model of the proofs: each step that a check
-/// explores must be a step that this proved model allows.
+/// Whether the protocol code refines the abstract model that the proofs use. It does if that model
+/// allows every step that the check explored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refinement {
-    /// The proved model allows every step that the exhaustive searches explored. Unexplored steps
-    /// are not covered.
+    /// The proved model allows every step that the exhaustive searches explored. This says nothing
+    /// about other steps.
     Holds,
     /// The proved model does not allow some explored step. The report has a verdict for `refines`.
     Refuted,
     /// The proved model does not describe the scenario.
     Outside(Outside),
-    /// Refinement was not checked. The nodes run a museum bug or a protocol variant, so they are
-    /// expected to differ from the proved model.
+    /// Refinement was not checked, because the nodes run a deliberate bug or a user's variant of
+    /// the protocol. Such nodes are expected to differ from the proved model.
     OtherProtocol,
 }
 
@@ -39,8 +40,9 @@ impl Report {
         }
     }
 
-    /// Adds a verdict for `only-merges` or `refines` if some explored step violated that property.
-    /// An extra search finds the counterexample. The verdict counts as unexpected.
+    /// Adds a verdict for `only-merges` or `refines` if an explored step violated that property.
+    /// Runs an extra search to find the counterexample. The report treats the violation as an
+    /// unexpected result.
     pub(super) fn with_premise(
         mut self,
         limits: Limits,

@@ -1,4 +1,5 @@
-//! Shortens counterexamples. Only an exhaustive breadth-first search finds shortest ones by itself.
+//! Shortens counterexamples. This is needed for every search except the exhaustive breadth-first
+//! search, whose counterexamples are already shortest.
 
 use super::{Decision, Method, Report};
 use crate::clock::Instant;

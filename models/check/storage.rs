@@ -56,8 +56,8 @@ impl Storage<'_> {
         }))
     }
 
-    /// Runs a search that cannot be resumed. If memory runs out, the search may restart on disk. If
-    /// the search on disk then fails, this returns the partial result of the search in memory.
+    /// Runs a search without checkpoints. If memory runs out and a folder is configured, restarts
+    /// the search on disk. If that also fails, returns the partial result from memory.
     pub(super) fn explore<S: Space>(
         self,
         space: &S,
@@ -88,8 +88,8 @@ impl Storage<'_> {
                     .map_err(|error| error.to_string())
             });
         match on_disk {
-            // The search on disk hit a limit before it had visited as many states as the search in
-            // memory. So report the results of the search in memory.
+            // The search on disk hit a limit, and visited fewer states than the earlier search in
+            // memory. Report the results from memory, because they cover more states.
             Ok(more) if more.hit_limit() && more.progress.unique < found.progress.unique => {
                 Exploration { stopped: more.stopped, elapsed: began.elapsed(), ..found }
             }

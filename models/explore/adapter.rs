@@ -19,8 +19,8 @@ pub(super) fn numbered(asked: &[Property]) -> Vec<engine::Property> {
     asked.iter().map(|&property| engine::Property::new(property as u8, kind(property))).collect()
 }
 
-/// Passes every property to the engine as an invariant, for searches that keep no state graph. Such
-/// a search refutes a property only if `Space` reports a state that violates it.
+/// Converts every property to an invariant, for searches that store no state graph. Such a search
+/// cannot find cycles, so it refutes a property only if `Space` reports a violating state.
 pub(super) fn invariants(asked: &[Property]) -> Vec<engine::Property> {
     asked.iter().map(|&property| engine::Property::invariant(property as u8)).collect()
 }
@@ -34,8 +34,8 @@ pub(super) fn named<A>(found: engine::Exploration<A>) -> Exploration<A> {
     found.map_properties(name)
 }
 
-/// Presents a Dynamo [`Space`] to the engine. It must forward every method, including those that
-/// have a default.
+/// Adapts this crate's [`Space`] trait to the engine's. The adapter must forward every method,
+/// including the methods that have a default implementation.
 pub(super) struct Adapter<'a, S>(pub(super) &'a S);
 
 #[deny(clippy::missing_trait_methods)]

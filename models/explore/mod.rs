@@ -133,7 +133,8 @@ pub(crate) fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize)
     dynamo_engine::cut_off_within(&Adapter(space), state, most)
 }
 
-/// See [`dynamo_engine::stem`].
+/// If the run is a lasso (a path followed by a cycle), returns the number of steps before the
+/// cycle. See [`dynamo_engine::stem`].
 #[doc(hidden)]
 pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
     dynamo_engine::stem(&Adapter(space), states, actions)

@@ -7,9 +7,9 @@ use crate::scenario::{FaultCounts, Property};
 use crate::world::Violated;
 use std::hash::Hash;
 
-/// A state space with Dynamo's properties and faults. The methods mean the same as those of
-/// [`dynamo_engine::Space`]. Here the engine's liveness goal is that the replicas agree, and its
-/// `Marks` record which protocol mechanisms a step exercised.
+/// A state space with Dynamo's properties and faults. Each method means the same as in
+/// [`dynamo_engine::Space`]. The liveness goal is that the replicas agree. `Marks` record which
+/// protocol mechanisms a step used, such as read repair.
 #[doc(hidden)]
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;

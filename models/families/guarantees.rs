@@ -1,13 +1,13 @@
-//! Derives which properties a generated scenario must satisfy, from its settings and faults alone.
-//! The rules are independent of the core's code.
+//! Derives the properties that a generated scenario must satisfy, using only its settings and
+//! faults. These rules share no code with the protocol.
 
 use crate::scenario::{
     Durability, Expectation, Fault, Property, Quorum, ReadRepair, Scenario, Versioning,
 };
 
 /// Makes the scenario expect `holds` for each property that its settings guarantee. Also sets `f`,
-/// the number of further failures to tolerate. It is W - 1, reduced by the number of copies that
-/// the scenario's faults can destroy.
+/// the number of additional failures that the cluster must tolerate. `f` is W - 1, minus the number
+/// of copies that the scenario's faults can destroy.
 pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let (cluster, faults) = (scenario.cluster, scenario.faults);
     let is_dotted = cluster.versioning == Versioning::Dotted;
@@ -20,13 +20,15 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         && faults[Fault::DiskLoss] == 0;
     let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
     let has_only = |kinds: &[Fault]| faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault));
-    // A node detects that its disk was rolled back only if all its neighbours answer. So detection
-    // is certain only if there is at most one rollback, and no other fault can silence a neighbour.
+    // A node detects a rollback of its disk only if all its neighbours answer. So detection is
+    // certain in just one case: there is at most one rollback, and no other fault can stop a
+    // neighbour's answer.
     let is_told = losses == 0
         || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
     // Read and write quorums are sure to share a copy only if a node that loses data fetches it
-    // again from its peers. This can fail in two ways. The fetch skips peers that are declared
-    // down. And a node that loses only buffered writes does not start a fetch.
+    // again from its peers. Two things prevent that. First, the fetch skips peers that an operator
+    // has declared down. Second, a node does not notice the loss of buffered writes, so it fetches
+    // nothing.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
         && (!faults.unnoticed || is_told);

@@ -1,12 +1,12 @@
 //! Randomly generated scenarios, to catch bugs that no hand-written scenario anticipates.
 //!
-//! A *family* generates scenarios from a seed, with more nodes, keys, operations and faults than an
-//! exhaustive search can handle. Each scenario expects the properties that its settings guarantee
-//! (`guarantees.rs`), and is tested by seeded random runs (`runs.rs`). So a family can refute a
-//! property, but never show that one holds.
+//! A *family* generates scenarios from a seed. These scenarios are too large for an exhaustive
+//! search, so they are tested by seeded random runs (`runs.rs`). A family can therefore refute a
+//! property, but cannot show that it holds. Each scenario expects the properties that its settings
+//! guarantee (`guarantees.rs`).
 //!
-//! The families aim at the branches of the core that the written scenarios do not reach
-//! (`reports/mutation.md`).
+//! The families are designed to run the branches of the protocol code that hand-written scenarios
+//! miss (`reports/mutation.md`).
 
 mod guarantees;
 mod runs;
@@ -16,10 +16,11 @@ pub use runs::{Sample, sample};
 use crate::hashed::fingerprint;
 use crate::scenario::{Fault, Scenario};
 
-/// How many scenarios of each family `dynamo check` tries.
+/// The number of scenarios that `dynamo check` generates from each random generator (`Family`).
 pub const SCENARIOS: u64 = 160;
 
-/// A generator of scenarios. Each field lists choices that are equally likely.
+/// A generator of random scenarios. Each list holds the choices for one part of a scenario, and all
+/// entries of a list are equally likely.
 pub struct Family {
     pub name: &'static str,
     /// Choices of extra lines for the scenario's `[cluster]` table. N, R and W are chosen
@@ -32,7 +33,8 @@ pub struct Family {
     disks: &'static [&'static str],
     operations: &'static [&'static str],
     keys: &'static [usize],
-    /// Operator scripts. `J` stands for a joining node, `M` for a founding member.
+    /// Choices for the operators' commands. `J` is a placeholder for a joining node, and `M` for an
+    /// initial member.
     orders: &'static [&'static str],
 }
 

@@ -1,5 +1,6 @@
-//! Tests a generated scenario by seeded random runs. A run has three parts: random steps with
-//! faults, a fair run to the end, and a check of `available-*` in the last state.
+//! Tests a generated scenario by seeded random runs. A run first takes random steps, including
+//! faults. It then continues under fair scheduling, without faults, until it ends. Finally,
+//! `available-*` is checked in the last state.
 //!
 //! Choosing actions uniformly would use up the fault budget in the first steps, and would never
 //! delay anything for long. So a run has phases, as in swarm testing. Each phase slows down some
@@ -19,7 +20,7 @@ use crate::world::{
 /// The number of runs for each scenario.
 const RUNS: u64 = 4;
 
-/// The limit of random steps in a run.
+/// The maximum number of random steps in a run.
 const LONGEST: usize = 400;
 
 /// The result of the random runs of one scenario.

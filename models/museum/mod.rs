@@ -11,7 +11,8 @@ use crate::scenario::{Enumerated, Exhibit, Property};
 use crate::trace::{self, Trace};
 use std::sync::LazyLock;
 
-/// The result of trying one rule on small cases, without a cluster.
+/// The result of testing one rule, such as a placement rule, on all small inputs. No cluster runs
+/// in such a test.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
     /// The number of cases that were tried. The test stops at the first case that fails, and counts
@@ -26,8 +27,9 @@ pub struct Tried {
     pub safe: Found,
 }
 
-/// A test that shows one museum bug by trying all small cases. The string is the test's name in the
-/// museum's files. The function runs both the buggy rule and our own rule on the cases.
+/// A test that demonstrates one known bug by trying all small inputs. The string is the name by
+/// which the files in `models/museum/` refer to the test. The function tries both the buggy rule
+/// and our own rule.
 pub type Enumeration = (&'static str, fn() -> Tried);
 
 pub const ENUMERATIONS: &[Enumeration] = &[
@@ -51,8 +53,8 @@ fn look<C>(cases: impl IntoIterator<Item = C>, wrong: impl Fn(&C) -> Option<Stri
     found
 }
 
-/// The result of checking one museum bug (an exhibit), with the bug and without it. Each of the two
-/// reports has one verdict.
+/// The result of checking one scenario twice: with a known bug turned on (`broken`), and with the
+/// bug turned off (`safe`). Each report has one verdict.
 #[derive(Clone)]
 pub struct Shown {
     pub counterexample: Option<Trace>,
@@ -60,8 +62,8 @@ pub struct Shown {
     pub safe: Report,
 }
 
-/// Checks one museum bug. Searches for a counterexample in the scenario with the bug, and then
-/// searches the scenario without the bug exhaustively.
+/// Demonstrates one known bug (`exhibit`). First searches for a counterexample with the bug turned
+/// on. Then searches the same scenario exhaustively with the bug turned off.
 pub fn show(
     exhibit: &Exhibit,
     limits: Limits,
@@ -97,7 +99,8 @@ pub fn try_cases(exhibit: &Enumerated) -> Option<Tried> {
 }
 
 impl Tried {
-    /// Returns `AsExpected` if the buggy rule fails at least one case and our own rule fails none.
+    /// Returns `AsExpected` if the buggy rule fails on some input, and our own rule passes on all
+    /// inputs.
     pub fn outcome(&self) -> Outcome {
         match (&self.broken.wrong, &self.safe.wrong) {
             (Some(_), None) => Outcome::AsExpected,
@@ -107,8 +110,8 @@ impl Tried {
 }
 
 impl Shown {
-    /// Returns the number of client operations, faults and background exchanges in the
-    /// counterexample. A run that ends in a cycle is counted only up to the step that makes the
+    /// Returns the length of the counterexample. Counts only client operations, faults and
+    /// background repairs. If the run ends in a cycle, counting stops at the step that makes the
     /// violation unavoidable.
     pub fn length(&self) -> Option<usize> {
         let mut trace = self.counterexample.clone()?;
@@ -119,7 +122,7 @@ impl Shown {
         Some(length.operations + length.faults + length.background)
     }
 
-    /// Compares the result with what the exhibit expects. With the bug, there must be a
+    /// Checks that the known bug (`exhibit`) behaves as documented. With the bug, there must be a
     /// counterexample of at most `exhibit.within` steps. Without the bug, the property must hold.
     pub fn outcome(&self, exhibit: &Exhibit) -> Outcome {
         let broken = match self.length() {
@@ -134,7 +137,7 @@ impl Shown {
 /// The catalogue: ids and names of the known bugs of Dynamo-like databases.
 pub static CATALOGUE: Texts = LazyLock::new(|| texts(include_str!("catalogue.txt")));
 
-/// The bugs of the catalogue that the museum does not show, each with the reason.
+/// The known bugs that are in the catalogue but are not re-created here, each with the reason.
 pub static LEFT_OUT: Texts = LazyLock::new(|| texts(include_str!("left-out.txt")));
 
 type Texts = LazyLock<Vec<(&'static str, &'static str)>>;

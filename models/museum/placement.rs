@@ -1,16 +1,17 @@
-//! Museum bugs in replica placement: two copies of a key on one machine, or a quorum that depends
-//! on one machine.
+//! Re-creates known bugs in replica placement. They put two copies of a key on one machine, or make
+//! a quorum depend on one machine.
 
 use super::{Tried, look};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, Ring, Strategy};
 use std::collections::BTreeSet;
 
-/// Number of partitions, of nodes, and of copies (N).
+/// One test case: the number of ring partitions, the number of nodes, and the replication factor N.
 type Claim = (u32, u32, u8);
 
-/// Museum bug E12: partitions are assigned round-robin, and the owners of N consecutive partitions
-/// hold a key's copies. Where the ring wraps around, the same node can appear twice among them.
+/// Museum bug E12: ring partitions are assigned to nodes round-robin, and a key is stored on the
+/// owners of N consecutive partitions. Where the ring wraps around, two of these partitions can
+/// belong to the same node.
 pub(super) fn claim_tail() -> Tried {
     let claims = || {
         let rings = [8, 16, 32, 64].into_iter().flat_map(|q| (1..=8).map(move |nodes| (q, nodes)));
@@ -30,9 +31,9 @@ fn dealt_out(&(partitions, nodes, n): &Claim) -> Option<String> {
     })
 }
 
-/// Tests our placement rule on a cluster, and on each cluster that results when one node leaves. A
-/// key's copies must be on distinct nodes. The numbers of partitions that the nodes own may differ
-/// by at most one. Returns a description of the first violation.
+/// Tests our placement rule on a cluster, and again after each possible departure of one node. A
+/// key's copies must be on distinct nodes. No node may own more than one partition more than
+/// another node. Returns a description of the first violation.
 fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     let zones = vec![None; nodes as usize];
     let layout = cluster(partitions, n, &zones);
@@ -52,8 +53,8 @@ fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     })
 }
 
-/// The number of racks in the cases for museum bug E13. Each rack has one node, and holds some of
-/// the tokens.
+/// The number of racks in the test for museum bug E13 (tokens assigned to racks by hand). Each rack
+/// has one node, which owns some of the tokens.
 const RACKS: usize = 3;
 const TOKENS: usize = 6;
 

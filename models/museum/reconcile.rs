@@ -7,15 +7,16 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, Stage};
 use std::collections::BTreeSet;
 
-/// A ring of one partition: its owner, and a vector clock that counts the changes by each of two
-/// nodes.
+/// A minimal ring with a single partition. It stores the partition's owner, and a vector clock that
+/// counts how often each of two nodes has changed the owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct OldRing {
     clock: [u8; 2],
     owner: u8,
 }
 
-/// A node gives the partition to `owner`. A forced change does not increase the clock.
+/// A change of the ring: a node assigns the partition to `owner`. If `by_force` is set, the ring's
+/// vector clock is not incremented.
 #[derive(Clone, Copy)]
 struct Edit {
     owner: u8,
@@ -41,8 +42,8 @@ impl OldRing {
     }
 }
 
-/// Museum bug E10: a ring that is replaced by force keeps its version. So two different rings have
-/// the same version, and a node that has one never accepts the other.
+/// Museum bug E10: a forced change of the ring does not increase the ring's version. Two different
+/// rings can then have the same version, and each node keeps its own ring for ever.
 pub(super) fn unversioned_ring() -> Tried {
     let edits = || {
         let edit = |kind: u8| Edit { owner: kind % 2, by_force: kind / 2 == 1 };
@@ -68,8 +69,8 @@ pub(super) fn unversioned_ring() -> Tried {
 }
 
 /// Tests our own rule for merging two views of the membership. The merge must be idempotent,
-/// commutative and associative. The test tries every three views that a few commands can produce in
-/// one cluster.
+/// commutative and associative. The test tries all triples of views that can arise in one cluster
+/// after a few commands.
 fn reconciled() -> Found {
     let states = reachable(4);
     let all = || states.iter();
@@ -83,8 +84,9 @@ fn reconciled() -> Found {
     })
 }
 
-/// Whether two views of the membership can exist together in one real cluster. That requires that
-/// different layouts have different versions, and that only one layout change moves data at a time.
+/// Whether two views of the membership can exist at the same time in a real cluster. In a real
+/// cluster, different ring layouts have different versions, and only one membership change moves
+/// data at a time.
 fn can_meet(a: &Membership, b: &Membership) -> bool {
     let both = a.change().zip(b.change());
     let meet = both.is_none_or(|(mine, theirs)| {
@@ -136,7 +138,7 @@ fn founding() -> Membership {
 type Owners = [u8; 3];
 
 /// Museum bug E9: if two nodes disagree on a partition's owner, each picks one of the two owners at
-/// random. Each node can pick the other node's choice every time, so they may never agree.
+/// random. The nodes may swap their opinions in every round, and then never agree.
 pub(super) fn random_ring() -> Tried {
     let ring = |case: u8| -> Owners { [0, 1, 2].map(|partition| case >> partition & 1) };
     let rings = || (0..8).map(ring);
@@ -164,7 +166,7 @@ pub(super) fn random_ring() -> Tried {
 enum Since {
     /// The node's record of the removal expires.
     Forgets(usize),
-    /// The node receives the other node's present view.
+    /// This node receives the other node's current view of the membership.
     Hears(usize),
     /// The node receives a message from before the removal.
     HearsOld(usize),
@@ -232,9 +234,9 @@ fn remembered(runs: impl Iterator<Item = Vec<Since>>) -> Found {
 /// A rumour about one member: its incarnation number, and whether it is dead.
 type Rumour = (u8, bool);
 
-/// Museum bug F2: a node that already believes a member dead ignores a newer rumour of its death.
-/// So the node misses the member's newer incarnation number. An outdated rumour that the member is
-/// alive then has a higher number than the node knows, and the node accepts it.
+/// Museum bug F2: a node that already considers a member dead ignores a newer rumour of that
+/// member's death. The node therefore keeps an old incarnation number for the member. Later, an
+/// outdated "alive" rumour with a higher number arrives, and the node wrongly accepts it.
 pub(super) fn dead_twice() -> Tried {
     let rumours = (0..3usize.pow(4)).map(|case| {
         let kind = |number: u8| case / 3usize.pow(u32::from(number)) % 3;
@@ -263,8 +265,8 @@ fn believe(known: Rumour, heard: Rumour) -> Rumour {
     }
 }
 
-/// Tests our rule: a member is declared down and up alternately, and the last declaration must win
-/// in any order of delivery.
+/// Tests our own merge rule. A member is declared down and up several times. The last declaration
+/// must win, whatever the order in which the declarations arrive.
 fn declared() -> Found {
     let node = NodeId(0);
     let leave = founding().current().leave(NodeId(1)).expect("one stays");

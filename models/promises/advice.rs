@@ -6,17 +6,18 @@ use crate::explore::{Limits, Progress};
 use crate::scenario::{Cluster, Durability, FaultCounts, Quorum, ReadRepair, Settings, Versioning};
 use dynamo_protocol::settings::Given;
 
-/// The state limit for checking one neighbour.
+/// The state limit for checking whether one suggested change of settings helps.
 const MAX_STATES: u64 = 200_000;
 
-/// A change of settings that makes a guarantee hold, or harder to break.
+/// A suggested change of settings. After the change, a guarantee either holds or needs more faults
+/// to break.
 #[derive(Clone, Debug)]
 pub struct Remedy {
     /// The changed settings: their keys and new values.
     pub changes: Vec<(&'static str, Given)>,
     /// The sets of faults that still break the guarantee after the change. Empty if it then holds.
     pub broken_by: Vec<FaultCounts>,
-    /// Whether faults that `broken_by` does not list may also break the guarantee after the change.
+    /// True if `broken_by` lists only examples, so that other faults may also break the guarantee.
     pub is_example: bool,
 }
 
@@ -48,9 +49,9 @@ fn cost(key: &str, value: &Given) -> Option<&'static str> {
 /// Suggests up to two changes of settings for a guarantee that the cluster lacks. `now` lists the
 /// sets of faults that break the guarantee at present.
 ///
-/// The first suggestion makes the guarantee hold, while tolerating as many down nodes as possible.
-/// The second is made only if the guarantee is violated even in a run that has no faults. It leaves
-/// R and W unchanged, and ensures that a violation needs at least one fault.
+/// The first suggestion makes the guarantee hold, and tolerates as many down nodes as possible. A
+/// second suggestion is made only if the guarantee currently fails even in fault-free runs. It
+/// keeps R and W, and makes the guarantee hold at least in fault-free runs.
 ///
 /// A change is not suggested if it is known to break another guarantee of the cluster. There is one
 /// exception: last-writer-wins may be suggested for `linearizable`, although it breaks
@@ -76,8 +77,8 @@ pub fn remedies(
         }
         let (broken_by, is_example) = broken_by(&other, promise, limits, report)?;
         let sizes = other.r.abs_diff(cluster.r) + other.w.abs_diff(cluster.w);
-        // Rank suggestions by how many nodes must answer, so that majorities come first. With W =
-        // N, a single node that is down would stop all writes.
+        // Prefer suggestions in which fewer nodes must answer, so that majority quorums come first.
+        // With W = N, for example, a single node that is down would stop all writes.
         let answering = other.r.max(other.w);
         Some(((answering, changes.len(), sizes), Remedy { changes, broken_by, is_example }))
     };
@@ -94,9 +95,9 @@ pub fn remedies(
     whole.into_iter().chain(partly).map(|(_, remedy)| remedy.clone()).collect()
 }
 
-/// Returns the candidates for a suggestion: `cluster` with every combination of the settings that
-/// can help the guarantee. No setting is made weaker, because that could break another guarantee in
-/// a way that the precomputed results (`table.rs`) do not show.
+/// Returns the clusters that could be suggested: `cluster` with each combination of the settings
+/// that can help this guarantee. Settings are only made stronger. A weaker setting could break
+/// another guarantee, and the precomputed results (`table.rs`) might not show that.
 fn neighbours(cluster: &Cluster, promise: Promise) -> Vec<Cluster> {
     let mut all = vec![*cluster];
     match promise {

@@ -1,4 +1,5 @@
-//! Says how an answer is known: by a proof, by a search, or by a rule.
+//! Describes the source of each answer of `dynamo promises`: a proof, a search, or a closed-form
+//! rule.
 
 use super::words::Answer;
 use super::{LARGEST_SEARCHED, Promise, Source, smallest};
@@ -17,7 +18,7 @@ impl Source {
 }
 
 impl Answer {
-    /// How the answer is known, as a phrase.
+    /// Returns a phrase that says where the answer comes from: a proof, a rule or a search.
     pub fn basis(&self) -> String {
         let states = grouped(self.states);
         match self.source {
@@ -48,7 +49,8 @@ impl Answer {
         }
     }
 
-    /// The theorems from which the answer follows; empty unless it is proved.
+    /// Returns the names of the theorems that prove this answer. The list is empty if the answer
+    /// does not come from a proof.
     pub(super) fn theorems(&self) -> &'static [&'static str] {
         let proved = super::proved(&self.cluster, self.promise, self.most);
         proved.filter(|_| self.source == Source::Proof).map_or(&[], |proved| proved.theorems)

@@ -1,9 +1,11 @@
-//! Describes the bounds within which the answers of `dynamo promises` hold.
+//! Describes the limits of the answers of `dynamo promises`: the cluster sizes, requests and faults
+//! that were considered.
 
 use super::LARGEST_SEARCHED;
 use crate::scenario::Fault;
 
-/// Describes the bounds of the answers, for runs with at most `most` faults.
+/// Returns a paragraph that says which clusters, requests and faults the answers apply to. `most`
+/// is the maximum number of faults in a run.
 pub fn bounds(most: u8) -> String {
     format!(
         "{PROVED} {} Some answers follow from rules, which were compared with such searches up to N = \

@@ -1,4 +1,5 @@
-//! Whether a deleted value stays deleted in a store that removes tombstones on a timer.
+//! Answers whether a deleted value can come back in a database that garbage-collects tombstones by
+//! a simpler rule than ours.
 
 use super::{is_searchable, smallest};
 use crate::explore::{Limits, Progress};
@@ -10,24 +11,24 @@ use crate::world::ModelError;
 /// The rule by which another database decides to remove a tombstone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {
-    /// After a grace period, even if some replica has not received the tombstone.
+    /// The tombstone is removed after a grace period, even if some replica has not received it.
     GracePeriod,
-    /// Once all owners have the tombstone, even if a fallback still keeps the deleted value in a
-    /// hint.
+    /// The tombstone is removed once all owners have it, even if a hint on a fallback node still
+    /// contains the deleted value.
     OwnersAgree,
 }
 
 /// The answer to "does a deleted value stay deleted?"
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deletes {
-    /// Yes. The search allowed no faults, so the answer covers only fault-free runs.
+    /// Yes, a deleted value stays deleted. This was checked only for runs without faults.
     StayWithoutFaults,
-    /// No. These faults are one example.
+    /// No, a deleted value can come back. These faults are one way to cause that.
     ComeBack(FaultCounts),
-    /// No: a hint from an earlier outage brings the value back.
+    /// No, a deleted value can come back, from a hint that was stored during an earlier outage.
     ComeBackFromHint,
-    /// The search found no run that brings the value back. But its scenario covers too few cases to
-    /// conclude that no such run exists.
+    /// The search found no run in which the value comes back. But it tried too few cases to show
+    /// that such a run is impossible.
     Unknown,
 }
 
@@ -69,17 +70,17 @@ fn world(cluster: Cluster, removal: Removal, most: u8) -> Option<Scenario> {
         {
             world.cluster.reap = true;
             world.cluster.policy.choose("reap-rule", "primaries").then_some(())?;
-            // Start with a hint of the value on a fallback. It represents an earlier outage, which
-            // counts as the one allowed fault. The setup then deletes the value and removes its
-            // tombstone.
+            // Start with the value in a hint on a fallback node. The hint represents an earlier
+            // outage, which is the one fault that is allowed. The setup steps then delete the value
+            // and garbage-collect its tombstone.
             let (on, hints) = ((0..cluster.n).collect(), vec![(cluster.n, cluster.n - 1)]);
             world.past = vec![PastWrite { value: 1, on, hints, ..PastWrite::default() }];
             setup.extend(["reap 0"; 4]);
         }
         _ => return None,
     }
-    // If faults are allowed, turn anti-entropy off. Any counterexample is still valid with
-    // anti-entropy on, because anti-entropy may start too late to help.
+    // If faults are allowed, turn anti-entropy off. A counterexample found this way is also valid
+    // with anti-entropy on, because anti-entropy may start too late to prevent it.
     world.cluster.anti_entropy &= most == 0;
     world.setup = setup.into_iter().map(str::parse).collect::<Result<_, _>>().ok()?;
     Some(world)

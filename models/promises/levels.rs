@@ -1,9 +1,9 @@
 //! Answers questions about per-request consistency levels, and about network partitions between
 //! zones.
 //!
-//! The answers need no search. For each preference list of the ring, they look at which replicas
-//! must reply at each level. They assume that no other fault happens. `tests/falsifier/levels.rs`
-//! checks each answer with the model checker, on random clusters.
+//! The answers are computed without a search. For each preference list of the ring, the code works
+//! out which replicas must reply at each consistency level. It assumes that no other fault happens.
+//! `tests/falsifier/levels.rs` checks the answers with the model checker, on random clusters.
 
 use super::zones::share_of_keys;
 use crate::scenario::{Property, Settings};
@@ -18,11 +18,12 @@ pub enum Question {
     /// Do writes with the cluster's W succeed in every zone, while all zones are cut off from each
     /// other?
     UsualWritesWhenCut,
-    /// Do writes at this level succeed in every zone, while the other zones are down or cut off?
+    /// Do writes at this consistency level succeed in every zone, while the other zones are down or
+    /// cut off?
     Available(Count),
-    /// Does a write at this level survive the loss of any one zone?
+    /// Does a write at this consistency level survive the loss of any one zone?
     Durable(Count),
-    /// Does a read with `local-quorum` see a write at this level?
+    /// Does a `local-quorum` read see an earlier write that used the consistency level `write`?
     Fresh { write: Count, is_same_zone: bool },
     /// Does a read that waits for `pr` owners see a write that waited for `pw` owners, even when
     /// fallbacks take part?
@@ -39,8 +40,8 @@ pub struct LevelAnswer {
 const LOCAL: Count = Count::LocalQuorum;
 const EACH: Count = Count::EachQuorum;
 
-/// Answers the questions about consistency levels and zones for a layout. Returns an empty list if
-/// the layout has fewer than two zones.
+/// Answers each `Question` about consistency levels and zones for the cluster that `layout`
+/// describes. Returns an empty list if the cluster has fewer than two zones.
 pub fn in_zones(settings: &Settings, layout: &Layout) -> Vec<LevelAnswer> {
     if layout.members().iter().all(|member| member.zone == layout.members()[0].zone) {
         return Vec::new();
@@ -76,7 +77,8 @@ pub fn of_owners(n: u8, pr: Count, pw: Count) -> Option<LevelAnswer> {
     Some(LevelAnswer { question: Question::Owners { pr, pw }, broken_for: f64::from(!overlaps) })
 }
 
-/// The owners of one key, with the layout that gives their zones.
+/// The owners of one key. `layout` is the cluster's member list, which gives the zone of each
+/// owner.
 struct KeyInZones<'a> {
     settings: &'a Settings,
     layout: &'a Layout,
@@ -100,17 +102,17 @@ impl KeyInZones<'_> {
         members.into_iter().map(|member| member.id).collect()
     }
 
-    /// Whether a request at level `count`, sent to the node `asked`, can succeed with only the
-    /// nodes in that node's zone.
+    /// Whether a request with the consistency level `count` can succeed using only one zone: the
+    /// zone of `asked`, the node that receives the request.
     fn zone_suffices(&self, count: Count, asked: NodeId) -> bool {
         let is_here = |node: &&NodeId| self.zone(**node) == self.zone(asked);
         let is_met = |it: &Demand| it.owners.iter().filter(is_here).count() >= it.need.into();
         self.demands(count, asked).iter().all(is_met)
     }
 
-    /// Whether every quorum of a write sent to `writer` intersects every `local-quorum` of a read
-    /// sent to `reader`. Also true if either request needs a zone without replicas: that request is
-    /// refused, so no stale value is returned.
+    /// Whether a `local-quorum` read at the node `reader` always intersects the quorum of a write
+    /// at the node `writer`. Also returns true if one of the requests needs a zone that has no
+    /// replica. Such a request is refused, so it cannot return a stale value.
     fn overlaps(&self, write: Count, writer: NodeId, reader: NodeId) -> bool {
         let (writes, reads) = (self.demands(write, writer), self.demands(LOCAL, reader));
         let is_refused = writes.iter().chain(&reads).any(|it| it.owners.is_empty());
@@ -153,7 +155,7 @@ impl LevelAnswer {
         }
     }
 
-    /// The answer as a sentence, without "yes" or "no".
+    /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
     pub fn sentence(&self) -> String {
         let pick = |yes: &'static str, no| if self.holds() { yes } else { no };
         let goes_on = pick("go on in every zone", "fail in some zone");

@@ -1,5 +1,5 @@
-//! What a cluster configuration guarantees (`dynamo promises`): for each [`Promise`], all minimal
-//! sets of faults that break it. An answer has one of four sources:
+//! Computes the guarantees of a cluster configuration, for `dynamo promises`. For each [`Promise`],
+//! it finds all minimal sets of faults that break the guarantee. An answer has one of four sources:
 //!
 //! | source | covers |
 //! |---|---|
@@ -8,8 +8,8 @@
 //! | `rules` | larger N, where a search does not finish, and the cases that the table lacks |
 //! | [`explored`] | all other settings: a search of the standard scenarios ([`Promise::scenarios`]) |
 //!
-//! The standard scenarios also provide the counterexamples. A "Yes" comes with [`Terms`], and
-//! [`zones`] covers the loss of a zone.
+//! Counterexamples always come from the standard scenarios. [`Terms`] lists the conditions of each
+//! "Yes" answer. [`zones`] answers questions about the loss of a zone.
 
 mod advice;
 mod basis;
@@ -82,16 +82,16 @@ impl Promise {
         }
     }
 
-    /// Whether the guarantee constrains what a get returns. Its scenarios then have many more
-    /// states.
+    /// Whether the guarantee is about the results of gets. The scenarios for such a guarantee have
+    /// many more states.
     pub const fn is_about_reads(self) -> bool {
         matches!(self.property().subject(), Subject::Answer)
     }
 
-    /// Chooses whether to search for all minimal sets of faults that break the guarantee, or for
-    /// one example. One example is enough for `linearizable` (two writers) and for reads with
-    /// sloppy quorums. In those cases a full search takes minutes, and almost any fault breaks the
-    /// guarantee.
+    /// Chooses between searching for all minimal sets of faults that break the guarantee, and
+    /// searching for one example. Chooses one example for `linearizable`, and for guarantees about
+    /// reads with sloppy quorums. In these cases a full search takes minutes, and almost any fault
+    /// breaks the guarantee.
     pub(crate) fn aim(self, cluster: &Cluster) -> Aim {
         let has_fallbacks = self.is_about_reads() && cluster.quorum == Quorum::Sloppy;
         match has_fallbacks || self == Promise::Linearizable {
@@ -101,8 +101,8 @@ impl Promise {
     }
 }
 
-/// All minimal sets of at most one fault that break the guarantee, from the table of theorems.
-/// `None` if the table does not cover this cluster.
+/// Looks up the faults that break the guarantee in the precomputed table (`table.rs`). Each
+/// returned set has at most one fault. Returns `None` if the table does not apply to this cluster.
 pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let in_table = in_table(cluster, promise)?;
     (settled(cluster, promise)?.by == in_table).then_some(in_table)
@@ -114,11 +114,11 @@ pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCount
 fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
     let property = match promise {
         Promise::ConcurrentWrites => return None,
-        // The table was computed without anti-entropy. Anti-entropy only adds copies, so it changes
-        // the answer only for `converges`.
+        // The precomputed table assumes that anti-entropy is off. Anti-entropy only adds copies, so
+        // `converges` is the only guarantee whose answer it changes.
         Promise::Converges if cluster.anti_entropy => return None,
-        // The table was computed with dotted versions. Only its scenarios for `linearizable` have
-        // two puts, so only there can another versioning scheme change the answer.
+        // The precomputed table assumes dotted versions. The versioning scheme matters only if a
+        // key is written twice, and the table does that only for `linearizable`.
         Promise::Linearizable if cluster.versioning != Versioning::Dotted => return None,
         _ => promise.property(),
     };
@@ -126,9 +126,9 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
     if cluster.durability != Durability::Durable || (has_hints && !cluster.handoff) {
         return None;
     }
-    // For guarantees about reads, two cluster sizes are outside the table. A sloppy cluster may be
-    // so small that its read and write quorums always intersect. A strict cluster may have more
-    // than N nodes, but the table's strict clusters have exactly N.
+    // For guarantees about reads, the precomputed table does not apply in two cases. The first is a
+    // sloppy cluster that is so small that its read and write quorums always intersect. The second
+    // is a strict cluster with more than N nodes.
     let has_bystanders = !has_hints && cluster.nodes > cluster.n;
     if promise.is_about_reads() && (cluster.nodes < enough_nodes(cluster) || has_bystanders) {
         return None;
@@ -139,13 +139,13 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
 /// The source of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// The table of theorems.
+    /// The table of precomputed search results (`table.rs`).
     Table,
-    /// A rule, which tests compare with searches.
+    /// A closed-form rule (`rules.rs`). Tests compare these rules with the results of searches.
     Rule,
     /// A search that was run for this answer.
     Search,
-    /// Theorems about the abstract model, which hold for any size.
+    /// A proof about the abstract model of the protocol. It holds for clusters of any size.
     Proof,
 }
 
@@ -154,15 +154,15 @@ pub enum Source {
 pub(crate) struct Settled {
     /// The sets of faults that break the guarantee. Empty if the guarantee holds.
     pub by: Vec<FaultCounts>,
-    /// Whether faults that `by` does not list may also break the guarantee.
+    /// True if `by` lists only examples, so that other faults may also break the guarantee.
     pub is_example: bool,
     pub source: Source,
     /// The number of states that were explored to get the answer.
     pub states: u64,
 }
 
-/// Returns the answer for runs with at most one fault, without a search. Returns `None` if no
-/// theorem, table row or rule covers the cluster.
+/// Returns the answer for runs with at most one fault, taken from a proof, the precomputed table or
+/// a closed-form rule. Returns `None` if none of these applies, so that a search is needed.
 pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
     if proved(cluster, promise, 1).is_some() {
         let (by, source) = (Vec::new(), Source::Proof);
@@ -177,16 +177,16 @@ pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
 
 /// Like [`settled`], but ignores violations in which one put replaces another.
 fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
-    // Use the settings of the smallest cluster that has the same violations, but keep the actual
-    // number of nodes. The rules need that number to know whether the key has a non-owner.
+    // Use the settings of the smallest equivalent cluster, but keep the real number of nodes. The
+    // rules need that number to tell whether some node does not own the key.
     let cluster = &Cluster { nodes: cluster.nodes, ..smallest(*cluster) };
     let row = || {
         let (by, row) = (in_table(cluster, promise)?.to_vec(), table::of(cluster)?);
         let is_example = row.is_example(promise.property());
         Some(Settled { by, is_example, source: Source::Table, states: row.states })
     };
-    // The table of theorems has no rows for the following cases. Closed-form rules (`rules.rs`)
-    // answer them, and tests compare those rules with searches.
+    // The precomputed table has no rows for the following cases. Closed-form rules (`rules.rs`)
+    // answer them instead.
     let is_ruled = matches!(promise, Promise::ConcurrentWrites | Promise::Converges)
         || (promise == Promise::Linearizable && cluster.versioning == Versioning::LastWriterWins)
         || (cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n)
@@ -205,20 +205,20 @@ pub fn is_settled(cluster: &Cluster, promise: Promise, most: u8) -> bool {
         || settled(cluster, promise).is_some_and(|known| most <= 1 || !known.by.is_empty())
 }
 
-/// Whether the checker can model the standard scenarios of this cluster.
+/// Whether this cluster can be reduced to a size that the model checker supports.
 #[doc(hidden)]
 pub fn is_searchable(cluster: &Cluster) -> bool {
     smallest(*cluster).nodes <= MAX_NODES
 }
 
-/// The largest N whose standard scenarios can be searched in seconds.
+/// The largest replication factor N for which the search for an answer takes only seconds.
 pub const LARGEST_SEARCHED: u8 = 3;
 
-/// The result of searching the standard scenarios of a guarantee.
+/// The result of searching for the faults that break one guarantee.
 #[derive(Clone, Debug)]
 pub struct Explored {
-    /// The minimal sets of faults that break the guarantee. Incomplete if [`Self::is_example`] is
-    /// set. `None` if the search hit a limit before it found any.
+    /// The minimal sets of faults that break the guarantee. The list may be incomplete if
+    /// [`Self::is_example`] is set. `None` if the search hit a limit before it found a violation.
     pub broken_by: Option<Vec<FaultCounts>>,
     pub is_example: bool,
     pub states: u64,
@@ -258,14 +258,14 @@ fn minimal(mut ways: Vec<FaultCounts>) -> Vec<FaultCounts> {
     })
 }
 
-/// Whether the guarantee can be broken, but only with at least one fault. `ways` lists the minimal
-/// sets of faults that break it.
+/// Whether the guarantee holds in fault-free runs, but can be broken by faults. `ways` lists the
+/// minimal sets of faults that break the guarantee.
 fn needs_fault(ways: &[FaultCounts]) -> bool {
     ways.first().is_some_and(|way| !way.is_none())
 }
 
-/// Searches only this guarantee's own scenarios. In contrast, `explored` sometimes also adds the
-/// faults that break `regular`.
+/// Searches the scenarios of this one guarantee. The caller, `explored`, may add the faults that
+/// break `regular`, because a stale read can also break other guarantees.
 fn explored_alone(
     cluster: &Cluster,
     promise: Promise,

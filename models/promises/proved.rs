@@ -1,8 +1,9 @@
-//! The answers that the theorems of `models/proofs/dynamo.ivy` give, for any N, R and W.
+//! Answers questions about guarantees from the theorems in `models/proofs/dynamo.ivy`. The theorems
+//! hold for any N, R and W.
 //!
-//! A theorem applies only within its assumptions: settings that the model describes, and a bound on
-//! lost disks. The model allows all other faults any number of times. `tests/falsifier/` tries to
-//! refute each of these answers on the real core, up to that bound.
+//! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
+//! happen any number of times. `tests/falsifier/` tries to refute each of these answers on the real
+//! protocol code.
 
 use super::Promise;
 use crate::check::Outside;
@@ -14,8 +15,8 @@ use crate::scenario::{Cluster, Quorum, Settings};
 pub struct Proved {
     /// The names of the theorems, as `dynamo prove` prints them.
     pub theorems: &'static [&'static str],
-    /// The largest number of disks that the theorems allow to be lost at a time; `None` for any
-    /// number.
+    /// The maximum number of disks that may be lost at the same time, if the theorems are to apply.
+    /// `None` means that there is no limit.
     pub lost_disks: Option<u8>,
 }
 
@@ -39,7 +40,8 @@ pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
         Promise::ReadYourWrites | Promise::Regular if overlaps => {
             (&["regular"], Some(w.checked_sub(1)?))
         }
-        // The theorem `converged` needs anti-entropy, and needs every hint to be handed off.
+        // The theorem `converged` assumes that anti-entropy is on, and that every hint is handed
+        // off.
         Promise::Converges if anti_entropy && (handoff || is_strict) => {
             (&["never_further", "nearer", "converged"], None)
         }

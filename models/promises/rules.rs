@@ -1,9 +1,10 @@
-//! Closed-form rules for the faults that break a guarantee. They cover clusters that are too large
-//! to search. For every N they also cover what the table lacks: concurrent writes, anti-entropy,
-//! buffered writes, strict quorums with more than N nodes, and versions other than dotted ones.
+//! Closed-form rules that say which faults break a guarantee. They are used for clusters that are
+//! too large to search. They are also used for the cases that the precomputed table lacks:
+//! concurrent writes, anti-entropy, buffered writes, strict quorums with more than N nodes, and
+//! versioning schemes other than dotted versions.
 //!
-//! A theorem (`proved.rs`) always takes priority over a rule. So a rule says "Yes" only for
-//! settings and guarantees that the proved model does not cover.
+//! If a proof applies (`proved.rs`), it is used instead of a rule. So a "Yes" comes from a rule
+//! only where no proof exists.
 //!
 //! One test compares the rules with every row of the table of theorems. Other tests compare them
 //! with searches of some clusters with N up to 3. `tests/falsifier/` tries to refute each "Yes" in
@@ -48,9 +49,9 @@ pub fn broken_by(cluster: &Cluster, promise: Promise) -> Option<(Vec<FaultCounts
     with_replaced_writes(cluster, promise, &|promise| for_one_put(cluster, promise))
 }
 
-/// Returns the sets of faults that break the guarantee, and whether the list may be incomplete.
-/// Starts from the answer of `for_one_put`, and adds the violations in which a put wrongly replaces
-/// another put.
+/// Returns the sets of faults that break the guarantee, and whether the list may be incomplete. The
+/// closure `for_one_put` gives the answer for a key that is written once. This function adds the
+/// faults that let one put wrongly overwrite another.
 pub(super) fn with_replaced_writes(
     cluster: &Cluster,
     promise: Promise,
@@ -78,15 +79,14 @@ pub(super) fn for_one_put(cluster: &Cluster, promise: Promise) -> Option<Ways> {
     (!is_beyond).then(|| least(cluster, promise).ways())
 }
 
-/// Whether the guarantee breaks when a put replaces a write that its client did not mean to
-/// replace.
+/// Whether the guarantee is violated if a put accidentally overwrites another write.
 fn minds_replaced_writes(promise: Promise) -> bool {
     !matches!(promise, Promise::ConcurrentWrites | Promise::Linearizable | Promise::Converges)
 }
 
-/// Whether a stale get (a violation of `regular`) can also break this guarantee. It can with vector
-/// clocks: a put replaces all earlier puts of the same coordinator, including a put that the
-/// client's stale get did not return.
+/// Whether a stale get can also break this guarantee. That is possible with vector clocks, because
+/// a put replaces all earlier puts of the same coordinator. If the client's get missed one of those
+/// puts, its value is lost without being read.
 pub(super) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
     matches!(cluster.versioning, Versioning::VectorClock { .. })
         && minds_replaced_writes(promise)
@@ -136,10 +136,10 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
         Promise::MonotonicReads => match waits || r == n {
             false => Least::Nothing,
             true if has_fallbacks => Least::Example(Fault::Timeout),
-            // With R = 1 and only N nodes, the coordinator of a read is an owner and stores the
-            // value that it returns. So one fault cannot hide that value. In other clusters, a read
-            // may rely on the copy of one owner. That owner can lose its disk, and then refetch its
-            // data from owners that do not have the write yet.
+            // With R = 1 and exactly N nodes, the coordinator of a read is an owner, and stores the
+            // value that it returns. One fault then cannot make the value disappear. In other
+            // clusters, a read may depend on a single owner's copy. That owner can lose its disk,
+            // and then fetch its data from owners that lack the write.
             true if waits && r == 1 && cluster.nodes == n && !forgets => Least::More,
             true => lost_disk,
         },

@@ -1,13 +1,15 @@
-//! The table of theorems: stored search results, read from `theorems.jsonl` with one row per line.
-//! Each search ran to completion, which takes minutes for the whole table. `models/tests/table.rs`
-//! recomputes the rows and renders the tables of `reports/theorems.md` from them.
+//! Precomputed search results (the *table of theorems*), read from `theorems.jsonl` with one row
+//! per line. They are stored because computing the whole table takes minutes.
+//! `models/tests/table.rs` recomputes the rows, and generates the tables in `reports/theorems.md`
+//! from them.
 
 use crate::scenario::{Cluster, Fault, FaultCounts, Property};
 use crate::theorems::{Configuration, PROPERTIES};
 use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
 
-/// A row of the table of theorems: the faults that break each property in one configuration.
+/// One row of precomputed search results: for one configuration, the faults that break each
+/// property.
 #[derive(Clone, Debug)]
 pub struct Row {
     /// The configuration.
@@ -41,7 +43,7 @@ pub struct Cell {
     pub property: Property,
     /// One counterexample for each minimal set of faults; none if the property holds.
     pub broken_by: Vec<Violation>,
-    /// Whether faults that `broken_by` does not list may also violate the property.
+    /// True if `broken_by` lists only examples, so that other faults may also violate the property.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_example: bool,
 }
@@ -72,7 +74,7 @@ pub fn row(configuration: &Configuration) -> Option<&'static Row> {
     ROWS.iter().find(|row| row.configuration == *configuration)
 }
 
-/// The row of the configuration that a cluster has, if there is one.
+/// Returns the precomputed row for the cluster's settings, if the table has one.
 pub(super) fn of(cluster: &Cluster) -> Option<&'static Row> {
     row(&Configuration {
         n: cluster.n,

@@ -1,15 +1,14 @@
 //! The terms under which `dynamo promises` says "Yes" to a guarantee: the faults that the answer
 //! covers, and the conditions that clients and operators must meet.
 //!
-//! The printed answer is generated from these terms, and so are the random scenarios of
-//! `tests/falsifier/`. So if the answer omits a necessary condition, those tests find a
-//! counterexample.
+//! The printed answer and the random scenarios of `tests/falsifier/` are both generated from these
+//! terms. So if the answer omits a necessary condition, the random tests can find a counterexample.
 
 use super::{Promise, ample_nodes, proved, settled};
 use crate::numbers::counted;
 use crate::scenario::{Cluster, Faults, Quorum, Versioning};
 
-/// What clients or operators must do to get a guarantee.
+/// A condition that clients or operators must meet for a guarantee to hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Condition {
@@ -23,7 +22,7 @@ pub enum Condition {
     /// At most this many nodes coordinate the puts of the key, so that no vector clock is
     /// truncated.
     FewCoordinators(u8),
-    /// The cluster does not grow beyond [`Terms::most_nodes`]: a larger one is known to break the
+    /// The cluster has at most [`Terms::most_nodes`] nodes. A larger cluster is known to break the
     /// guarantee.
     FewNodes,
 }
@@ -40,8 +39,8 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// Computes the terms of a guarantee for runs with at most `most` faults. The result is
-    /// meaningful only if the cluster gives that guarantee.
+    /// Computes the conditions and tolerated faults of a guarantee, for runs with at most `most`
+    /// faults. The result is meaningful only if the guarantee holds for this cluster.
     pub(super) fn of(cluster: &Cluster, promise: Promise, most: u8) -> Terms {
         let mut conditions = of_versions(cluster.versioning, promise, most);
         let coordinators = if cluster.quorum == Quorum::Strict { cluster.n } else { u8::MAX };
@@ -95,8 +94,8 @@ impl Terms {
     }
 }
 
-/// The conditions that a versioning scheme needs. All schemes except dotted versions let a put
-/// replace a value that its client has not read.
+/// Returns the conditions that clients must meet because of the versioning scheme. Dotted versions
+/// need none. With any other scheme, a put can overwrite a value that its client has not read.
 fn of_versions(versioning: Versioning, promise: Promise, most: u8) -> Vec<Condition> {
     use Condition::{ClocksAgree, GetsFirst, OneWriter, PutsSucceed};
     let mut conditions = match (promise, versioning) {

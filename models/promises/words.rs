@@ -19,25 +19,27 @@ use serde_json::{Value, json};
 pub struct Answer {
     /// The guarantee.
     pub promise: Promise,
-    /// The largest number of faults that happen in one run.
+    /// The answer considers runs with at most this many faults.
     pub most: u8,
     /// The minimal sets of faults that break the guarantee. The list is empty if the guarantee
     /// holds. `None` if the search hit a limit.
     pub broken_by: Option<Vec<FaultCounts>>,
-    /// Whether faults that `broken_by` does not list may also break the guarantee.
+    /// True if `broken_by` lists only examples, so that other faults may also break the guarantee.
     pub is_example: bool,
     pub source: Source,
     /// The number of unique states explored for this answer. For a precomputed answer, it is the
     /// count from the original search.
     pub states: u64,
-    /// For a broken guarantee: suggested changes of settings that make it hold, or harder to break.
+    /// Suggested changes of settings, if the guarantee does not hold. After each change, the
+    /// guarantee either holds or needs more faults to break.
     pub remedies: Vec<Remedy>,
-    /// For a guarantee that holds: the faults that it tolerates, and its conditions.
+    /// The faults that the guarantee tolerates, and its conditions. Meaningful only if the
+    /// guarantee holds.
     pub terms: Terms,
     pub(super) cluster: Cluster,
 }
 
-/// The largest number of faults per run that a search for an answer supports.
+/// The maximum number of faults per run that an answer can consider.
 pub const MOST_FAULTS: u8 = 2;
 
 impl Answer {
@@ -57,9 +59,9 @@ impl Answer {
             let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
             return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
         }
-        // The precomputed table and the rules consider at most one fault. A guarantee that one
-        // fault breaks is also broken with two. But a guarantee that survives one fault may not
-        // survive two, so it needs a search.
+        // The precomputed table and the rules consider at most one fault. If one fault breaks the
+        // guarantee, their answer is also right for two faults. Otherwise an answer for two faults
+        // needs a search.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {
@@ -77,8 +79,8 @@ impl Answer {
             _ => Vec::new(),
         };
         if most == 0 {
-            // The caller allows no faults, so ignore violations that need a fault. Then drop all
-            // remedies after the first one that makes the guarantee hold.
+            // The caller asks about fault-free runs, so ignore violations that need a fault. Keep
+            // the suggestions up to the first one that makes the guarantee hold.
             remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
             let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
@@ -104,8 +106,8 @@ impl Answer {
 
     fn of(cluster: &Cluster, promise: Promise, most: u8, found: Explored, source: Source) -> Self {
         let Explored { broken_by, is_example, states } = found;
-        // For `converges`, the list of faults may be incomplete. The standard scenario ends with a
-        // read, and its read repair can hide the damage that other faults did.
+        // For `converges`, the list of faults may be incomplete. The searched scenario ends with a
+        // read, and its read repair can remove the differences that some faults cause.
         let is_partial =
             promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
         let is_example = is_example || is_partial;
@@ -113,12 +115,13 @@ impl Answer {
         Answer { promise, most, broken_by, is_example, source, states, remedies, terms, cluster }
     }
 
-    /// Whether the guarantee holds within the bounds; `None` if the search hit a limit.
+    /// Whether the guarantee holds in runs with at most `self.most` faults. Returns `None` if the
+    /// search hit a limit.
     pub fn holds(&self) -> Option<bool> {
         self.broken_by.as_ref().map(Vec::is_empty)
     }
 
-    /// The answer as a sentence, without "yes" or "no".
+    /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
     pub fn sentence(&self) -> String {
         let kept = kept(self.promise, &self.terms);
         match &self.broken_by {
@@ -131,8 +134,8 @@ impl Answer {
         }
     }
 
-    /// A remedy as text, such as `read-repair = blocking`. Names the faults that would still break
-    /// the guarantee.
+    /// Formats a suggested change of settings, such as `read-repair = blocking`. The text also
+    /// lists the faults that would still break the guarantee.
     pub fn advice(&self, remedy: &Remedy) -> String {
         let changes = remedy.changes.iter().map(|(key, value)| format!("{key} = {value}"));
         let changes = changes.collect::<Vec<_>>().join(", ");
@@ -146,8 +149,8 @@ impl Answer {
             (false, true) => format!("{changes}. Then it takes a fault, for example{still}."),
             (false, false) => format!("{changes}. Then it happens only{still}."),
         };
-        // Do not print the condition on cluster size (`FewNodes`). That condition belongs only to a
-        // guarantee that fully holds, but here some faults still break the guarantee.
+        // Omit the condition on cluster size (`FewNodes`). It is printed only for a guarantee that
+        // fully holds, and here some faults still break the guarantee.
         terms.conditions.retain(|condition| *condition != Condition::FewNodes);
         with_conditions(text, &terms)
     }
@@ -197,7 +200,7 @@ fn with_conditions(text: String, terms: &Terms) -> String {
     terms.sentence().iter().fold(text, |text, conditions| format!("{text} {conditions}"))
 }
 
-/// The sentence for a guarantee that these sets of faults break.
+/// Returns the sentence that says that the guarantee can be broken, and by which faults (`ways`).
 pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
     let broken = match promise {
         Promise::NoLostWrite | Promise::DurableF => "An acknowledged write can be lost",
@@ -261,7 +264,7 @@ fn kept(promise: Promise, terms: &Terms) -> String {
 /// splits`.
 fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
     let disk = |way: &FaultCounts| way[Fault::DiskLoss] == way.total();
-    // `durable-f` itself removes one disk, in addition to the faults.
+    // The property `durable-f` already assumes one lost disk. Add that disk to the listed faults.
     if promise == Promise::DurableF {
         return match ways {
             [way] if disk(way) && way.total() == 1 => " if two disks are lost".into(),
@@ -319,7 +322,7 @@ fn lower(sentence: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_lowercase().chain(letters).collect())
 }
 
-/// Notes on the settings that a reader needs to understand the answers, one sentence each.
+/// Returns short notes that explain how the cluster's settings affect the answers.
 pub fn notes(cluster: &Cluster) -> Vec<String> {
     let mut notes = Vec::new();
     if cluster.quorum == Quorum::Sloppy {
@@ -347,20 +350,21 @@ pub fn notes(cluster: &Cluster) -> Vec<String> {
     notes
 }
 
-/// Describes the cluster's settings in one line. If the cluster has just enough fallbacks, its size
-/// is shown as "5+ nodes", for example, because the answers also hold for larger clusters.
+/// Returns a one-line title with the cluster's settings. The title may show the size as "5+ nodes"
+/// instead of "5 nodes". It does so if the cluster has the default size for sloppy quorums
+/// (`enough_nodes`), because adding nodes beyond that size does not change the answers.
 pub fn title(cluster: &Cluster) -> String {
     let is_least = cluster.nodes == enough_nodes(cluster) && cluster.nodes > cluster.n;
     let nodes = match is_least {
         true => format!("{}+ nodes", cluster.nodes),
         false => counted(cluster.nodes.into(), "node"),
     };
-    // Say so if anti-entropy is off, because the answers depend on that setting.
+    // Mention in the title that anti-entropy is off, because that setting changes the answers.
     let absent = if cluster.anti_entropy { "" } else { ", anti-entropy off" };
     format!("{}{absent}", cluster.line(&nodes))
 }
 
-/// The flags of `dynamo promises` that describe this cluster.
+/// Returns the command-line flags with which `dynamo promises` checks this cluster.
 pub fn flags(cluster: &Cluster) -> String {
     let (nodes, Settings { n, r, w, .. }) = (cluster.nodes, cluster.settings);
     let others = changes(&Settings::new(n, r, w), cluster);

@@ -1,19 +1,22 @@
-//! The standard scenarios: for each guarantee, the smallest clients and cluster that can break it.
+//! Builds the *standard scenarios*. For each guarantee, they have the smallest cluster and the
+//! fewest requests that can break the guarantee.
 //!
-//! Users read an answer as general, so a scenario fixes only what cannot matter:
+//! Users expect an answer to hold in general. So a scenario makes only those simplifications that
+//! cannot change the answer:
 //!
 //! - **Puts begin at n0.** All owners of a key play the same role in a put, so another coordinator
 //!   only renames them.
 //! - **Gets ask any node**: the coordinator of the put, another owner, or a non-owner.
-//! - **One put is enough for guarantees about a stored write**, because dotted versions never let a
-//!   put replace what its client has not read. Other versioning schemes do: their answers have
-//!   conditions (`terms.rs`), and scenarios in which one client puts twice.
-//! - **Two writers are enough to break linearizability.** Either a read returns the later put
-//!   without the earlier one, or two reads, each at the coordinator of a put, see the puts in
-//!   different orders.
+//! - **One put is enough for guarantees about a stored write.** With dotted versions, a put
+//!   replaces only values that its client has read. Other versioning schemes can replace unread
+//!   values. Their answers therefore have conditions (`terms.rs`), and their scenarios include a
+//!   client that puts twice.
+//! - **Two writers are enough to break linearizability.** One violation is a read that returns the
+//!   later put without the earlier one. The other is a pair of reads, one at each put's
+//!   coordinator, that see the puts in different orders.
 //!
-//! These arguments are not trusted: `tests/falsifier/` checks each "Yes" in random scenarios, and
-//! `models/tests/oracle.rs` compares the answers with a search of its own.
+//! Tests check these arguments. `tests/falsifier/` tries to refute each "Yes" in random scenarios,
+//! and `models/tests/oracle.rs` compares the answers with an independent search.
 
 use super::{Promise, rules};
 use crate::scenario::{
@@ -21,8 +24,8 @@ use crate::scenario::{
     Versioning,
 };
 
-/// The script of a client: a list of operations on one key. Each operation comes with the owner
-/// that it is sent to. If that is `None`, the search tries every node.
+/// The operations that one client performs on a key, in order. The number is the node to which the
+/// operation is sent. If it is `None`, the search tries every node.
 type Script = &'static [(Op, Option<u8>)];
 
 const PUT: (Op, Option<u8>) = (Op::Put, Some(0));
@@ -30,7 +33,8 @@ const OTHER_PUT: (Op, Option<u8>) = (Op::Put, None);
 const GET: (Op, Option<u8>) = (Op::Get, None);
 
 impl Promise {
-    /// The client scripts of the standard scenarios, smallest scenario first.
+    /// Returns the scenarios that test this guarantee, smallest first. Each scenario is a list of
+    /// clients, and each client is a list of operations.
     const fn clients(self) -> &'static [&'static [Script]] {
         match self {
             Promise::NoLostWrite | Promise::DurableF | Promise::Converges => &[&[&[PUT]]],
@@ -46,9 +50,9 @@ impl Promise {
         }
     }
 
-    /// Returns the fault budget of this guarantee's standard scenarios: any `most` faults. There
-    /// are two exceptions. `concurrent-writes` is checked without faults. With anti-entropy,
-    /// `converges` omits lost disks and duplicated messages, which would give too many states.
+    /// Returns the faults to allow when this guarantee is checked: normally `most` faults of any
+    /// usual kind. `concurrent-writes` is checked without faults. With anti-entropy, `converges` is
+    /// checked without lost disks and duplicated messages, because they would give too many states.
     pub(super) fn faults(self, cluster: &Cluster, most: u8) -> Faults {
         let mut faults = Faults::any(most, cluster);
         if self == Promise::ConcurrentWrites {
@@ -64,9 +68,8 @@ impl Promise {
     /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // Add a scenario that is used only to display a counterexample. It is not used for the
-        // verdict, because its client puts even after a failed get, and the guarantee does not
-        // cover such clients.
+        // Add a scenario that is used only to show a counterexample, and not to decide the verdict.
+        // Its client puts even after a failed get, which the guarantee's conditions forbid.
         if rules::needs_fresh_gets(cluster, self) {
             let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
             let mut clients = vec![vec![put(), get(), put()]];
@@ -93,9 +96,9 @@ impl Promise {
             late.cluster.nodes = cluster.n + 1;
             worlds.push(late);
         }
-        // With N = 1, a put sent to the only owner creates no hint. So add a scenario that does: a
-        // get at a fallback makes it suspect the owner, and the following put is stored there as a
-        // hint.
+        // With N = 1, a put that is sent to the only owner never creates a hint. Add a scenario
+        // that creates one. A client first sends a get to a fallback node, which may then suspect
+        // the owner. The fallback stores the client's next put as a hint.
         let small = worlds[0].cluster;
         if self == Promise::Converges && small.n == 1 && small.nodes > 1 && !small.handoff {
             let script = [Op::Get, Op::Put].map(|op| Step::at(op, Some(1)));
@@ -115,8 +118,8 @@ impl Promise {
         let mut small = *cluster;
         small.anti_entropy = false;
         if faults.budgets.is_none() {
-            // Without faults no node is suspected, so no fallback takes part and only owners
-            // matter.
+            // Without faults, no node is suspected and no fallback is used. So keep only the key's
+            // owners.
             (small.quorum, small.nodes) = (Quorum::Strict, small.nodes.min(small.n));
         } else if !self.is_about_reads() {
             // For puts, one fallback is enough: more fallbacks add no new behaviour.
@@ -124,15 +127,15 @@ impl Promise {
         }
         if self == Promise::Converges && cluster.anti_entropy {
             small.anti_entropy = true;
-            // With anti-entropy, fallbacks make the state space ten times larger. So leave them out
-            // if handoff is on, because they then cannot affect convergence.
+            // With anti-entropy, fallback nodes make the state space ten times larger. Omit them if
+            // hinted handoff is on, because they then cannot prevent convergence.
             if cluster.handoff {
                 (small.quorum, small.nodes) = (Quorum::Strict, cluster.n);
             }
         }
-        // Use W of at least 2, so that two puts can overlap. In the model a put with W = 1 takes a
-        // single step. With last-writer-wins, the second put would then correctly replace the
-        // first, and the search would never see a concurrent write being lost.
+        // Raise W to at least 2, so that two puts can overlap in time. In the model, a put with W =
+        // 1 finishes in a single step. The puts would then be sequential, and the search would
+        // never see last-writer-wins lose a concurrent write.
         if self == Promise::ConcurrentWrites && cluster.versioning == Versioning::LastWriterWins {
             small.n = small.n.max(2);
             small.w = small.w.max(2);
@@ -147,8 +150,9 @@ impl Promise {
     }
 }
 
-/// Returns the default cluster size: as many nodes as requests can involve in one run. Sloppy
-/// quorums need R + W nodes, so that a read quorum and a write quorum can be disjoint.
+/// Returns the default cluster size. With strict quorums it is N. With sloppy quorums it is at
+/// least R + W, if the checker supports that many nodes, so that a read quorum and a write quorum
+/// can be disjoint.
 pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
         Quorum::Strict | Quorum::Level(_) => settings.n,
@@ -158,8 +162,9 @@ pub fn enough_nodes(settings: &Settings) -> u8 {
     }
 }
 
-/// Returns a cluster size that is large enough to show every violation. The size exceeds N even for
-/// strict quorums, because a non-owner behaves differently: it coordinates gets and forwards puts.
+/// Returns a cluster size that is large enough to show every violation. The size is larger than N
+/// even for strict quorums. A node that does not own the key adds new behaviour, because it
+/// coordinates gets and forwards puts.
 pub(super) fn ample_nodes(settings: &Settings) -> u8 {
     enough_nodes(settings).max(capped(settings, settings.n.saturating_add(1)))
 }

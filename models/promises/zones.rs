@@ -1,7 +1,7 @@
-//! Computes what the loss of one zone does to a cluster, from the preference lists of its ring.
+//! Computes the effect of losing one zone, from the preference lists of the cluster's ring.
 //!
-//! The answers follow from counting the copies in each zone. `tests/falsifier/` compares them with
-//! checks of random clusters.
+//! The answers are computed by counting the copies in each zone. `tests/falsifier/` compares them
+//! with the model checker's results on random clusters.
 
 use super::answers_needed;
 use crate::scenario::{Property, Quorum, Settings};
@@ -20,7 +20,7 @@ pub struct ZoneAnswer {
     pub broken_by: Option<(String, f64)>,
 }
 
-/// The members by zone. A member without a zone is a zone of its own.
+/// The cluster's members, grouped by zone. A member that has no zone forms its own group.
 struct Zones(Vec<(String, Vec<NodeId>)>);
 
 impl Zones {
@@ -88,9 +88,9 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
     [Property::DurableF, Property::AvailableWrites, Property::AvailableReads].map(answer).into()
 }
 
-/// Picks members for a small cluster that behaves like the real one when a zone is lost. Returns
-/// the members in order of priority, and the minimum number to take from that list. Returns `None`
-/// if no member has a zone.
+/// Chooses nodes for a small test cluster that reacts to the loss of a zone like the real cluster.
+/// Returns a list of members, most important first, and the minimum number to take from the list.
+/// Returns `None` if no member has a zone.
 ///
 /// The list starts with the owners of the worst key: the key with the most copies in one zone. The
 /// owners in that zone come first. Each further member comes from the zone that has the fewest
@@ -131,7 +131,7 @@ pub(super) fn share_of_keys(share: f64) -> String {
 }
 
 impl ZoneAnswer {
-    /// The answer as a sentence, without "yes" or "no".
+    /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
     pub fn sentence(&self) -> String {
         let requests = if self.property == Property::AvailableWrites { "Writes" } else { "Reads" };
         match (self.property, &self.broken_by) {

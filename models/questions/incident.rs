@@ -17,7 +17,7 @@ pub const MAX_SIZE: usize = 5;
 /// The maximum number of operations in a candidate scenario.
 const MAX_OPERATIONS: usize = 4;
 
-/// What is known about a violation in a long run.
+/// Describes a violation that was seen in a long run, such as a simulation.
 #[derive(Clone, Debug)]
 pub struct Incident {
     /// The cluster, reduced to a size that can be checked: see
@@ -31,10 +31,10 @@ pub struct Incident {
     pub faults: FaultCounts,
 }
 
-/// Searches for the shortest run that violates the incident's property. `limits` apply to each
-/// candidate scenario. If one hits a limit, the search continues with the next, but the result may
-/// then be longer than necessary, or [`Found::Inconclusive`]. The search stops if `report` returns
-/// false.
+/// Searches for the shortest run that violates the incident's property, by trying small scenarios
+/// one after another. `limits` apply to each scenario separately. If a scenario hits a limit, the
+/// search goes on to the next one. The result may then be longer than necessary, or
+/// [`Found::Inconclusive`]. The search stops if `report` returns false.
 ///
 /// # Errors
 /// The cluster's settings are invalid.
@@ -93,9 +93,10 @@ impl Incident {
         worlds
     }
 
-    /// Returns the fault budgets to try when `faults` faults are allowed. Normally this is a single
-    /// budget that allows all kinds of fault. Liveness and availability need a costly exhaustive
-    /// search. So if only one fault is allowed, they get one smaller budget for each kind of fault.
+    /// Returns the fault budgets to try when `faults` faults are allowed. Normally there is one
+    /// budget, which allows all kinds of fault. Liveness and availability are expensive to check.
+    /// For them, a single fault is split into one budget per kind of fault, which keeps each search
+    /// small.
     fn budgets(&self, faults: u8) -> Vec<FaultCounts> {
         let most = self.faults.iter().map(|(fault, times)| (fault, times.min(faults)));
         match self.property.is_about_continuations() && faults == 1 {

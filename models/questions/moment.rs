@@ -19,12 +19,12 @@ use dynamo_protocol::versions::{Context, Dot, Object};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The properties that the generated scenario checks. All other properties concern a client's
-/// session, or are determined by the settings alone.
+/// The properties that the generated scenario checks. The other properties are omitted, because
+/// they depend on a client's session or only on the cluster's settings.
 const PROPERTIES: [Property; 2] = [Property::NoLostWrite, Property::Regular];
 
-/// Once more than this many puts are in memory, the puts that later writes have replaced are
-/// dropped.
+/// If more than this many puts are in memory, the puts that later writes have replaced are
+/// discarded.
 const MAX_PUTS: usize = 1024;
 
 /// The longest name of a key or a value in the scenario, in characters.
@@ -38,10 +38,10 @@ pub struct Moment {
     /// and a hint is under the id of the owner that it is meant for.
     copies: BTreeMap<NodeId, BTreeMap<Option<NodeId>, Object>>,
     puts: BTreeMap<RequestId, Put>,
-    /// The nodes that may store more than their journals show, because they were killed before
-    /// their last steps were journalled.
+    /// The nodes that were killed before they wrote their last steps to the journal. Their disks
+    /// may contain more than the journal shows.
     pub unsure: BTreeSet<NodeId>,
-    /// The latest membership. `None` if the cluster still has its initial layout.
+    /// The latest membership in the journals. `None` if the membership has never changed.
     members: Option<Arc<Membership>>,
     /// When `puts` grows beyond this size, the puts that no longer matter are dropped from it.
     limit: usize,
@@ -60,7 +60,8 @@ struct Put {
 }
 
 impl Put {
-    /// Whether this put's client had read `other`.
+    /// Whether this put replaces `other`, that is, whether its client had read the value of
+    /// `other`.
     fn replaces(&self, other: &Put) -> bool {
         matches!((&self.context, other.dot), (Some(Context::Dotted(read)), Some(dot)) if read.contains(dot))
     }
@@ -72,8 +73,8 @@ impl Put {
 }
 
 impl Moment {
-    /// The state of `key` before the cluster's first step. The cluster must use dotted versions,
-    /// because writes are identified by their dots.
+    /// Returns the state of `key` before the cluster's first step. The cluster must use dotted
+    /// versions, because this type identifies each write by its dot.
     pub fn of(key: Key) -> Moment {
         let (copies, puts, unsure, members) = Default::default();
         Moment { key, copies, puts, unsure, members, limit: MAX_PUTS }
@@ -126,7 +127,8 @@ impl Moment {
         Ok(())
     }
 
-    /// Applies one record write of a node. `is_reaped` says whether the step reaps a tombstone.
+    /// Applies one write to a node's disk. `is_reaped` is true if the step garbage-collects a
+    /// tombstone.
     fn write(
         &mut self,
         node: NodeId,
@@ -173,9 +175,9 @@ impl Moment {
         copies.flat_map(Object::dots).map(|(_, by)| by).collect()
     }
 
-    /// Returns the writes that the scenario must include. These are the writes that some copy
-    /// holds, and the acknowledged writes that no acknowledged write has replaced. A write of the
-    /// second kind may already be lost.
+    /// Returns the writes that the scenario must include. The first kind are writes that are stored
+    /// in some copy. The second kind are acknowledged writes, unless another acknowledged write has
+    /// replaced them. A write of the second kind may already be lost.
     fn matter(&self) -> Vec<&Put> {
         let known: Vec<&Put> = self.puts.values().filter(|put| put.dot.is_some()).collect();
         let (held, is_acknowledged) = (self.held(), |put: &&&Put| put.is_acknowledged);
@@ -186,9 +188,9 @@ impl Moment {
         known.iter().filter(|put| held.contains(&put.id) || is_last(put)).copied().collect()
     }
 
-    /// Builds the scenario that starts in this state and allows up to `faults` faults of the usual
-    /// kinds. `names` and `config` describe the real nodes, and `when` describes the step for the
-    /// title. Fails if the state does not fit into a scenario.
+    /// Builds a scenario that starts in this state and allows up to `faults` faults. `names` and
+    /// `config` describe the real nodes. `when` is a description of the step, for the scenario's
+    /// title. Fails if the state cannot be expressed as a scenario.
     pub fn scenario(
         &self,
         config: &Config,
@@ -242,8 +244,8 @@ impl Moment {
         })
     }
 
-    /// Describes write number `value`, counted from 1, and where its copies are. `nodes` lists the
-    /// real nodes in scenario order.
+    /// Builds the `[past]` entry for the write with the number `value` (from 1). The entry says
+    /// which nodes store the write. `nodes[i]` is the real node that the scenario calls node `i`.
     fn past(&self, value: u8, writes: &[&Put], nodes: &[NodeId]) -> PastWrite {
         let write = writes[usize::from(value) - 1];
         let (mut on, mut hints) = (BTreeSet::new(), BTreeSet::new());
@@ -284,9 +286,9 @@ impl Moment {
         let (owners, others) = list.split_at(settings.n.into());
         let has_hints =
             |node| self.copies.get(node).is_some_and(|it| it.keys().any(Option::is_some));
-        // Take the fallbacks in preference-list order, up to the last one that has a hint. None may
-        // be skipped, because their order matters. A scenario with `[past]` also needs at least two
-        // nodes.
+        // Include all fallbacks in preference-list order, up to the last one that has a hint.
+        // Skipping one would change the positions of the others. A scenario with `[past]` also
+        // needs at least two nodes.
         let holders = others.iter().rposition(has_hints).map_or(0, |last| last + 1);
         let enough = usize::from(cluster.nodes.max(2)).saturating_sub(owners.len());
         let count = owners.len() + others.len().min(holders.max(enough));

@@ -1,9 +1,9 @@
 //! Finds out which parts make a scenario too large to check, by measuring smaller variants.
 //!
-//! The search starts with every removable part left out. It then adds the parts back, cheapest
-//! first, as long as the state space can still be exhausted. The parts that remain left out are the
-//! ones that make the scenario large. The result depends on what is added back first: the clients'
-//! steps, or everything else.
+//! The search first removes every removable part. It then adds the parts back, cheapest first, as
+//! long as an exhaustive check still finishes. The parts that cannot be added back are the ones
+//! that make the scenario large. The result depends on whether the clients' steps or the other
+//! parts are added back first.
 
 use crate::check::Report;
 use crate::scenario::{Part, Scenario};
@@ -18,7 +18,8 @@ pub enum Tried {
     TimeIsUp,
 }
 
-/// Which parts of a scenario to restore first, after all removable parts have been left out.
+/// Chooses which parts have priority when a scenario is too large to check. These parts are added
+/// back first, after all removable parts have been removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keep {
     /// The steps of clients.
@@ -27,13 +28,12 @@ pub enum Keep {
     Features,
 }
 
-/// The largest reduced version of a scenario that was found to be small enough for an exhaustive
-/// check.
+/// The largest reduced scenario for which an exhaustive check has finished.
 #[derive(Debug)]
 pub struct Smaller {
     pub report: Report,
-    /// The parts of the scenario that were left out. The part that multiplies the states most is
-    /// first.
+    /// The parts that had to be removed from the scenario. The part that increases the number of
+    /// states most comes first.
     pub left_out: Vec<Costly>,
 }
 
@@ -41,17 +41,18 @@ pub struct Smaller {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Costly {
     pub part: Part,
-    /// The number of states without this part, and the number with it. Both come from the largest
-    /// reduced scenario that was checked both with and without the part.
+    /// The number of states without this part, and the number with it. They were measured on the
+    /// largest reduced scenario for which both checks finished.
     pub grew: Option<(u64, u64)>,
 }
 
-/// A safety factor for skipping trials. Suppose that an earlier trial hit a limit at S states. A
-/// part is then not added back if its predicted number of states exceeds S times this factor.
+/// Limits which scenarios are worth trying. If one check has already given up at 1,000 states, a
+/// scenario is skipped if it is predicted to have more than `HOPELESS` times 1,000 states.
 const HOPELESS: u64 = 2;
 
-/// Finds the largest variant of `scenario` that can be checked exhaustively; `explore` checks one
-/// variant. `None` if even the smallest is too large.
+/// Removes parts from `scenario` until it can be checked exhaustively, and returns the largest
+/// result. The closure `explore` checks one reduced scenario. Returns `None` if even the smallest
+/// one is too large.
 ///
 /// # Errors
 /// Passes on the errors of `explore`.
@@ -65,8 +66,9 @@ pub fn shrink<E>(
         let without: Vec<Part> = out.iter().copied().filter(|other| Some(*other) != part).collect();
         match scenario.without(&without) {
             Ok(smaller) => explore(&smaller),
-            // This combination of parts is invalid, so reject it as too large. Report a huge size,
-            // because a small one would make the search skip later trials that could succeed.
+            // The scenario is invalid without these parts, so treat it as too large. Report a huge
+            // number of states. Later trials are skipped if they look much larger than this number,
+            // so a small number would skip trials that could succeed.
             Err(_) => Ok(Tried::TooLarge(u64::MAX / HOPELESS)),
         }
     };
@@ -104,8 +106,8 @@ pub fn shrink<E>(
 }
 
 impl Costly {
-    /// The factor by which the part multiplied the states. Infinite if every trial with it hit a
-    /// limit.
+    /// Returns the factor by which this part increases the number of states. The factor is infinite
+    /// if every check that included the part hit a limit.
     pub fn factor(&self) -> f64 {
         self.grew.map_or(f64::INFINITY, |(without, with)| with as f64 / without as f64)
     }

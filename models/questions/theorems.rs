@@ -1,6 +1,7 @@
-//! What each configuration guarantees, as a table of theorems. For each (N,R,W), kind of quorum and
-//! kind of read repair it says which properties hold within the bounds. For each property that does
-//! not hold it lists all minimal sets of faults that break it.
+//! Computes the *table of theorems*, which shows what each configuration guarantees. A
+//! configuration is an (N,R,W) triple, a kind of quorum and a kind of read repair. For each
+//! property, the table says that it holds in the searched scenarios, or lists the minimal sets of
+//! faults that break it.
 //!
 //! Each property is checked in the standard scenarios of its guarantee (`promises/worlds.rs`). All
 //! usual faults may happen, up to a total.
@@ -77,7 +78,7 @@ const QUESTIONS: [&[Property]; 5] = [
 /// The bounds and options of the search for one row of the table.
 #[derive(Clone, Copy, Debug)]
 pub struct Effort {
-    /// Maximum number of faults, of all kinds together.
+    /// The maximum number of faults in one run, counting all kinds together.
     pub most: u8,
     pub gets: Gets,
     pub reductions: Switch,
@@ -110,8 +111,8 @@ pub struct Theorem {
     pub property: Property,
     /// `holds`, `refuted` or `inconclusive`.
     verdict: String,
-    /// The largest number of faults for which the search was exhaustive; `None` if even the
-    /// fault-free search hit a limit.
+    /// The search explored all runs with up to this many faults. `None` if even the fault-free
+    /// search hit a limit.
     pub explored_faults: Option<u8>,
     /// All minimal sets of at most [`Self::explored_faults`] faults that break the property.
     pub ways: Vec<Broken>,
@@ -127,8 +128,8 @@ pub struct Broken {
     pub counterexample: TraceFile,
 }
 
-/// The rows that the report always contains: each of [`LECTURE`] with every kind of quorum and read
-/// repair.
+/// Returns the configurations that the report always contains. They combine each (N,R,W) in
+/// [`LECTURE`] with each kind of quorum and each kind of read repair.
 pub fn required() -> impl Iterator<Item = Configuration> {
     LECTURE.into_iter().flat_map(|(n, r, w)| {
         Quorum::ALL.iter().flat_map(move |&quorum| {
@@ -139,7 +140,8 @@ pub fn required() -> impl Iterator<Item = Configuration> {
 }
 
 impl Configuration {
-    /// The cluster to check. Anti-entropy is off, because it would hide the damage of the faults.
+    /// Builds the cluster to check. Anti-entropy is off, because it would repair the differences
+    /// that the faults cause, and so hide them.
     fn cluster(&self) -> Cluster {
         let Configuration { n, r, w, quorum, read_repair } = *self;
         let settings =
@@ -160,8 +162,8 @@ impl Configuration {
         }
     }
 
-    /// The scenarios that are searched for this row, with at most `total` faults. Each checks the
-    /// properties that it can violate.
+    /// Returns the scenarios to search for this configuration, with at most `total` faults. Each
+    /// scenario checks only the properties that it can violate.
     pub fn worlds(&self, total: u8, gets: Gets) -> Vec<Scenario> {
         QUESTIONS.iter().flat_map(|asked| self.worlds_of(asked, total, gets)).collect()
     }
@@ -171,7 +173,8 @@ impl Configuration {
         let promise = Promise::ALL.iter().find(|promise| promise.property() == first);
         let promise = promise.expect("a promise speaks of the first property");
         let mut worlds = match gets {
-            // This scenario has only one writer, which is too few for `linearizable`.
+            // The scenario with three gets has only one writer. `linearizable` needs two writers,
+            // so it uses its own scenarios.
             Gets::Three if first != Property::Linearizable => vec![self.scenario(total)],
             _ => promise.scenarios(&cluster, Faults::any(total, &cluster)),
         };
@@ -241,7 +244,7 @@ impl Configuration {
 }
 
 impl Row {
-    /// Whether no limit ended the search.
+    /// Whether every search for this row finished without hitting a limit.
     pub fn is_complete(&self) -> bool {
         self.theorems.iter().all(|theorem| theorem.explored_faults == Some(self.faults))
     }
@@ -253,8 +256,8 @@ impl Row {
 }
 
 impl Theorem {
-    /// Builds the theorem for a property from a search's results. `most` is the number of faults
-    /// that the search was asked to cover; it may have stopped earlier.
+    /// Builds the table entry for one property from the results of a search. `most` is the number
+    /// of faults that was requested. The search may have hit a limit at a smaller number.
     fn of(
         property: Property,
         search: &Search,
@@ -275,8 +278,8 @@ impl Theorem {
         Ok(Theorem { property, verdict: verdict.into(), explored_faults, ways: ways?, is_example })
     }
 
-    /// Formats the theorem as a short table cell. `faults` is the number of faults that the search
-    /// was asked to cover; the cell shows if it covered fewer.
+    /// Formats this result as a short table cell. `faults` is the number of faults that was
+    /// requested. If the search hit a limit at a smaller number, the cell says so.
     pub fn cell(&self, faults: u8) -> String {
         let ways: Vec<String> = self.ways.iter().map(Broken::cell).collect();
         let others = if self.is_example { " …" } else { "" };
@@ -304,10 +307,10 @@ impl Broken {
         self.faults.iter().map(|(&fault, &times)| (fault, times)).collect()
     }
 
-    /// Replays the counterexample on the core.
+    /// Replays the counterexample on the current protocol code.
     ///
     /// # Errors
-    /// The core behaves differently now.
+    /// Fails if the protocol code no longer behaves as it did when the counterexample was recorded.
     pub fn trace(&self) -> Result<Trace, Mismatch> {
         replay_on_core(&self.counterexample)
     }

@@ -35,8 +35,8 @@ pub enum Aim {
 #[derive(Clone, Debug, Default)]
 pub struct Search {
     pub ways: Vec<(Property, Way)>,
-    /// The largest number of faults for which the search was exhaustive; `None` if even the
-    /// fault-free search hit a limit.
+    /// The search explored all runs with up to this many faults. `None` if even the fault-free
+    /// search hit a limit.
     pub explored_faults: Option<u8>,
     /// Whether the search hit a limit. `ways` may then be incomplete.
     pub hit_limit: bool,
@@ -56,9 +56,9 @@ pub struct SearchOptions {
 }
 
 impl Search {
-    /// Searches the scenarios without faults, then with one more fault at a time, up to `most`. A
-    /// property that is violated without faults is dropped from later rounds, which are many times
-    /// larger.
+    /// Searches the scenarios in rounds: first without faults, then with one more fault in each
+    /// round, up to `most`. Each round is many times larger than the one before. So later rounds
+    /// skip a property that is violated even without faults.
     ///
     /// # Errors
     /// The cluster's settings are invalid.
@@ -88,9 +88,9 @@ impl Search {
         Ok(all)
     }
 
-    /// Searches the models one after another. Once a property is violated in a fault-free run,
-    /// later models do not check it. With [`Aim::Example`], any counterexample is enough to skip
-    /// the property.
+    /// Searches the models one after another. If a property is violated in a fault-free run, it is
+    /// not checked on later models. With [`Aim::Example`], a property is skipped after any
+    /// violation.
     pub fn through(
         worlds: &[ClusterModel],
         asked: &[Property],
@@ -165,9 +165,9 @@ impl Way {
     }
 }
 
-/// Returns a copy of the model in which premature timeouts are the only faults. Timeouts expose
-/// most weaknesses of sloppy quorums, in a much smaller state space. Returns `None` if the model
-/// allows no timeouts, or allows only timeouts already.
+/// Returns a copy of the model in which premature timeouts are the only faults. This model is much
+/// smaller, and still shows most weaknesses of sloppy quorums. Returns `None` if the original model
+/// has no timeouts, or has no other faults.
 fn only_timeouts(world: &ClusterModel) -> Option<ClusterModel> {
     let mut scenario = world.scenario().clone();
     let timeouts = FaultCounts::from_iter([(Fault::Timeout, scenario.faults[Fault::Timeout])]);

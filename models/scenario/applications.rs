@@ -1,5 +1,5 @@
-//! Recognises application patterns, such as shopping carts, in the clients' scripts. A scenario
-//! without `[expect]` then also checks the properties that such an application needs.
+//! Recognises application patterns, such as shopping carts, in the clients' requests. If a scenario
+//! has no `[expect]` table, the properties that such an application needs are checked too.
 
 use super::{Op, Property, Scenario, Step};
 
@@ -16,7 +16,8 @@ impl Scenario {
     }
 }
 
-/// Whether a script gets a key and later puts it, as create-if-absent and compare-and-set do.
+/// Whether a client's steps (`script`) get `key` and later put it, as create-if-absent and
+/// compare-and-set do.
 fn checks_then_writes(script: &[Step], key: &str) -> bool {
     let mut steps = script.iter().filter(|step| step.key == key && step.edit.is_none());
     steps.any(|step| step.op == Op::Get) && steps.any(|step| step.op == Op::Put)

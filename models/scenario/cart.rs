@@ -1,5 +1,5 @@
-//! The steps `add ITEM to KEY` and `remove ITEM from KEY`. Each is a put of the cart that the
-//! client has last read, with one change.
+//! Parses the client steps `add ITEM to KEY` and `remove ITEM from KEY`. Each step takes the
+//! shopping cart that the client read last, changes one item, and puts the cart back.
 
 use super::{MAX_KEY_CHARS, Op, Problem, Property, Scenario, Step};
 use std::fmt;
@@ -21,7 +21,7 @@ impl Edit {
         item
     }
 
-    /// The word between the item and the key.
+    /// Returns the word between the item and the key, as in `add milk to cart`: `to` or `from`.
     pub(super) fn preposition(&self) -> &'static str {
         match self {
             Edit::Add(_) => "to",
@@ -29,7 +29,8 @@ impl Edit {
         }
     }
 
-    /// Reads the words of `step` between `verb` and the key. `None` if the verb is not about carts.
+    /// Parses the part `milk to` of a step such as `add milk to cart`. Returns `None` if `verb` is
+    /// neither `add` nor `remove`.
     pub(super) fn read<'a>(
         step: &str,
         verb: &str,

@@ -13,7 +13,7 @@ pub struct Cluster {
     pub nodes: u8,
     /// N, R, W and the other protocol settings.
     pub settings: Settings,
-    /// Decisions that differ from the safe protocol, to re-create a known bug.
+    /// Switches that deliberately change the protocol, to re-create known bugs.
     pub policy: Policy,
 }
 
@@ -34,14 +34,14 @@ impl Switch {
     }
 }
 
-/// The settings that were added to the file format later, each with the value that older files
-/// *imply*. A setting with this value is left out of content hashes and cluster descriptions. So
-/// the hashes and descriptions of older scenarios do not change.
+/// The settings that older scenario files did not have, each with the value that those files
+/// assume. A setting with this value is omitted from content hashes and cluster descriptions. So
+/// adding the setting did not change the hashes and descriptions of older scenarios.
 const IMPLIED: [(&str, &str); 4] =
     [("handoff", "on"), ("anti-entropy", "off"), ("durability", "durable"), ("reap", "off")];
 
-/// Whether `value` is the value that older scenario files imply for the setting `key`, see
-/// [`IMPLIED`].
+/// Whether `value` is the value that older scenario files, which lacked the setting `key`, assume
+/// for it. See [`IMPLIED`].
 pub(super) fn is_implied(key: &str, value: &Given) -> bool {
     IMPLIED.iter().any(|&(known, implied)| key == known && *value == implied.into())
 }
@@ -74,8 +74,9 @@ impl Cluster {
         )
     }
 
-    /// Returns the end of [`Cluster::line`], such as `, handoff off`. It lists the settings that
-    /// differ from their value in `IMPLIED`, and the enabled museum bugs.
+    /// Returns the last part of the one-line description [`Cluster::line`], such as
+    /// `, handoff off`. It lists the settings that differ from their value in `IMPLIED`, and any
+    /// deliberate bugs that are turned on.
     fn unusual(&self) -> String {
         let settings = self.settings.entries().filter_map(|(setting, value)| {
             let is_known = IMPLIED.iter().any(|(key, _)| *key == setting.key);

@@ -1,5 +1,6 @@
-//! Parses the exhibits of the museum. An exhibit is a known bug, written as a scenario: the safe
-//! protocol satisfies a property, and the same protocol with the changes of `[unsafe]` violates it.
+//! Parses the files in `models/museum/`. Each file (an *exhibit*) describes a known bug as a
+//! scenario. A property holds for the normal protocol, but is violated after the changes in the
+//! file's `[unsafe]` table.
 
 use super::{
     Expectation, Problem, Property, Scenario, ScenarioError,
@@ -9,11 +10,11 @@ use super::{
 use dynamo_protocol::{names, policy::Policy};
 use std::path::Path;
 
-/// The top-level keys that a museum file has in addition to those of a scenario file. A museum file
-/// has no `expect` key.
+/// The extra top-level keys of a file that describes a known bug (`models/museum/`). Such a file
+/// has the keys of a scenario file too, except `expect`.
 pub(super) const KEYS: &[&str] = &["exhibit", "unsafe"];
-/// The keys of `[exhibit]` for a bug that a scenario shows. `CASES_KEYS` has the keys for a bug
-/// that is shown by enumerating small cases.
+/// The keys of the `[exhibit]` table, for a known bug that a scenario demonstrates. A bug that is
+/// demonstrated by trying all small inputs uses `CASES_KEYS` instead.
 pub(super) const WORLD_KEYS: &[&str] = &["bug", "source", "property", "within"];
 pub(super) const CASES_KEYS: &[&str] = &["bug", "source", "enumeration"];
 
@@ -28,15 +29,16 @@ pub struct Exhibit {
     /// Where the bug was reported: an issue, an article, a section of the paper.
     pub source: String,
     pub property: Property,
-    /// The maximum length of the counterexample, counting client operations, faults and background
-    /// exchanges.
+    /// The maximum length of the counterexample. Only client operations, faults and background
+    /// repairs count.
     pub within: usize,
     pub changes: Vec<(String, String)>,
     pub safe: Scenario,
     pub broken: Scenario,
 }
 
-/// A known bug of a single rule, shown by enumerating all small cases.
+/// A known bug in one rule, such as a placement rule. It is demonstrated by trying the rule on all
+/// small inputs.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Enumerated {
@@ -66,7 +68,8 @@ impl Museum {
         Ok(museum)
     }
 
-    /// Parses one exhibit and adds it. `file` is the file name for error messages.
+    /// Parses the file of one known bug, and adds the bug to this collection. `file` is the file
+    /// name for error messages.
     pub fn add(&mut self, text: &str, file: &str) -> Result<(), ScenarioError> {
         parse::document(text, file, |root| {
             let about = root.required_table("[exhibit]")?;

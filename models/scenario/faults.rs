@@ -2,14 +2,16 @@
 //!
 //! To add a kind of fault:
 //! 1. Add a variant to [`Fault`]. The compiler asks for its names in [`Fault::words`].
-//! 2. Add an [`Action`](crate::world::Action), and its `Kind` with `Kind::fault`. Follow the
-//!    compiler to what the action does and says.
-//! 3. Offer the action while its budget lasts: in `node_actions` (`world/faults.rs`) or
-//!    `network_actions`.
-//! 4. Offer it in `world/packed/abstraction/steps.rs` as well, or let `Abstraction::refusal` name
-//!    it.
-//! 5. Write a scenario with it. The test `every_fault_is_an_action` names a fault that no action
-//!    commits; `coverage_adds_up_and_keeps_to_the_budgets` names an action that no scenario takes.
+//! 2. Add an [`Action`](crate::world::Action) and its `Kind`, and map the kind to the fault in
+//!    `Kind::fault`. Compile errors then show where to add the action's effect and its text.
+//! 3. Make the action possible while the fault's budget is not used up. Do this in `node_actions`
+//!    (`world/faults.rs`) or in `network_actions`.
+//! 4. Add the action to the over-approximating model too
+//!    (`world/packed/abstraction/steps.rs`), or make `Abstraction::refusal` reject scenarios with
+//!    this fault.
+//! 5. Write a scenario with the fault. The test `every_fault_is_an_action` reports a fault that has
+//!    no action. The test `coverage_adds_up_and_keeps_to_the_budgets` reports an action that occurs
+//!    in no scenario.
 
 use super::zones::{self, ZoneFaults};
 use super::{Cluster, MAX_BUDGET, Problem};
@@ -57,9 +59,9 @@ named! {
 /// The names of a kind of fault in files, tables and sentences.
 #[doc(hidden)]
 pub struct Words {
-    /// The key of its budget in `[faults]` and `--faults`.
+    /// The name under which `[faults]` and `--faults` set the limit for this kind of fault.
     pub budget: &'static str,
-    /// Its abbreviation in the table of theorems.
+    /// The letter for this kind of fault in the output of `dynamo theorems`.
     pub letter: char,
     pub one: &'static str,
     pub many: &'static str,
@@ -104,7 +106,8 @@ impl Fault {
         Words { budget, letter, one, many }
     }
 
-    /// The key of its budget in `[faults]` and `--faults`, such as `disk-losses`.
+    /// Returns the name under which `[faults]` and `--faults` set the limit for this kind of fault,
+    /// such as `disk-losses`.
     pub const fn budget(self) -> &'static str {
         self.words().budget
     }
@@ -115,9 +118,9 @@ impl Fault {
         text == self.name() || text == self.budget()
     }
 
-    /// Whether a scenario's content hash includes this fault's budget even when it is 0. This must
-    /// be false for any new kind of fault. Otherwise the hashes of existing scenarios would change,
-    /// and saved traces, which identify their scenario by its hash, would no longer match.
+    /// Whether a scenario's content hash includes this fault's budget even if the budget is 0.
+    /// Return false for every new kind of fault. Otherwise the hashes of existing scenarios change,
+    /// and saved traces no longer match their scenarios.
     pub(super) const fn is_always_printed(self) -> bool {
         matches!(self, Fault::Crash | Fault::Drop | Fault::Duplicate | Fault::Timeout)
     }
@@ -142,7 +145,8 @@ pub(super) const KEYS: &[&str] = &{
     keys
 };
 
-/// A number for each kind of fault: the budgets of a scenario, or the faults that a run has spent.
+/// A count for each kind of fault. It is used both for a scenario's limits (budgets), and for the
+/// faults that have happened in a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FaultCounts([u8; Fault::ALL.len()]);
 
@@ -231,19 +235,19 @@ pub struct Faults {
     /// The maximum number of faults of all kinds together. `None` means that only `budgets`
     /// applies.
     pub total: Option<u8>,
-    /// Whether a crash rolls the disk back to an arbitrary earlier state, like restoring a backup.
-    /// The node is told so, and starts a new incarnation. This changes what a crash does; it has no
-    /// budget of its own.
+    /// If true, a crash rolls the disk back to an arbitrary earlier state, like restoring a backup.
+    /// The node is told about the restore, and takes a new identity (incarnation). A restore counts
+    /// as a crash, so it has no separate budget.
     pub restored_disks: bool,
-    /// Used only with `restored_disks`. If true, the node is not told that its disk was restored,
-    /// and must find out from its neighbours. The restored backup then dates from the creation of
-    /// the cluster, or from a `flush` step of the setup.
+    /// If true, the node is not told that its disk was restored, and must find out from its
+    /// neighbours. The backup is then the disk as it was when the cluster was created, or at a
+    /// `flush` step of the setup. Has an effect only if `restored_disks` is set.
     pub unnoticed: bool,
     /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
-    /// Whether partitions and disk losses are restricted by zone: cuts only between zones, and
-    /// losses only in one zone.
+    /// Optionally restricts faults by zone, so that partitions only separate whole zones, or only
+    /// one zone loses disks.
     pub zones: ZoneFaults,
 }
 

@@ -1,4 +1,4 @@
-//! The words at the end of a step: a consistency level and a kind of quorum, as in
+//! Parses the optional end of a client step: its consistency level and its kind of quorum, as in
 //! `get k@0 r=quorum pr=1 sloppy`.
 
 use super::table::Table;
@@ -6,7 +6,8 @@ use super::{Move, Op, Problem, Quorum, Scenario, ScenarioError, Step};
 use dynamo_protocol::level::Level;
 use std::fmt;
 
-/// Parses the words after the key. `step` is the whole text, for error messages.
+/// Parses the consistency level and the kind of quorum that may follow the key in a client step.
+/// `step` is the whole text, for error messages.
 pub(super) fn read<'t>(
     step: &str,
     op: Op,
@@ -34,8 +35,8 @@ pub(super) fn read<'t>(
     Ok(Quorum::of_request(kind, level))
 }
 
-/// Extends the error for an unknown word after the key of a write. The author probably meant the
-/// word as a value, so the message says that a write takes no value here.
+/// Improves the error for an unknown word in a step such as `put k milk`. The user probably meant
+/// the word as a value, so the message explains that puts in scenarios have no explicit value.
 fn no_value(op: Op, Problem { message, help }: Problem) -> Problem {
     match op {
         Op::Get => Problem { message, help },
@@ -43,15 +44,16 @@ fn no_value(op: Op, Problem { message, help }: Problem) -> Problem {
     }
 }
 
-/// Prints the words after the key, each with a space before it.
+/// Prints the step's consistency level and kind of quorum, if it has them. Each word is preceded by
+/// a space.
 pub(super) fn write(f: &mut fmt::Formatter<'_>, step: &Step) -> fmt::Result {
     f.write_str(&step.level().unwrap_or_default().words(step.is_put()))?;
     step.quorum.and_then(Quorum::kind).iter().try_for_each(|kind| write!(f, " {kind}"))
 }
 
-/// Rejects a scenario if a step's consistency level needs more replicas than the largest N that the
-/// cluster ever has. Nodes would always refuse that request, so properties about its answer would
-/// hold vacuously.
+/// Rejects a scenario in which a request's consistency level needs more than N replicas. If N
+/// changes during the run, its largest value is used. Nodes would always refuse such a request, so
+/// properties about its answer would hold vacuously.
 pub(super) fn check(root: &Table<'_>, scenario: &Scenario) -> Result<(), ScenarioError> {
     let orders = scenario.membership.iter().flat_map(|it| it.operators.iter().flatten());
     let later = orders.flat_map(|order| &order.what).filter_map(|part| match part {
@@ -80,15 +82,15 @@ impl Scenario {
         self.clients.iter().flatten().filter_map(Step::level)
     }
 
-    /// Returns the quorum of the probe request with which the checker tests `available-*`. A
-    /// probing put uses the quorum of the scenario's first put that has a consistency level. A
-    /// probing get does the same with gets. Returns `None` if there is no such step.
+    /// Returns the quorum for the extra request with which the checker tests availability. An extra
+    /// put copies the quorum of the scenario's first put that has a consistency level. An extra get
+    /// copies it from the first such get. Returns `None` if there is no such step.
     pub(crate) fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum
     }
 
-    /// Whether a level or a fault refers to zones.
+    /// Whether the scenario has a consistency level or a fault that depends on zones.
     pub(crate) fn refers_to_zones(&self) -> bool {
         self.faults.zones != Default::default() || self.levels().any(Level::has_zones)
     }

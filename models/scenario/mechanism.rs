@@ -1,12 +1,13 @@
-//! The protocol mechanisms that a scenario can require in `reaches`. They guard against vacuous
-//! results: `holds` means little if no run exercised the mechanism in question.
+//! The protocol mechanisms, such as read repair, that a scenario can list in `reaches`. The check
+//! then requires some run to use each of them. This prevents vacuous results, where a property
+//! holds only because the mechanism never ran.
 //!
 //! To add a mechanism:
 //! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it
 //!    out.
-//! 2. Let the core note it (`Note` in `src/protocol/door.rs`). Follow the compiler to `reached` in
-//!    `world/space.rs`, which maps notes to mechanisms.
-//! 3. Demand it with `reaches` in two scenarios: a test names every mechanism that fewer demand.
+//! 2. Make the protocol code report the mechanism (`Note` in `src/protocol/door.rs`). A compile
+//!    error then leads to `reached` in `world/space.rs`, which maps notes to mechanisms.
+//! 3. List the mechanism in `reaches` in at least two scenarios. A test checks this.
 //! 4. Add its row to the table in `docs/scenarios.md`.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
@@ -76,7 +77,7 @@ const _: () = assert!(Mechanism::ALL.len() <= 32);
 type RuledOut = (&'static str, &'static str);
 
 impl Mechanism {
-    /// One sentence that says what has happened when the mechanism is reached.
+    /// Returns one sentence that describes this mechanism, such as "A put made siblings."
     pub const fn meaning(self) -> &'static str {
         Mechanism::NAMES[self as usize].1
     }

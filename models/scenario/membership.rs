@@ -1,6 +1,7 @@
-//! Membership changes in a scenario: the founding members, and the orders that operators give. An
-//! order is `down NODE@CONTACT`, `up NODE@CONTACT`, `abort@CONTACT`, or one or more of `join NODE`,
-//! `leave NODE`, `replace OLD NEW` and `replication N R W`, followed by `@CONTACT`.
+//! Membership changes in a scenario: the initial members, and the commands (*orders*) that
+//! operators give. An order is `down NODE@CONTACT`, `up NODE@CONTACT` or `abort@CONTACT`. An order
+//! can also combine `join NODE`, `leave NODE`, `replace OLD NEW` and `replication N R W`, followed
+//! by `@CONTACT`.
 
 use super::Problem;
 use dynamo_protocol::ring::Replication;
@@ -12,7 +13,8 @@ pub const MAX_OPERATORS: usize = 3;
 /// The `[membership]` table of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Membership {
-    /// The number of founding members. They are the first nodes of the cluster.
+    /// The number of nodes that are members at the start. These are the nodes with the lowest
+    /// numbers.
     pub founders: u8,
     /// The list of commands of each operator. An operator gives the next command only after the
     /// cluster has accepted the previous one.
@@ -28,7 +30,7 @@ pub struct Gossip(pub u8, pub u8);
 /// One command of an operator, such as `join 3@0`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Order {
-    /// The changes that it asks for.
+    /// The membership changes that this command asks for.
     pub what: Vec<Move>,
     /// The node that receives the order.
     pub contact: u8,
@@ -43,19 +45,19 @@ pub enum Move {
     Leave(u8),
     /// The first node leaves and the second takes its place.
     Replace(u8, u8),
-    /// The node is declared down, so the layout change in progress does not wait for it.
+    /// Declares the node down, so that the current membership change continues without it.
     Down(u8),
-    /// The node is declared up again, so the layout change in progress waits for it.
+    /// Declares the node up again, so that the current membership change waits for it.
     Up(u8),
-    /// The change in progress is withdrawn.
+    /// Cancels the membership change that is in progress.
     Abort,
-    /// The cluster gets these N, R and W.
+    /// Changes the cluster's N, R and W to these values.
     Replication(Replication),
 }
 
 impl Move {
-    /// Whether this command helps to define a new layout. False for `down`, `up` and `abort`,
-    /// because they act on a layout change that is already in progress.
+    /// Whether this command is part of the plan for a new membership change. False for `down`, `up`
+    /// and `abort`, because they act on a change that is already in progress.
     pub fn is_planned(&self) -> bool {
         matches!(self, Move::Join(_) | Move::Leave(_) | Move::Replace(..) | Move::Replication(_))
     }
@@ -66,8 +68,8 @@ impl Order {
         let named = self.what.iter().flat_map(|part| match *part {
             Move::Join(node) | Move::Leave(node) | Move::Down(node) | Move::Up(node) => vec![node],
             Move::Replace(old, new) => vec![old, new],
-            // A replication factor of N needs the nodes 0 to N-1 to exist. So this command counts
-            // as naming node N-1.
+            // A replication factor of N requires the nodes 0 to N-1 to exist. Return node N-1, so
+            // that the caller checks that it exists.
             Move::Replication(Replication { n, .. }) => vec![n.saturating_sub(1)],
             Move::Abort => vec![],
         });

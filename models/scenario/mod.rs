@@ -115,7 +115,7 @@ pub const FORMAT: u8 = 1;
 pub const MAX_NODES: u8 = 7;
 /// The maximum number of clients.
 pub const MAX_CLIENTS: usize = 4;
-/// The maximum number of steps in one client's script.
+/// The maximum number of requests that one client can make.
 pub const MAX_STEPS: usize = 8;
 const _: () = assert!(MAX_CLIENTS * MAX_STEPS <= dynamo_judge::small::MAX_PUTS);
 /// The largest budget of one kind of fault.
@@ -178,11 +178,12 @@ named! {
 pub struct Scenario {
     /// One line that says what the scenario is about.
     pub title: String,
-    /// How the clients' scripts interleave.
+    /// Whether the clients run concurrently, or one after another.
     pub schedule: Schedule,
     /// Whether `dynamo check` includes the scenario by default.
     pub tier: Tier,
-    /// The sizes of pages, batches and Merkle leaves.
+    /// How many items fit into one page of a data transfer, one batch of background work, and one
+    /// leaf of a Merkle tree.
     pub batches: Batches,
     /// How clients merge concurrent versions (siblings) of a shopping cart.
     pub cart: Merge,
@@ -190,7 +191,8 @@ pub struct Scenario {
     /// are down for [`Property::AvailableWrites`] and [`Property::AvailableReads`]. At most
     /// `cluster.nodes`. If the nodes have zones, it counts zones.
     pub f: u8,
-    /// A free-text note, usually on what the scenario fixes to keep the state space small, and why.
+    /// A free-text note. It usually explains which choices the scenario fixes to keep the state
+    /// space small.
     pub note: Option<String>,
     /// The number of nodes and their settings.
     pub cluster: Cluster,
@@ -198,35 +200,39 @@ pub struct Scenario {
     pub placement: Placement,
     /// Steps that run in this fixed order before the search begins.
     pub setup: Vec<SetupStep>,
-    /// The script of each client. No script is empty.
+    /// For each client, the requests that it makes, in order (its *script*). Every client has at
+    /// least one request.
     pub clients: Vec<Vec<Step>>,
-    /// Writes that were made before the search begins. They are the first steps of their clients'
-    /// scripts.
+    /// Writes that have already happened when the search begins. Each must also be listed in
+    /// `clients`, before the other steps of its client.
     pub past: Vec<PastWrite>,
-    /// The founding members and the operators' membership changes. With `None`, all nodes are
-    /// members and stay members.
+    /// The initial members, and the membership changes that operators make. If `None`, all nodes
+    /// are members for the whole run.
     pub membership: Option<Membership>,
     /// The fault budgets.
     pub faults: Faults,
     /// The data that expires.
     pub expiry: Expiry,
-    /// The protocol mechanisms that some run must exercise, so that a `holds` verdict is not
-    /// vacuous. Sorted as in [`Mechanism::ALL`], without duplicates.
+    /// The protocol mechanisms, such as read repair, that must each occur in some run. This
+    /// prevents a vacuous `holds` verdict. The list is sorted as in [`Mechanism::ALL`], and has no
+    /// duplicates.
     pub reaches: Vec<Mechanism>,
-    /// The properties to check, sorted as in [`Property::ALL`], each with the expected verdict.
-    /// Without `[expect]` in the file: all properties, with no expectation.
+    /// The properties to check, each with its expected verdict, in the order of [`Property::ALL`].
+    /// If the file has no `[expect]` table, the usual properties are listed, without expected
+    /// verdicts.
     pub expect: Vec<(Property, Option<Expectation>)>,
 }
 
 impl Scenario {
-    /// Whether the exploration begins with a cluster that was just founded and holds nothing.
+    /// Whether the search starts from a new, empty cluster: the scenario has no `setup` and no
+    /// `[past]`.
     #[doc(hidden)]
     pub fn begins_empty(&self) -> bool {
         self.setup.is_empty() && self.past.is_empty()
     }
 
-    /// Whether any request may use a sloppy quorum. This includes the reads that the checker adds
-    /// after the scripts, which use the cluster's kind of quorum.
+    /// Whether any request may use a sloppy quorum. This includes the extra reads that the checker
+    /// adds at the end of a run, which use the cluster's default quorum.
     #[doc(hidden)]
     pub fn asks_sloppily(&self) -> bool {
         let mut steps = self.clients.iter().flatten();
@@ -307,9 +313,9 @@ impl Scenario {
     }
 
     /// Returns the scenario's BLAKE3 hash in hexadecimal. Saved traces identify their scenario by
-    /// this hash, so it must not change when a comment is reworded or the file format gains a key.
-    /// The hashed text is therefore [`Self::to_toml`] without comments. A key that was added to the
-    /// format later is also left out, if its value is the one that older files imply.
+    /// this hash, so the hash must stay stable. It is computed from [`Self::to_toml`] without
+    /// comments. Settings that older files lacked are omitted too, if they have the value that
+    /// those files assume.
     pub fn content_hash(&self) -> String {
         blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }
@@ -330,7 +336,8 @@ impl Scenario {
         keys
     }
 
-    /// All puts, blind puts and deletes in script order, each with the value that it writes.
+    /// Returns all puts, blind puts and deletes, ordered by client and then by step. Each includes
+    /// the number of the value that it writes.
     pub fn puts(&self) -> Vec<Put<'_>> {
         let steps = self.clients.iter().enumerate().flat_map(|(client, script)| {
             let steps = script.iter().enumerate();
@@ -342,13 +349,13 @@ impl Scenario {
             .collect()
     }
 
-    /// The scenario of `dynamo check --n 3 --r 2 --w 2`: one client writes a key and reads it,
-    /// while another one reads it twice. The scenario lists the usual properties that its runs
-    /// could violate, and expects no verdicts.
+    /// Builds the scenario that `dynamo check --n 3 --r 2 --w 2` uses. One client writes a key and
+    /// reads it, while a second client reads it twice. The scenario lists the usual properties that
+    /// it could violate, without expected verdicts.
     ///
-    /// The reader first asks the put's coordinator, which is the first node to have the value. Its
-    /// second get may go to any node, so the search finds every stale copy. All other requests go
-    /// to fixed nodes, to keep the state space small.
+    /// The second client first asks the put's coordinator, which is the first node to store the
+    /// value. Its next get may go to any node, so the search finds every stale copy. All other
+    /// requests go to fixed nodes, to keep the state space small.
     ///
     /// Properties that [need several writes](Scenario::needs_writes) are left out.
     pub fn standard(cluster: Cluster, faults: Faults) -> Self {
@@ -385,7 +392,8 @@ impl Scenario {
         Property::ALL.iter().copied().filter(is_asked).map(|property| (property, None)).collect()
     }
 
-    /// Whether a property needs several writes to be violated, and so holds trivially with one.
+    /// Whether a violation of `property` needs at least two writes. Such a property holds trivially
+    /// in a scenario with one write.
     #[doc(hidden)]
     pub fn needs_writes(property: Property, versioning: Versioning) -> bool {
         match property {

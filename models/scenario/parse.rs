@@ -67,8 +67,8 @@ pub(super) fn document<T>(
 }
 
 /// Builds a scenario from a file's root table. The optional table `above` overrides the file's
-/// settings and `[policy]` choices. The museum of known bugs passes its `[unsafe]` table there, to
-/// turn a bug on.
+/// settings and `[policy]` choices. Files that describe a known bug pass their `[unsafe]` table as
+/// `above`, to turn the bug on.
 pub(super) fn of_root<'t>(
     root: &Table<'t>,
     above: Option<&Table<'t>>,
@@ -301,8 +301,8 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
     Ok(faults)
 }
 
-/// Parses `reaches`. It is validated against `scenario`, whose settings and faults must already be
-/// set.
+/// Parses `reaches`, the list of mechanisms that some run must use. Checks that `scenario` allows
+/// each mechanism, so the scenario's settings and faults must already be set.
 fn reaches(root: &Table<'_>, scenario: &Scenario) -> Result<Vec<Mechanism>, ScenarioError> {
     let check = |mechanism: &Mechanism, before: &[Mechanism]| {
         mechanism.check(scenario)?;

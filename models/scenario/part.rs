@@ -43,9 +43,9 @@ named! {
 }
 
 impl Scenario {
-    /// Returns all parts that can be left out of the scenario. A fault is listed once for each unit
-    /// of its budget. One client step is never listed, so that it always remains: the first write,
-    /// or the first step if there is no write.
+    /// Returns all parts that can be removed from the scenario. A kind of fault with a budget of 2
+    /// is listed twice. The first write is not listed, so that one client step always remains. If
+    /// there is no write, the first step remains instead.
     ///
     /// The list is empty if the scenario has a `setup` or a `[past]`, because those may depend on
     /// any part.
@@ -112,8 +112,8 @@ impl Scenario {
             let (client, index) = (client as u8, index as u8);
             !parts.contains(&Part::Client(client)) && !parts.contains(&Part::Step(client, index))
         };
-        // The step numbers in `parts` refer to the original scenario, so `index` also counts the
-        // steps that are removed.
+        // `parts` identifies steps by their position in the original scenario. So `index` must
+        // count the removed steps too.
         for (client, steps) in smaller.clients.iter_mut().enumerate() {
             let mut index = 0..;
             steps.retain(|_| index.next().is_some_and(|index| is_left(client, index)));

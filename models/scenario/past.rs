@@ -17,9 +17,9 @@
 //! | `on 0 1` | these owners hold it, or a version that has replaced it |
 //! | `hint 3-2` | node 3 keeps it as a hint for node 2 |
 //!
-//! Past writes must be the first steps in their clients' scripts. When the search begins, no
-//! request is pending and no message is in flight. Under last-writer-wins, each past write has a
-//! later timestamp than the writes listed before it.
+//! A client's past writes must come before its other steps. When the search begins, no request is
+//! pending and no message is in flight. Under last-writer-wins, each past write has a later
+//! timestamp than the writes listed before it.
 
 use super::table::Table;
 use super::{Problem, Scenario, ScenarioError, Versioning};
@@ -35,12 +35,13 @@ pub struct PastWrite {
     pub value: u8,
     /// The value numbers of the earlier writes that this write has replaced.
     pub over: Vec<u8>,
-    /// Whether the client got no answer. The write may then be lost without violating a property.
+    /// True if the client got no answer. The write was then never acknowledged, so losing it
+    /// violates no property.
     pub unanswered: bool,
     /// The owners that hold this write, or a version that has replaced it.
     pub on: Vec<u8>,
-    /// The hints that hold this write, as pairs of the fallback that stores the hint and the owner
-    /// that it is for.
+    /// The hints that contain this write. Each pair is (node that stores the hint, owner to which
+    /// it must be delivered).
     pub hints: Vec<(u8, u8)>,
 }
 
@@ -123,9 +124,8 @@ fn check(write: &PastWrite, before: &[PastWrite], scenario: &Scenario) -> Result
         let help = "number the puts and deletes of all scripts from v1";
         return wrong(format!("no client writes v{}", write.value), help);
     };
-    // In a client's script, the writes listed in `[past]` must come before all other steps. Even a
-    // get may not come earlier: a later put could need the context that this get returned, and
-    // `[past]` cannot express contexts.
+    // A client's `[past]` writes must come before all its other steps, including gets. A later put
+    // could need the context that an earlier get returned, and `[past]` cannot express contexts.
     let of_client = before
         .iter()
         .filter(|other| puts.iter().any(|it| it.value == other.value && it.client == put.client));

@@ -9,8 +9,8 @@ use std::fmt::Write;
 struct Line {
     text: String,
     comment: String,
-    /// Whether the content hash omits this line. True if the key was added to the file format
-    /// later, and its value is the one that older files imply.
+    /// Whether the content hash omits this line. It does so for a setting that older files lacked,
+    /// if the setting has the value that those files assume.
     implied: bool,
 }
 
@@ -19,8 +19,8 @@ pub(super) enum Style {
     /// Comments, aligned within each block.
     Commented,
     Bare,
-    /// The text from which the content hash is computed. It omits comments, and the lines marked as
-    /// `Line::implied`.
+    /// The text from which the content hash is computed. It omits comments, and each line whose
+    /// `implied` flag is set.
     Hashed,
 }
 
@@ -200,8 +200,8 @@ fn expiry(scenario: &Scenario) -> Vec<Line> {
     under(line("[expiry]", "dropped after a time, in the model only"), keys)
 }
 
-/// Returns the lines of the `[expect]` table. Returns no lines if the scenario expects no verdict.
-/// A file without that table asks for all properties to be checked.
+/// Returns the lines of the `[expect]` table, or no lines if the scenario expects no verdict. A
+/// file without this table gets the default list of properties.
 fn expect(scenario: &Scenario) -> Vec<Line> {
     let expected = scenario.expect.iter().filter_map(|&(property, verdict)| {
         let text = format!("{property} = \"{}\"", verdict?);

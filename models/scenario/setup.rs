@@ -1,4 +1,4 @@
-//! The setup: a fixed schedule that runs before the exploration begins, such as
+//! A scenario's `setup`: a fixed sequence of steps that runs before the search begins, such as
 //! `["order 0", "moving"]`.
 //!
 //! | step | what happens |
@@ -13,11 +13,13 @@
 //! | `deliver 2`, `deliver 2-0` | a late message reaches node 2 (see below) |
 //! | `moving`, `reading`, `settled` | nodes gossip and fetch until the layout's change has come so far |
 //!
-//! Only the remaining steps of the clients are explored. There is no final read.
+//! The search explores only the client steps that remain after the setup. The checker's extra read
+//! at the end of a run is omitted.
 //!
-//! After each step all messages arrive, and a request that no node can answer any more times out.
-//! With `call 0 late 2` the messages that this step sends to node 2 are still in flight when the
-//! exploration begins; with `call 0 late 2 3` also those to node 3.
+//! After each setup step, all messages are delivered, and requests that can no longer be answered
+//! time out. The word `late` delays messages. After `call 0 late 2`, this step's messages to node 2
+//! are still in flight when the search begins. `call 0 late 2 3` also delays the messages to node
+//! 3.
 
 use super::table::Table;
 use super::{MAX_NODES, Problem, ScenarioError};
@@ -43,7 +45,7 @@ pub enum SetupStep {
         /// now, and are still in flight when the search begins.
         late: Vec<u8>,
     },
-    /// Runs a layout change until all members are in this phase.
+    /// Lets a membership change proceed until all members are in this phase of the change.
     Until(Phase),
 }
 

@@ -20,7 +20,7 @@ named! {
     }
 }
 
-/// One step of a client's script, such as `put k@0`.
+/// One request of a client in a scenario, such as `put k@0`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Step {
     /// The operation.
@@ -102,15 +102,15 @@ impl FromStr for Step {
     }
 }
 
-/// A write in a scenario's scripts, see [`Scenario::puts`](super::Scenario::puts).
+/// A put or delete of one of the scenario's clients. See [`Scenario::puts`](super::Scenario::puts).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Put<'s> {
-    /// The number of the value, from 1, in script order: the puts of client 0 come first. A
-    /// delete's tombstone has a number too. Displayed as `v1`, `v2` and so on.
+    /// The number of the written value, displayed as `v1`, `v2` and so on. Writes are numbered from
+    /// 1, by client and then by step. Deletes get a number too.
     pub value: u8,
     /// The client's index.
     pub client: usize,
-    /// The index of the step in the client's script.
+    /// The position of this write among its client's steps, from 0.
     pub index: usize,
     /// The step itself.
     pub step: &'s Step,

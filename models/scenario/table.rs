@@ -19,8 +19,8 @@ pub(super) struct Source<'t> {
 }
 
 impl<'t> Source<'t> {
-    /// An error at the byte `offset` of the text. If the offset is at the end of the file, the
-    /// error gets the last line with text.
+    /// Builds an error for the line that contains the byte `offset`. If the offset is at the end of
+    /// the file, uses the last non-empty line.
     pub(super) fn problem_at(self, offset: usize, problem: Problem) -> ScenarioError {
         let end = offset.min(self.text.trim_end().len());
         let before = &self.text.as_bytes()[..end];
@@ -114,12 +114,12 @@ impl<'t> Table<'t> {
         Table { above: above.map(|table| table.entries), ..self }
     }
 
-    /// An error that concerns the whole table. It gets the line of the table's header.
+    /// Builds an error about the whole table. The error points to the line of the table's header.
     pub(super) fn problem(&self, problem: Problem) -> ScenarioError {
         self.source.problem_at(self.offset, problem)
     }
 
-    /// An error that concerns the value of `key`. It gets the line of the value.
+    /// Builds an error about the value of `key`. The error points to the line of that value.
     pub(super) fn problem_with(&self, key: &str, problem: Problem) -> ScenarioError {
         let offset = self.get(key).map_or(self.offset, |value| value.span().start);
         self.source.problem_at(offset, problem)
@@ -153,7 +153,8 @@ impl<'t> Table<'t> {
         self.above.and_then(|above| above.get(key)).or_else(|| self.entries.get(key))
     }
 
-    /// The value of `key`, which must be present. `example` shows in the error how to write it.
+    /// Returns the value of `key`. If the key is missing, returns an error that suggests adding
+    /// `example`.
     pub(super) fn required(
         &self,
         key: &str,
@@ -233,7 +234,8 @@ impl<'t> Table<'t> {
         self.get(key).map(|value| self.source.text(key, value)).transpose()
     }
 
-    /// The string under `key`, which must be present. `example` shows in the error how to write it.
+    /// Returns the string value of `key`. If the key is missing, returns an error that suggests
+    /// adding `example`.
     pub(super) fn required_string(
         &self,
         key: &str,
@@ -242,7 +244,8 @@ impl<'t> Table<'t> {
         self.source.text(key, self.required(key, example)?)
     }
 
-    /// The enum value named under `key`, or the default.
+    /// Parses the string value of `key` as an enum variant. Returns `default` if the key is
+    /// missing.
     pub(super) fn name_or<T: FromStr<Err = Problem>>(
         &self,
         key: &str,

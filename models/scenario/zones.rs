@@ -1,7 +1,8 @@
 //! Faults of whole zones: the keys `zone-cuts` and `zone-loss` in `[faults]`.
 //!
-//! Neither is a new action of the model. A cut is a partition that splits no zone. A zone is lost
-//! when its nodes lose their disks, in any order and with any steps in between.
+//! Neither key adds an action to the model. `zone-cuts` allows network partitions that only
+//! separate whole zones. `zone-loss` lets the nodes of one zone lose their disks, in any order and
+//! with any steps in between.
 
 use super::table::Table;
 use super::{Fault, MAX_BUDGET, Placement, Problem, Scenario, ScenarioError};
@@ -11,7 +12,7 @@ use dynamo_protocol::names::unknown;
 pub(super) const CUTS: &str = "zone-cuts";
 pub(super) const LOSS: &str = "zone-loss";
 
-/// Restricts partitions and disk losses to follow the cluster's zones.
+/// Restricts network partitions to the borders between zones, and disk losses to one zone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ZoneFaults {
     /// If true, a network partition may only cut between zones, and never splits a zone.

@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub use dynamo_engine::{fingerprint, long_fingerprint};
 
-/// A shared value that caches its 128-bit hash. Equality compares the values, not only the hashes,
-/// so a hash collision never makes two different values equal. A mutable borrow copies the value if
-/// it is shared, and resets the hash.
+/// A shared value that caches its 128-bit hash. Equality compares the values themselves, so a hash
+/// collision never makes two different values equal. Borrowing the value mutably resets the hash,
+/// and first copies the value if it is shared.
 pub struct Hashed<T>(Arc<Content<T>>);
 
 struct Content<T> {
@@ -124,8 +124,8 @@ impl<T: Hash> Hash for Hashed<T> {
     }
 }
 
-/// Combines hashes and small numbers into a hash for a table. It is weak: use it only where the
-/// table also compares the full keys.
+/// Combines hashes and small numbers into one hash. The function is weak, so use it only for hash
+/// tables that also compare the full keys.
 pub(crate) fn mixed(parts: impl IntoIterator<Item = u64>) -> u64 {
     let mix =
         |sum: u64, part: u64| (sum.rotate_left(23) ^ part).wrapping_mul(0x9e37_79b9_7f4a_7c15);

@@ -1,11 +1,11 @@
 //! Enumerates the *placements* of a scenario's keys. A placement is a preference list that a key
 //! can have, depending on its position on the ring. Symmetric lists count once.
 //!
-//! Without zones and weights all nodes are interchangeable, and they are numbered along the first
-//! key's preference list. With zones or weights a verdict can depend on where the key lies on the
-//! ring. So the scenario is checked once for each placement, with its key `k` replaced by a key
-//! such as `k~7` that hashes there. The result is an ordinary scenario whose traces replay. A key
-//! with a `~` is not moved again.
+//! Without zones and weights, all nodes are interchangeable, so one placement is enough. With zones
+//! or weights, a verdict can depend on the key's position on the ring. The scenario is then checked
+//! once for each placement. To move the key `k`, it is renamed to a key such as `k~7` that hashes
+//! to the new position. The result is an ordinary scenario, so its traces can be replayed. A key
+//! whose name already has such a suffix is not moved.
 //!
 //! Two preference lists count as the same placement if renaming the nodes turns one into the other.
 //! The renaming must not change nodes that the scenario refers to by number. For `durable-f` and
@@ -22,12 +22,14 @@ use std::collections::BTreeSet;
 /// preference list. A list that covers only a tiny part of the ring may be missed.
 const MAX_KEYS_TRIED: u32 = 1 << 22;
 
-/// The scenarios that together cover all placements.
+/// Copies of a scenario that together try each distinct position of its keys on the ring (each
+/// *placement*).
 pub(crate) struct Placements {
-    /// One scenario for each placement, starting with the original scenario. Each later scenario
-    /// checks only the properties whose verdict its placement could change.
+    /// One scenario for each position of the keys on the ring, starting with the original scenario.
+    /// The later scenarios check only the properties that the position could affect.
     pub(crate) scenarios: Vec<Scenario>,
-    /// The number of placements for which no key was found.
+    /// The number of ring positions that were skipped, because no key name was found that hashes to
+    /// them.
     pub(crate) missed: usize,
 }
 
@@ -49,8 +51,8 @@ impl Placements {
         Ok(all)
     }
 
-    /// Adds a scenario for each further placement of `key` on the ring. The key is renamed (`k~7`),
-    /// so that it hashes to that placement.
+    /// Adds a scenario for each other distinct position of `key` on the ring. Each scenario renames
+    /// the key, for example to `k~7`, so that it hashes to that position.
     fn add(&mut self, scenario: &Scenario, ring: &Ring, key: &str) {
         let has_zones = scenario.expect.iter().any(|(property, _)| counts_zones(*property));
         let shapes = ring.ranges().map(|(_, list)| shape(scenario, list, has_zones));
@@ -68,8 +70,8 @@ impl Placements {
             let is_new = without_zones.insert(shape(scenario, ring.preference_list(&bytes), false));
             let mut moved = moved(scenario, key, &name);
             moved.expect.retain(|(property, _)| is_new || counts_zones(*property));
-            // Skip a placement that contradicts the scenario's `[past]` or `setup`, which fix the
-            // nodes that hold copies.
+            // Skip this ring position if the scenario's `[past]` or `setup` is impossible there.
+            // Both can require copies on particular nodes.
             if name != key && (scenario.begins_empty() || ClusterModel::new(&moved).is_ok()) {
                 self.scenarios.push(moved);
             }
@@ -81,7 +83,8 @@ impl Placements {
     }
 }
 
-/// A key without its placement suffix, such as `~7`.
+/// Removes a suffix such as `~7` from a key. Such a suffix only moves the key to another position
+/// on the ring.
 pub(crate) fn stem(key: &str) -> &str {
     let is_number = |text: &str| text.parse::<u32>().is_ok_and(|it| it.to_string() == text);
     key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)
@@ -94,8 +97,8 @@ fn counts_zones(property: Property) -> bool {
 }
 
 /// Returns a copy of the scenario in which `key` is renamed to `name`, which moves the key on the
-/// ring. The copy has an empty `reaches` list, because only the original scenario must exercise
-/// those mechanisms.
+/// ring. The copy's `reaches` list is empty, because only the original scenario has to use the
+/// required mechanisms.
 fn moved(scenario: &Scenario, key: &str, name: &str) -> Scenario {
     let mut moved = Scenario { reaches: Vec::new(), ..scenario.clone() };
     let steps = moved.clients.iter_mut().flatten();

@@ -1,6 +1,6 @@
 //! A *situation* summarises one step of a node: the kind of its input and the kinds of its effects,
-//! without keys, values or node names. Comparing situations shows whether a scenario's state space
-//! covers the steps that real nodes have taken.
+//! without keys, values or node names. Comparing situations shows whether the checker explores the
+//! same kinds of step that real nodes take.
 
 use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::Scenario;
@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
 use std::sync::Mutex;
 
-/// The kind of an input, and the kinds of its effects. As text: `read: sends copy`.
+/// A summary of one node step: the kind of its input, and the kinds of its effects. It is printed
+/// as `read: sends copy`, for example.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Situation {
     input: String,
@@ -76,8 +77,8 @@ fn kind(effect: &Effect) -> Option<String> {
     }
 }
 
-/// The first word of a value's `Display` text, which names its kind. The rest can be long, and is
-/// never formatted.
+/// Returns the first word of a value's `Display` text. For messages and timers, that word is their
+/// kind. Formatting stops there, because the rest can be long.
 fn first_word(text: &impl fmt::Display) -> String {
     struct Word(String);
     impl fmt::Write for Word {

@@ -25,7 +25,7 @@ pub enum Msg {
     Ask(Request),
     /// A node's answer to a client.
     Answer(RequestId, Answer),
-    /// A message between nodes, with the sender's view of the layout.
+    /// A message between nodes. The `View` identifies the ring layout that the sender was using.
     Peer(View, Message),
 }
 
@@ -60,11 +60,12 @@ pub type OwnedTimer = (NodeId, Timer);
 pub enum Participant {
     /// Runs the protocol's own [`Node`] and turns its effects into commands.
     ///
-    /// This actor has no clock: it passes timestamp 0 in every [`Ambient`]. So the versioning
-    /// scheme must not need timestamps. Each node numbers its epochs 0, 1, and so on, and computes
-    /// the next one from its disk.
+    /// This actor has no clock, so it passes the timestamp 0 in every [`Ambient`]. It therefore
+    /// supports only versioning schemes without timestamps. Epochs (a part of each write's id) are
+    /// numbered 0, 1, and so on. A node computes its next epoch from its disk.
     Node { config: Arc<Config>, id: NodeId, nodes: usize, has_timers: bool },
-    /// A client that follows its script in the scenario. Each step must name the node that it asks.
+    /// A client that makes the requests that the scenario lists for it. Each request must specify
+    /// the node that receives it.
     ///
     /// The client has no timeout, so it waits for ever if the node has lost the request. It never
     /// repeats a request, even after its own crash.
@@ -92,7 +93,7 @@ impl fmt::Debug for ParticipantState {
 }
 
 impl Participant {
-    /// Lets a node handle an input. It borrows the state mutably only on a change, so that
+    /// Lets a node handle an input. `state` is borrowed mutably only if the node changes, so that
     /// Stateright can skip steps that do nothing.
     fn handle(&self, state: &mut Cow<'_, ParticipantState>, input: Input, out: &mut Out<Self>) {
         let ParticipantState::Node(before) = &**state else { return };
@@ -131,9 +132,9 @@ fn peer(node: NodeId) -> Id {
     Id::from(node.0 as usize)
 }
 
-/// Returns the timestamp (always 0) and the fresh epoch to pass to a node. The fresh epoch is one
-/// above the highest on the disk. That is safe, because a node uses epochs in order and saves each
-/// one at once.
+/// Returns the timestamp (always 0) and an unused epoch number, with which a node can start a new
+/// version counter. The number is one above the highest epoch on the disk. It is certainly unused,
+/// because a node saves each epoch as soon as it uses it.
 fn ambient(disk: &Disk) -> Ambient {
     let epochs = disk.records().filter_map(|(_, record)| match record {
         Record::Counter { epoch, .. } => Some(epoch.0 + 1),
@@ -143,7 +144,7 @@ fn ambient(disk: &Disk) -> Ambient {
 }
 
 /// Sends the client's next request, given the `answers` that it has received so far. Does nothing
-/// if its script has ended.
+/// if the client has no request left.
 fn ask(model: &ClusterModel, client: usize, answers: &[Answer], out: &mut Out<Participant>) {
     let step = model.plan().step(client, answers.len());
     let contact = step.and_then(|step| step.contact);

@@ -32,8 +32,8 @@ pub trait Judged:
 {
     fn false_at(&self, state: &Self::State) -> Violated;
 
-    /// The state after an action; `None` if the action does nothing. The mechanisms that the step
-    /// reaches are added to `marks`.
+    /// Returns the state after `action`, or `None` if the action does nothing. Adds the protocol
+    /// mechanisms that the step uses to `marks`.
     fn after(
         &self,
         state: &Self::State,
@@ -43,8 +43,9 @@ pub trait Judged:
         self.next_state(state, action)
     }
 
-    /// Whether the flags in `marks` show that a step violated an assumption of the model, such as
-    /// `only-merges` (nodes only merge copies). The state space may then be infinite.
+    /// Whether `marks` records a step that violated an assumption of the model, for example that a
+    /// node never drops data from a copy (`only-merges`). After such a step, the state space may be
+    /// infinite.
     fn has_broken_premise(&self, _marks: Marks) -> bool {
         false
     }
@@ -190,10 +191,9 @@ pub fn check(
     Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
-/// Explores a whole model with Stateright's checker. It uses one thread, because several threads
-/// would make the results differ from run to run. Stateright does not report the actions taken, so
-/// the result has no action coverage. It does not report its memory use either, so only the memory
-/// limit of the whole process applies.
+/// Explores a whole model with Stateright's checker. Uses one thread, because results would differ
+/// from run to run with several threads. Stateright reports neither the actions taken nor its
+/// memory use. So the result has no action counts, and only the process-wide memory limit applies.
 #[doc(hidden)]
 pub fn run<M: Judged + Send + Sync + 'static>(
     model: M,
@@ -270,8 +270,8 @@ fn follow<M: Judged>(
         handle.join().unwrap_or_else(|panic| resume_unwind(panic));
     }
     let progress = progress(&checker);
-    // Clear the stop flag, so that states have actions again. Stateright needs them to rebuild the
-    // traces, which it does by walking their paths once more.
+    // Clear the stop flag, which makes the model return no actions. Stateright needs the actions
+    // now, because it rebuilds each trace by replaying its path.
     let is_decided = has_ended.swap(false, Relaxed).then_some(Stopped::AllRefuted);
     let stopped = stopped.or_else(|| watch(&progress, true)).or(is_decided);
     let runs = checker.discoveries().into_iter().map(|(name, path)| (name, path.into_actions()));
@@ -281,8 +281,8 @@ fn follow<M: Judged>(
     }
 }
 
-/// The state limit that applies once a step has violated `only-merges`, because the state space may
-/// then be infinite. This many states are enough to find short counterexamples.
+/// The state limit after a step has violated `only-merges` (a node has dropped data from a copy).
+/// The state space may then be infinite. This many states are enough to find short counterexamples.
 const STATES_WHEN_BROKEN: u64 = 20_000;
 
 /// The shortest interval between two polls of a checker's progress. `LONGEST_LOOK` is the longest.

@@ -14,8 +14,9 @@ use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::node::Node;
 
-/// A scenario as a plain `ActorModel`: nodes first, then clients. Its configuration is the cluster
-/// model, which supplies the settings, the scripts and the property checks.
+/// A scenario as a plain `ActorModel`. The first actors are the nodes, and the others are the
+/// clients. The cluster model serves as the configuration: it supplies the settings, the clients'
+/// requests and the property checks.
 #[doc(hidden)]
 pub type Encoded = ActorModel<Participant, ClusterModel>;
 
@@ -77,7 +78,7 @@ pub struct ActorEncoding {
 pub enum EncodingError {
     #[error(transparent)]
     Model(#[from] ModelError),
-    /// A step does not name the node that it asks.
+    /// A client step does not say which node receives the request.
     #[error(
         "client {client}'s step `{step}` may ask any node, but an actor cannot choose: pin it, as in \
          `{step}@0`"
@@ -161,9 +162,9 @@ impl ActorEncoding {
     }
 }
 
-/// Returns each client's answers and whether it has a pending request, in the form that the cluster
-/// model uses. In the cluster model, messages between clients and nodes arrive instantly. So an
-/// answer in flight counts as received, and a request in flight counts as not yet sent.
+/// Returns each client's answers, and whether the client has a pending request. The result follows
+/// the cluster model, in which messages between clients and nodes arrive instantly. So an answer in
+/// flight counts as received, and a request in flight counts as not yet sent.
 #[doc(hidden)]
 pub fn seen(state: &EncodedState) -> Vec<Seen> {
     let clients = state.actor_states.iter().filter_map(|actor| match &**actor {

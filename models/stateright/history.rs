@@ -1,7 +1,8 @@
 //! Records the clients' calls and answers in the actor model, for Stateright's
 //! `LinearizabilityTester` and for user-defined properties.
 //!
-//! The verdict on `linearizable` shares no code with `dynamo_judge`.
+//! This check of `linearizable` is independent of our own history checker: it shares no code with
+//! `dynamo_judge`.
 
 use crate::scenario::Versioning;
 use crate::world::{ClusterModel, State, client_of, request_id};
@@ -10,7 +11,7 @@ use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Puts and deletes, each named by its request.
+/// A set of puts and deletes, identified by their request ids.
 type Writes = BTreeSet<RequestId>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -29,9 +30,9 @@ struct Operations {
     /// thread, because a request may stay pending for ever.
     tester: LinearizabilityTester<RequestId, Siblings>,
     open: BTreeMap<RequestId, Key>,
-    /// For each write, the writes that it replaces, directly or through others.
+    /// For each write, the earlier writes that it replaces, directly or transitively.
     replaces: BTreeMap<RequestId, Writes>,
-    /// The result of each session's last get of each key.
+    /// For each session and key, the writes that the last get returned.
     read: BTreeMap<(ClientId, Key), Writes>,
 }
 
@@ -54,8 +55,8 @@ enum Ret {
     Stored,
     /// The operation has no effect.
     Refused,
-    /// The result of a get: the `writes` that it returned. `reaped` lists the deletes whose
-    /// tombstones were garbage-collected before it answered; the get need not return those.
+    /// The result of a get. `writes` holds the writes that it returned. `reaped` holds the deletes
+    /// whose tombstones were already garbage-collected, so the get is allowed to omit them.
     Found {
         writes: Writes,
         reaped: Writes,

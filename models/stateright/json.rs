@@ -7,8 +7,8 @@
 //! | `{"put": {"key": "cart", "value": "tea", "context": "0001…"}}` | `{"stored": true}` |
 //! | `{"delete": {"key": "cart", "context": "0001…"}}` | `{"stored": true}` |
 //!
-//! The context comes from a get. A put without it replaces nothing, and makes a sibling. A request
-//! that fails gets `{"error": "…"}`. A datagram that is none of these requests gets no answer.
+//! The context comes from an earlier get. A put without a context replaces nothing, so it creates a
+//! sibling. A failed request is answered with `{"error": "…"}`. Any other datagram gets no answer.
 //! Nodes send `{"peer": "0001…"}` to each other.
 
 use super::Msg;
@@ -73,8 +73,8 @@ pub fn decode(datagram: &[u8]) -> Result<Msg> {
     Ok(Msg::Ask(Request { id, key: Key::from(key.as_str()), operation, quorum: None }))
 }
 
-/// Encodes a value as an opaque hexadecimal string. Plain JSON would not do: it has no maps with
-/// structured keys.
+/// Encodes a value as an opaque hexadecimal string. Plain JSON cannot be used, because the keys of
+/// a JSON map must be strings.
 fn to_digits(value: &impl Serialize) -> Result<String> {
     Ok(hex(&postcard::to_stdvec(value)?))
 }

@@ -6,9 +6,9 @@
 //! | cluster | [`ClusterModel`](crate::world::ClusterModel) | the model itself, with a cache |
 //!
 //! [`ActorEncoding`] is a third, smaller model. It is a plain `ActorModel` in which clients are
-//! actors too, and it supports only strict quorums without background work. It does not use the
-//! other two encodings to bound its runs. So `models/tests/encodings.rs` uses it as an independent
-//! check of their reachable states.
+//! actors too. It supports only strict quorums without background work. Unlike the actor model
+//! above, it does not take its possible actions from the cluster model. So
+//! `models/tests/encodings.rs` can use it as an independent check of the reachable states.
 
 #[path = "../actor.rs"]
 mod actor;

@@ -49,7 +49,8 @@ pub(super) fn diagram(model: &ClusterModel, actions: &[Action]) -> String {
     svg::diagram(&Trace::new(model, None, actions))
 }
 
-/// Converts the properties in `asked` that Stateright can decide.
+/// Converts the properties in `asked` to Stateright properties. Skips those that Stateright cannot
+/// decide.
 pub(super) fn properties<M: Judged>(asked: impl Iterator<Item = Question>) -> Vec<Property<M>> {
     asked.filter_map(|asked| Some(Property::always(asked.name(), condition(asked)?))).collect()
 }

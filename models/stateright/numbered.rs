@@ -1,5 +1,6 @@
-//! Makes Stateright properties out of closures. Stateright takes only plain functions that capture
-//! nothing, so each property gets a function that knows its number.
+//! Builds Stateright properties from closures. Stateright accepts only plain functions, which
+//! cannot capture data. So each property gets a separate function that looks up the closure by a
+//! fixed index.
 
 use ::stateright::{Expectation, Model, Property};
 

@@ -10,9 +10,9 @@ use ::stateright::{Expectation, Model as _};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
-/// Decides `asked` on the actors. If `order` is set, Stateright's checker runs first. Our engine
-/// then searches the same actors for what Stateright cannot find: livelocks, and violations of
-/// `can-converge` and `available-*`.
+/// Checks the properties in `asked` on the actor model. If `order` is set, Stateright's checker
+/// runs first. Our engine then searches the same model for the violations that Stateright cannot
+/// find: livelocks, and violations of `can-converge` and `available-*`.
 pub(crate) fn on_actors(
     cluster: &ClusterModel,
     asked: &[Property],
@@ -35,9 +35,8 @@ pub(crate) fn on_actors(
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
     let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
-    // A `holds` verdict needs only one of the two searches to be exhaustive. So the combined result
-    // counts as stopped early only if both searches stopped early, or if the second one hit a
-    // limit.
+    // A property holds if at least one of the two searches was exhaustive. So report an early stop
+    // only if both searches stopped early, or if the second one hit a limit.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
     Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),

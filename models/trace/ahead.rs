@@ -1,7 +1,6 @@
-//! Explains a violation of `converges`, `can-converge` or `available-*`. The last state alone does
-//! not show such a violation, so this file searches the states that can follow it; trace files
-//! therefore need no stored verdict. It also finds the *point of no return*: the step after which a
-//! violation is unavoidable.
+//! Explains a violation of `converges`, `can-converge` or `available-*`. Such a violation is not
+//! visible in the last state of a trace, so this module searches the states that can follow. It
+//! also finds the *point of no return*: the step after which the violation is unavoidable.
 
 use super::Trace;
 use crate::explore::{Known, cut_off, cut_off_within};
@@ -11,7 +10,7 @@ use crate::scenario::Property;
 use crate::world::{State, Unanswered};
 use std::collections::HashSet;
 
-/// Maximum number of states that the search for the point of no return may visit from one state.
+/// The state limit for a search that tests whether a violation can still be avoided from one state.
 const MAX_STATES: usize = 200_000;
 
 impl Trace {
@@ -56,15 +55,14 @@ impl Trace {
         Some(format!("{down}, whatever else happens, no fresh client that {request}"))
     }
 
-    /// Returns the first step, counted from 1, after which the violation is unavoidable.
-    /// Unavoidable means that every complete run from there without further faults violates the
-    /// property. A run is complete when all scripts have ended and no message is left. Returns 0 if
-    /// the violation is unavoidable from the start, and `None` if the trace refutes nothing or the
-    /// search is too large.
+    /// Returns the first step, counted from 1, after which the violation is unavoidable. That means
+    /// that every fault-free continuation violates the property before all requests and messages
+    /// are finished. Returns 0 if the violation is unavoidable from the start. Returns `None` if
+    /// the trace is not a counterexample, or if the search is too large.
     ///
-    /// For `can-converge` and `available-*` the result is the last step, because their shortest
-    /// counterexamples end as soon as the violation is unavoidable. A counterexample of `converges`
-    /// has such a step only if no continuation of it lets the replicas agree.
+    /// For `can-converge` and `available-*`, the result is always the last step, because a shortest
+    /// counterexample ends as soon as the violation is unavoidable. For `converges`, there is a
+    /// result only if the replicas can never agree again after the trace.
     pub fn point_of_no_return(&self) -> Option<usize> {
         let property = self.property.filter(|_| self.refutes())?;
         if property == Property::Converges {
@@ -82,9 +80,9 @@ impl Trace {
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }
-        // Examine the states from last to first, because late states are cheaper to search. Do not
-        // stop at the first state in which the violation is avoidable. A fault may have opened the
-        // way out, so the violation can still be unavoidable in a state before that fault.
+        // Examine the states from last to first, because late states are cheaper to search.
+        // Continue even after a state in which the violation is avoidable. A fault may have made it
+        // avoidable, so it can still be unavoidable in a state before that fault.
         let mut first = self.steps.len();
         for step in (0..self.steps.len()).rev() {
             if !self.is_avoidable(self.before(step), property)? {

@@ -22,10 +22,10 @@ impl Trace {
         }
     }
 
-    /// Returns all client calls and answers since the cluster was created. An event's `line` is its
-    /// step number. If `is_final` is true, the checker's closing read is marked as running after
-    /// all activity has ended. The history checker then reports any write that this read misses as
-    /// lost.
+    /// Returns all client calls and answers since the cluster was created. The `line` of each event
+    /// is its step number. If `is_final` is true, the extra read at the end of the run is marked as
+    /// starting after all other activity. The history checker then reports a write as lost if this
+    /// read misses it.
     pub fn history(&self, is_final: bool) -> Vec<clients::Event> {
         let (mut events, mut contexts) = (Vec::new(), Contexts::new());
         for place in 0..self.steps.len() {

@@ -11,7 +11,8 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
 use std::fmt;
 
-/// Something that happened in a step. It prints as one line.
+/// One thing that happened in a step of a trace, such as a changed copy or a sent message. It is
+/// printed as one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A node's own copy of a key has changed.
@@ -129,7 +130,8 @@ fn changes(before: &State, after: &State, node: NodeId, events: &mut Vec<Event>)
 /// The event that shows an effect; `None` if the effect is not worth a line.
 fn effect_event(node: NodeId, effect: Effect, before: &State, after: &State) -> Option<Event> {
     Some(match effect {
-        // The network is a set: sending a message that is already in flight changes nothing.
+        // Show no event for a message that is already in flight. The model's network is a set, so
+        // sending that message again changes nothing.
         Effect::Send { to, view, ref message } if in_flight(before, node, (to, view), message) => {
             return None;
         }

@@ -13,7 +13,7 @@ use crate::world::{Action, ClusterModel, ModelError};
 pub enum Found {
     /// A run was found.
     Trace(Box<Trace>),
-    /// There is no such run within the scenario's bounds: the property holds, or no run reaches the
+    /// The scenario allows no such run. So the property holds, or no run uses the requested
     /// mechanisms.
     Holds,
     /// A limit ended the search.
@@ -22,9 +22,9 @@ pub enum Found {
 
 /// Searches for a counterexample of `property`, and stops at the first violation.
 ///
-/// If `property` is `None`, the search starts with the first property that the scenario expects to
-/// be refuted. If there is none, or if that property holds, the search tries all properties of the
-/// scenario.
+/// If `property` is `None`, the search first tries the first property that the scenario expects to
+/// be refuted. If that finds no counterexample, or if no refutation is expected, it tries all of
+/// the scenario's properties.
 pub fn counterexample(
     scenario: &Scenario,
     property: Option<Property>,
@@ -65,9 +65,9 @@ pub fn counterexample_in(
     Ok(verdict)
 }
 
-/// Searches for a shortest run that exercises all of `mechanisms`, in any order. [`Trace::reaches`]
-/// gives the step for each mechanism. [`Found::Holds`] means that no single run exercises them all,
-/// although separate runs still might.
+/// Searches for a shortest run that uses all of `mechanisms`, in any order. [`Trace::reaches`]
+/// gives the step at which each mechanism is used. The result [`Found::Holds`] means that no single
+/// run uses them all. Each mechanism may still occur in a different run.
 pub fn example(
     scenario: &Scenario,
     mechanisms: &[Mechanism],
@@ -99,10 +99,10 @@ pub fn example_in(
 /// Searches for the shortest continuation of `run` from `step` that violates `property`. Returns
 /// the run up to `step`, followed by that continuation.
 ///
-/// If `property` is `None`, it tries all of the scenario's properties that are not yet violated.
-/// `faults` is the number of further faults to allow. They may be of any kind that is in
-/// `Fault::USUAL` or that the scenario enables. If `faults` is `None`, the rest of the scenario's
-/// budget applies.
+/// If `property` is `None`, tries all of the scenario's properties that are not yet violated.
+/// `faults` is the number of additional faults to allow. Their kinds are those in `Fault::USUAL`,
+/// plus any that the scenario enables. If `faults` is `None`, the unused part of the scenario's
+/// fault budget applies.
 pub fn continuation(
     run: &Trace,
     step: usize,
@@ -136,7 +136,8 @@ pub fn continuation(
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }
 
-/// Searches for a counterexample of any of `properties`, in each placement of the keys on the ring.
+/// Searches for a counterexample of any of `properties`. Tries each distinct position of the keys
+/// on the ring.
 fn look(
     encoding: Encoding,
     scenario: &Scenario,

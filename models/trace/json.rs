@@ -13,8 +13,8 @@ pub use crate::compat::CORE_VERSION;
 /// The version of the trace format that this crate writes and reads.
 pub const FORMAT: u8 = 2;
 
-/// A trace as a file. It refers to everything by stable names, never by index, so that other
-/// versions can read it.
+/// The JSON form of a trace. Actions and nodes are identified by stable names instead of indexes,
+/// so that other versions of the program can read the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TraceFile {
@@ -58,7 +58,8 @@ pub struct StepRecord {
     pub action: ActionName,
     /// The action as text.
     pub text: String,
-    /// The digest of each node after the step, in hexadecimal, by node name.
+    /// A hash of each node's state after the step, in hexadecimal. The map's keys are the node
+    /// names.
     pub digests: BTreeMap<String, String>,
 }
 
@@ -104,14 +105,14 @@ pub struct MessageName {
     pub message: String,
     /// The complete message: its canonical encoding (postcard) in hexadecimal.
     pub content: String,
-    /// The sender's view of the layout, postcard-encoded and in hexadecimal. Omitted while the
-    /// cluster has its initial layout.
+    /// Identifies the ring layout that the sender was using (postcard encoding, in hexadecimal).
+    /// Omitted if the layout has never changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub view: Option<String>,
     /// Whether the sender has crashed since it sent the message.
     pub orphan: bool,
-    /// The nodes that must not remove tombstones until this message arrives or is lost, as a bit
-    /// set. See [`Envelope::dying`]. Omitted if it is 0.
+    /// A bit set of the nodes that must wait with removing tombstones until this message has
+    /// arrived or is lost. See [`Envelope::dying`]. Omitted if the set is empty.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub dying: u8,
 }
@@ -227,7 +228,8 @@ impl MessageName {
     }
 }
 
-/// A node's digest as an entry of the trace file: its name, and the digest in hexadecimal.
+/// Converts the hash of a node's state to an entry of the trace file: the node's name, and the hash
+/// in hexadecimal.
 pub(super) fn named((node, digest): (usize, &[u8; 32])) -> (String, String) {
     (format!("n{node}"), hex(digest))
 }

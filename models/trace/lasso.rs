@@ -1,4 +1,5 @@
-//! Recognises and describes lassos, the counterexamples of `converges`.
+//! Recognises and describes *lassos*: runs that end in a cycle that repeats for ever.
+//! Counterexamples of `converges` have this form.
 
 use super::Trace;
 use crate::explore::{fair_run, stem};
@@ -12,14 +13,15 @@ use serde::{Deserialize, Serialize};
 pub struct Lasso {
     /// The number of steps before the cycle.
     pub stem: usize,
-    /// The number of steps in the cycle. 0 if the run ends in a state where fairness requires no
-    /// further step.
+    /// The number of steps in the cycle. It is 0 if the run simply ends, in a state where no
+    /// further step has to happen.
     pub cycle: usize,
 }
 
 impl Trace {
-    /// Returns the lengths of the stem and the cycle, if this trace is a counterexample of
-    /// `converges` that ends in a cycle or in a final state.
+    /// If this trace is a counterexample of `converges`, returns the length of its final cycle and
+    /// the number of steps before that cycle. Returns `None` if the trace ends neither in a cycle
+    /// nor in a final state.
     pub fn lasso(&self) -> Option<Lasso> {
         self.property.filter(|property| *property == Property::Converges)?;
         let states = Vec::from_iter((0..=self.steps.len()).map(|step| self.before(step)));
@@ -28,8 +30,8 @@ impl Trace {
         Some(Lasso { stem, cycle: self.steps.len() - stem })
     }
 
-    /// Turns this counterexample of `can-converge` into a counterexample of `converges`. It appends
-    /// fair steps until the run enters a cycle or ends.
+    /// Turns this counterexample of `can-converge` into a counterexample of `converges`. It
+    /// continues the run under fair scheduling until the run enters a cycle or ends.
     #[doc(hidden)]
     pub fn continued_to_lasso(mut self) -> Trace {
         (self.property, self.ahead) = (Some(Property::Converges), Default::default());
@@ -37,7 +39,8 @@ impl Trace {
         self
     }
 
-    /// The index of the first step of the cycle, and the label to print before it.
+    /// If the trace ends in a cycle, returns the index of the cycle's first step, and a label to
+    /// print before that step.
     #[doc(hidden)]
     pub fn cycle_mark(&self) -> Option<(usize, String)> {
         let lasso = self.lasso().filter(|lasso| lasso.cycle > 0)?;

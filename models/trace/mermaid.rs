@@ -5,8 +5,8 @@ use super::{Event, Step, Trace};
 use crate::world::{Action, Envelope};
 use std::fmt::Write;
 
-/// The trace as a Mermaid `sequenceDiagram`. A message's arrow is drawn at the step in which it
-/// arrives, and names the step that sent it.
+/// Formats the trace as a Mermaid `sequenceDiagram`. Each message is drawn at the step in which it
+/// arrives. Its label gives the number of the step that sent it.
 pub fn mermaid(trace: &Trace) -> String {
     let mut text = String::from("sequenceDiagram\n");
     let clients = (0..trace.clients()).map(|client| format!("c{client}"));
@@ -58,9 +58,9 @@ fn begin(trace: &Trace, number: usize, step: &Step) -> String {
     format!("Note over {place}: {number} {}", escaped(&step.text))
 }
 
-/// Returns the diagram line for an event: a changed copy, a new suspect, an answer to a client, or
-/// a reached mechanism. Other events give `None`. `all` names the first and last participant, for
-/// notes that span the whole diagram.
+/// Returns the Mermaid line for an event. Only four kinds of event get a line: a changed copy, a
+/// new suspicion, an answer to a client, and the use of a mechanism. `all` holds the names of the
+/// first and last participants, for notes that span the whole diagram.
 fn consequence(event: &Event, all: &str) -> Option<String> {
     match event {
         Event::Holds { node, key, object } => {

@@ -12,7 +12,8 @@
 //! | [`shiviz`] | a log with vector clocks |
 //! | `clients` | the calls and answers of the clients, for the history checker |
 //!
-//! All formats print the same lists: [`Trace::steps`] with their events, and [`Trace::flights`].
+//! All formats are generated from the same data: the steps with their events ([`Trace::steps`]),
+//! and the messages ([`Trace::flights`]).
 
 mod ahead;
 mod clients;
@@ -49,7 +50,7 @@ use std::sync::OnceLock;
 /// A run: its steps, and all messages sent in it.
 #[derive(Clone)]
 pub struct Trace {
-    /// The model that the trace is a run of.
+    /// The model in which this run was made.
     pub model: ClusterModel,
     /// The property that the trace refutes or was recorded for.
     pub property: Option<Property>,
@@ -61,9 +62,10 @@ pub struct Trace {
     pub flights: Vec<Flight>,
     /// Whether a shorter counterexample may exist, because only a part of the model was searched.
     pub may_be_longer: bool,
-    /// See [`Trace::reaches`].
+    /// The protocol mechanisms that this run demonstrates. See [`Trace::reaches`].
     reaches: Vec<(Mechanism, usize)>,
-    /// The result of [`Trace::ahead`], computed once because it needs a search.
+    /// The cached explanation of a liveness or availability violation ([`Trace::ahead`]). It is
+    /// cached because computing it needs a search.
     ahead: OnceLock<Option<String>>,
 }
 
@@ -72,15 +74,15 @@ pub struct Trace {
 pub struct Step {
     /// The action taken.
     pub action: Action,
-    /// The stable text of the action.
+    /// The action as text. Trace files store this text, so it must stay the same across versions.
     pub text: String,
     /// The message that the action delivers or loses, as an index into [`Trace::flights`].
     pub flight: Option<usize>,
-    /// What the action caused.
+    /// The events that the action caused, such as changed copies and sent messages.
     pub events: Vec<Event>,
     /// The state after the step.
     pub after: State,
-    /// The digest of each node after the step, from n0.
+    /// A hash of each node's state after the step, starting with node n0.
     pub digests: Vec<[u8; 32]>,
 }
 
@@ -95,8 +97,9 @@ pub struct Flight {
     pub message: Message,
     /// The step that sent it, from 0.
     pub sent: usize,
-    /// The steps in which the message arrives or is lost. There are several if it was duplicated,
-    /// and none if it was pruned or is still in flight at the end.
+    /// The steps in which the message arrives or is lost. A duplicated message has several such
+    /// steps. The list is empty if the message is still in flight at the end, or if the model
+    /// removed it as having no effect.
     pub ends: Vec<usize>,
 }
 
@@ -105,11 +108,13 @@ pub struct Flight {
 pub struct Length {
     /// All actions.
     pub actions: usize,
-    /// Client operations, including the final read.
+    /// The number of client operations, including the extra read that the checker adds at the end
+    /// of a run.
     pub operations: usize,
-    /// Faults that count against a budget.
+    /// The number of injected faults.
     pub faults: usize,
-    /// Read repairs that arrived, and handoffs and exchanges that started.
+    /// The number of background repairs: delivered read repairs, started hinted handoffs, and
+    /// started anti-entropy rounds.
     pub background: usize,
 }
 
@@ -181,8 +186,8 @@ impl Trace {
         }
     }
 
-    /// Replaces the state after the last setup step with the model's initial state. That state also
-    /// records the properties that earlier setup steps violated.
+    /// Replaces the state after the last `setup` step with the state in which searches start. The
+    /// new state also records the violations from earlier `setup` steps.
     fn end_setup(&mut self) {
         if let Some(last) = self.steps.last_mut() {
             last.after = self.model.initial();
@@ -243,7 +248,7 @@ impl Trace {
         step.checked_sub(1).map_or(&self.initial, |previous| &self.steps[previous].after)
     }
 
-    /// The number of actions, operations, faults and background exchanges.
+    /// Counts the trace's actions, client operations, faults and background repairs.
     pub fn length(&self) -> Length {
         let count = |counts: &dyn Fn(&Action) -> bool| {
             self.steps.iter().filter(|step| counts(&step.action)).count()
@@ -263,8 +268,8 @@ impl Trace {
         }
     }
 
-    /// Whether the trace's property is false at its end. For liveness and availability this
-    /// searches the states that can follow.
+    /// Whether the trace's property is false at the end of the trace. For liveness and availability
+    /// properties, this needs a search of the states that can follow.
     pub fn refutes(&self) -> bool {
         self.property.is_some_and(|property| match property.is_about_continuations() {
             true => self.ahead().is_some(),
@@ -282,8 +287,8 @@ impl Trace {
         self.property.is_some_and(is_answer) && self.refutes()
     }
 
-    /// The number of clients in the trace, including the extra client of the final read if that
-    /// occurs.
+    /// Returns the number of clients in the trace. If the trace includes the checker's extra read
+    /// at the end, that read counts as one more client.
     pub fn clients(&self) -> usize {
         let reads = |step: &Step| matches!(step.action, Action::FinalRead { .. });
         self.model.plan().clients() + usize::from(self.steps.iter().any(reads))
@@ -296,7 +301,8 @@ impl Trace {
 }
 
 impl Step {
-    /// The client, the node and the request, if the step is a call.
+    /// If this step sends a client request, returns the client's index, the receiving node, and the
+    /// request as text.
     pub(crate) fn client_call(&self, trace: &Trace) -> Option<(usize, NodeId, String)> {
         match &self.action {
             Action::Call { client, node, what } | Action::LoseAnswer { client, node, what } => {

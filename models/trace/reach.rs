@@ -1,9 +1,9 @@
 //! Finds examples of success: a run that exercises given mechanisms, like Stateright's `sometimes`
 //! properties.
 //!
-//! A mechanism is reached by a step, not in a state. So the search adds to each state the
-//! mechanisms that the run has reached so far ([`Reaching`]). As in `dynamo check`, the steps of a
-//! scenario's setup do not count.
+//! A mechanism occurs in a step, but the search engine looks only at states. So [`Reaching`] adds
+//! to each state the mechanisms that the run has used so far. As in `dynamo check`, the steps of a
+//! scenario's `setup` do not count.
 
 use super::{Event, Trace};
 use crate::check::Encoding;
@@ -11,9 +11,9 @@ use crate::explore::{Exploration, Limits, Marks, Progress, Space, explore};
 use crate::scenario::{Mechanism, Property};
 use crate::world::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
 
-/// A placeholder property that means "the goal is not reached yet". Any property would do. The
-/// engine searches only for violations, so [`Reaching`] reports this property as violated once the
-/// goal is reached.
+/// A placeholder property; any property would work. The engine can search only for violations. So
+/// [`Reaching`] reports this property as violated as soon as a run has used all the wanted
+/// mechanisms.
 const GOAL: Property = Property::NoLostWrite;
 
 /// Wraps the packed (memory-compact) model. Each state also records which mechanisms of `goal` its
@@ -126,8 +126,8 @@ impl Trace {
         self
     }
 
-    /// The names of [`Trace::reaches`], such as `hint-kept, hint-delivered`. `None` for a
-    /// counterexample.
+    /// Returns the names of the mechanisms that this run demonstrates, such as
+    /// `hint-kept, hint-delivered`. Returns `None` for a counterexample.
     pub(super) fn reached(&self) -> Option<String> {
         let names = Vec::from_iter(self.reaches.iter().map(|(mechanism, _)| mechanism.name()));
         (!names.is_empty()).then(|| names.join(", "))

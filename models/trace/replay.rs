@@ -1,5 +1,5 @@
-//! Replays a trace file on the core, step by step. The digest of every node must match after each
-//! step.
+//! Replays a trace file on the protocol code. After each step, the hash (*digest*) of each node's
+//! state must equal the one in the file.
 
 use super::json::{ActionName, FORMAT, StepRecord, named};
 use super::{Trace, TraceFile, model_for};
@@ -28,15 +28,15 @@ pub enum Mismatch {
         step: usize,
         /// The node's name.
         node: String,
-        /// The digest in the file.
+        /// The hash of the node's state that the file records.
         named: String,
-        /// The digest in the replay.
+        /// The hash of the node's state in the replay.
         found: String,
     },
 }
 
-/// Runs the steps of a file on the core and compares the digest of every node after each step.
-/// Returns the run as a trace.
+/// Replays the steps of a trace file on the protocol code, and returns the run. After each step,
+/// compares the hash of each node's state with the hash in the file.
 pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     let refused = |why: String| Err(Mismatch::File(why));
     if file.format != FORMAT {
@@ -66,8 +66,9 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
         }
         Ok(trace)
     };
-    // If the replay fails, retry with different rules for pruning messages. The file may come from
-    // a search without reductions, or from an earlier version that pruned more messages.
+    // If the replay fails, retry with other rules for removing messages that have no effect. The
+    // file may come from a search that kept all messages, or from an earlier version that removed
+    // more.
     let others = [model.clone().without_pruning(), model.clone().pruning_unchecked()];
     let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
         others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
@@ -83,8 +84,8 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     }
 }
 
-/// Marks the run as an example of the mechanisms that its file lists. Fails if it does not reach
-/// one of them.
+/// Checks that the replayed run uses each protocol mechanism that the trace file lists (`names`),
+/// and records them in the trace. Fails if one is missing.
 fn reaching(trace: Trace, names: &[String]) -> Result<Trace, Mismatch> {
     let named: Result<Vec<Mechanism>, _> = names.iter().map(|name| name.parse()).collect();
     let named = named.map_err(|problem| Mismatch::File(problem.to_string()))?;

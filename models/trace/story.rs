@@ -26,7 +26,8 @@ impl Trace {
         told.join(" ")
     }
 
-    /// The first sentence: the call, the message, the timer or the fault.
+    /// Returns the first sentence about a step. It describes the action itself: a request, a
+    /// message, a timer or a fault.
     fn begin(&self, step: &Step) -> String {
         match &step.action {
             Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. } => {
@@ -106,7 +107,7 @@ fn values(object: &Object) -> String {
     values.collect::<Vec<_>>().join(" and ")
 }
 
-/// The sentence for an order such as `join 3@0`.
+/// Returns the sentence that describes an operator's command, such as `join 3@0`.
 fn ordered(node: NodeId, what: &str) -> String {
     let words: Vec<&str> = what.split('@').next().unwrap_or(what).split(' ').collect();
     match words[..] {
@@ -192,9 +193,9 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
 }
 
 /// Returns a sentence that lists the receivers of a step's messages, such as `n1 asks for a copy
-/// from n0 and n3 (in place of n2).` The closure `home` selects the messages. It returns `None` to
-/// skip a message, `Some(Some(owner))` if the receiver is a fallback for `owner`, and otherwise
-/// `Some(None)`.
+/// from n0 and n3 (in place of n2).` The closure `home` returns `None` for messages to skip.
+/// Otherwise its inner value is the owner that the receiver replaces, or `None` if the receiver is
+/// itself an owner.
 fn asked(
     step: &Step,
     verb: &str,

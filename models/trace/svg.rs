@@ -17,9 +17,10 @@ const HEAD: f64 = 76.0;
 
 /// The spacing of a diagram, in pixels.
 struct Sizes {
-    /// The distance between two lanes.
+    /// The distance between the vertical lines (lanes) of two neighbouring clients or nodes.
     lane: f64,
-    /// The margin beside the first lane, and between the last lane and the text.
+    /// The margin to the left of the first vertical line, and between the last vertical line and
+    /// the step texts.
     side: f64,
     /// The height of a line of text.
     line: f64,
@@ -144,7 +145,8 @@ impl<'t> Picture<'t> {
         self.out + "</svg>\n"
     }
 
-    /// The x coordinate of a lane. Clients come first, then nodes.
+    /// Returns the x coordinate of a client's or node's vertical line (lane). The clients come
+    /// first, then the nodes.
     fn lane(&self, lane: usize) -> f64 {
         MARGIN + self.sizes.side + self.sizes.lane * lane as f64
     }
@@ -207,7 +209,7 @@ impl<'t> Picture<'t> {
         self.text("name", x, HEAD - 6.0, "middle", name);
     }
 
-    /// Draws a frame around the cycle of a lasso.
+    /// If the run ends in a cycle that repeats for ever, draws a frame around the cycle's steps.
     fn cycle(&mut self) {
         let Some((stem, words)) = self.trace.cycle_mark() else { return };
         let top = self.rows[stem] - self.sizes.rise;
@@ -232,8 +234,9 @@ impl<'t> Picture<'t> {
         }
     }
 
-    /// Calls `draw`. For the web page's player, wraps the output in an SVG group that is tagged
-    /// with the step that sent the message (`sent`) and the step in which it is shown (`step`).
+    /// Calls `draw`. For the web page's trace player, also wraps the output in an SVG group with
+    /// two attributes. `sent` is the step that sent the message, and `step` is the step in which
+    /// the player shows it.
     fn group(&mut self, sent: usize, step: usize, draw: impl FnOnce(&mut Self)) {
         if !self.is_played {
             return draw(self);
@@ -244,7 +247,8 @@ impl<'t> Picture<'t> {
         self.out.push_str("</g>\n");
     }
 
-    /// Draws a message: an arrow for each arrival or loss, or a short stub if there is none.
+    /// Draws a message, with one arrow for each time that it arrives or is lost. If neither
+    /// happens, draws a short line from the sender.
     fn flight(&mut self, flight: &Flight) {
         let start = (self.node(flight.from), self.rows[flight.sent]);
         let to = self.node(flight.to);
@@ -309,7 +313,7 @@ impl<'t> Picture<'t> {
                      <path d=\"M{x:.1} {top:.1}V{y:.1}H{right:.1}\" fill=\"none\"/></g>"
                 ));
                 let name = first_word(&timer.to_string()).to_owned();
-                // The last lane has no room on its right, so put its label on the left.
+                // The rightmost node has no space on its right, so put its label on the left.
                 let is_last = node.0 as usize + 1 == self.trace.nodes();
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
                 self.text("word", x, top, anchor, &name);

@@ -1,5 +1,5 @@
-//! Explains in one sentence why a property is false at the end of a trace. Some violations have no
-//! such explanation.
+//! Explains in one sentence why a property is false at the end of a trace. This is not possible for
+//! every kind of violation.
 
 use super::{Event, Step, Trace};
 use crate::scenario::{Fault, Property};
@@ -66,7 +66,8 @@ impl Trace {
         }
     }
 
-    /// Describes the lost acknowledged puts, and what remains of their keys.
+    /// Returns a sentence that lists the acknowledged puts that were lost, and the values that
+    /// their keys still have.
     fn loss(&self, lost: Puts) -> String {
         let plan = self.model.plan();
         let of_keys = (0..plan.keys().len()).map(|key| plan.puts_of(key));
@@ -82,9 +83,9 @@ impl Trace {
         }
     }
 
-    /// Explains why a shopping cart is wrong. Put number `add` added an item, and `fate` says what
-    /// clients last did with that item. The sentence contrasts this with the items in the final
-    /// merged cart.
+    /// Returns a sentence that explains why a shopping cart is wrong. `add` is the number of the
+    /// put that added the item. `fate` is "was added" or "was removed". The sentence also lists the
+    /// items that the merged cart really contains.
     fn item(&self, add: usize, fate: &str) -> Option<String> {
         let item = self.model.plan().step_of(add).edit.as_ref()?.item();
         let cart = self.model.cart_of(self.last(), add);
@@ -179,7 +180,7 @@ fn holdings(state: &State, node: usize) -> String {
     format!("n{node}{down} holds {copies}")
 }
 
-/// What a node has on its disk: each copy, such as `k = v1 {n0:1}`, and each hint, such as
+/// Lists the contents of a node's disk as text. A copy looks like `k = v1 {n0:1}`, and a hint like
 /// `for n2: k = v1 {n0:1}`.
 #[doc(hidden)]
 pub fn copies(host: &Host) -> Vec<String> {

@@ -8,8 +8,8 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use std::fmt;
 
-/// One step of the cluster. Trace files store its `Display` text and replay compares it, so
-/// changing that text invalidates old trace files.
+/// One step of the cluster. Do not change the `Display` text: trace files store it and replays
+/// compare it, so old trace files would become invalid.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Action {
     /// A client sends its next request to a node, which handles it in the same step.
@@ -21,7 +21,7 @@ pub enum Action {
         /// The request as text.
         what: String,
     },
-    /// A client reads one key through one node, after all client scripts have ended.
+    /// An extra client reads one key through one node, after all other clients have finished.
     FinalRead {
         /// The key to read.
         key: Key,
@@ -98,7 +98,8 @@ pub enum Action {
         /// The request as text.
         what: String,
     },
-    /// The operator empties a restored disk on which the node refused to start.
+    /// The operator erases a node's disk, because the disk was restored from a backup and the node
+    /// refused to start on it.
     Wipe(NodeId),
     /// Fault: the failure detector of `node` suspects `peer`.
     Suspect {
@@ -109,7 +110,8 @@ pub enum Action {
     },
     /// The grace period of a deleted key ends: all running nodes drop its tombstones.
     ExpireTombstones(Key),
-    /// A fallback drops a hint whose owner has been away for too long.
+    /// A fallback drops a hint, because the owner that it is meant for has been unreachable for too
+    /// long.
     ExpireHint {
         /// The fallback.
         node: NodeId,
@@ -138,8 +140,8 @@ impl Action {
         }
     }
 
-    /// The node that a timer, an operator command, a repeated put or a node fault affects. `None`
-    /// for other actions.
+    /// Returns the node that this action happens to, if the action is a timer, an operator's
+    /// command, a repeated put or a node fault. Returns `None` for other actions.
     pub fn befalls(&self) -> Option<NodeId> {
         match self {
             Action::Fire { node, .. }
@@ -168,7 +170,8 @@ impl Action {
         self.fault().is_some()
     }
 
-    /// Whether this is a client's request, or the final read.
+    /// Whether this action sends a client request. The checker's extra read at the end of a run
+    /// counts too.
     pub fn is_client_operation(&self) -> bool {
         matches!(self, Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. })
     }

@@ -79,9 +79,9 @@ impl ClusterModel {
         state.network.iter().all(|envelope| self.is_dead(state, envelope))
     }
 
-    /// Checks that the owners of each key hold equal copies. The copies must also cover every
-    /// acknowledged write that some member still holds. If no member holds a write, `no-lost-write`
-    /// reports that instead.
+    /// Checks that the owners of each key have equal copies. Also checks that the owners have
+    /// received each acknowledged write, or a write that replaced it. A write that no member stores
+    /// any more is ignored here, because `no-lost-write` reports it.
     fn owners_agree(&self, state: &State) -> Result<(), Disagreement> {
         let member = self.one_layout(state).ok_or(Disagreement::Layouts)?;
         let mut held = Puts::default();
@@ -99,8 +99,8 @@ impl ClusterModel {
         }
     }
 
-    /// Returns one member node, provided that all members know the same layout and no layout change
-    /// is in progress. Otherwise returns `None`.
+    /// Checks that all members have the same ring layout, and that no membership change is in
+    /// progress. Returns any one member if so, and `None` otherwise.
     fn one_layout<'a>(&self, state: &'a State) -> Option<&'a Node<Disk>> {
         let known = |node: &Node<Disk>| node.membership().cloned();
         let first = state.nodes.iter().find_map(|host| host.up())?;
@@ -129,7 +129,8 @@ impl ClusterModel {
         copies.all(|copy| copy == first).then_some(first)
     }
 
-    /// Whether anti-entropy would find a difference, or a layout change still has cleanup to do.
+    /// Whether background work remains: anti-entropy would find a difference, or a node must still
+    /// clean up after a membership change.
     fn has_work_left(&self, state: &State) -> bool {
         (0..).zip(&state.nodes).any(|(node, host)| {
             host.timers.iter().any(|timer| match timer {

@@ -3,17 +3,18 @@
 //! recovers meanwhile, and no further fault happens.
 //!
 //! A nested search decides this for each state and each such set of nodes. It starts from a
-//! *configuration*: the state after these nodes have crashed, with all client scripts removed. Only
-//! three things can then happen: messages arrive, messages from crashed nodes are lost, and timers
-//! fire that are not premature. At any moment one fresh client may send its request to a running
-//! node. After an error it may retry, once for each node, because a first request may only make its
-//! coordinator suspect a node. A configuration omits the disks of crashed nodes and the messages to
-//! them, so many states share one.
+//! *configuration*: the state after these nodes have crashed, without the scenario's clients. From
+//! there, messages can arrive, messages from crashed nodes can be lost, and timers can fire, but
+//! not prematurely. At any moment, one extra client may send its request to a running node. That
+//! client may retry once per node, because a failed request can be what makes the coordinator
+//! suspect a crashed node. A configuration omits the disks of crashed nodes and the messages to
+//! them, so many states have the same configuration.
 //!
-//! A configuration is available if it can reach an available one. So the search first follows one
-//! fixed path, delivering messages first, until it meets a configuration that is known to be
-//! available or has no successor. Only from there does it try all actions. If that succeeds, the
-//! whole path is cached as available. Otherwise it tries all actions from the start of the path.
+//! A configuration is available if an available configuration can be reached from it. The search
+//! uses this fact to save work. It first follows a single path, preferring message deliveries. The
+//! path ends at a configuration that is known to be available, or that has no successor. In the
+//! second case, the search tries all actions from there. If a request then succeeds, the whole path
+//! is cached as available. Otherwise the search tries all actions from the start of the path.
 
 use super::ClusterModel;
 
@@ -58,8 +59,8 @@ pub(super) const FRESH_SESSION: u8 = u8::MAX / 2;
 
 impl ClusterModel {
     /// Finds requests that cannot succeed from `state`. Returns the first such request for each
-    /// `available-*` property in `open`. The list may be incomplete if `known` reports that a
-    /// search hit a limit.
+    /// `available-*` property in `open`. `known` caches earlier results and records whether a
+    /// search hit a limit. In that case the list may be incomplete.
     #[doc(hidden)]
     pub fn unanswered(
         &self,
@@ -92,8 +93,8 @@ impl ClusterModel {
         unanswered
     }
 
-    /// The sets of nodes to take down, smallest first. Each spans at most f zones and includes the
-    /// nodes that are already down.
+    /// Returns the sets of nodes to crash for the availability test, smallest first. Each set
+    /// includes the nodes that are already down, and spans at most `f` zones.
     pub(super) fn sets_down(&self, state: &State) -> Vec<Down> {
         let already = down(state);
         let most = u32::from(self.scenario().f);
@@ -105,8 +106,8 @@ impl ClusterModel {
         sets
     }
 
-    /// Builds the start state of an availability search (a *configuration*). It is `state` after
-    /// the nodes in `down` have crashed, with all client scripts removed.
+    /// Builds the state in which an availability test starts. It is `state` after the nodes in
+    /// `down` have crashed, without the scenario's clients.
     fn with_down(&self, state: &State, down: Down) -> State {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let host = |(node, host): (u64, &Hashed<Host>)| match is_down(NodeId(node)) {
@@ -117,8 +118,8 @@ impl ClusterModel {
             false => host.clone(),
         };
         let epoch = |(node, &epoch)| if is_down(NodeId(node)) { 0 } else { epoch };
-        // Clear the history, but keep the number of puts, because the model computes the time on
-        // the nodes' clocks from that number.
+        // Clear the history, but keep the number of puts. The model uses that number as the time on
+        // the nodes' clocks.
         let mut ghost = Ghost::new(0, false);
         let called = 0..state.run.ghost.called.len();
         ghost.called = called.fold(Puts::default(), |set, put| set.with(Puts::one(put)));
@@ -153,9 +154,9 @@ impl ClusterModel {
         })
     }
 
-    /// Computes the fingerprint of the state that [`Self::with_down`] would build, without building
-    /// that state. The fingerprint covers everything that can change during the availability
-    /// search. `reaped` holds the tombstones that were reaped since that search began.
+    /// Returns the fingerprint of the state that [`Self::with_down`] would build, without building
+    /// that state. The fingerprint includes everything that can change during the availability
+    /// test. `reaped` holds the tombstones that were garbage-collected since the test began.
     fn name(&self, state: &State, down: Down, reaped: Puts) -> u64 {
         let is_down = |node: NodeId| down >> node.0 & 1 == 1;
         let left = |node| Some(NodeId(node)).filter(|node| !is_down(*node));
@@ -197,9 +198,10 @@ impl ClusterModel {
         Vec::new()
     }
 
-    /// Returns those requests in `questions` that cannot succeed from `start`. The caller has
-    /// followed one path from `start` to `end`, and `walked` holds the fingerprints of its states.
-    /// This function searches from `end` first, and from `start` only if that fails.
+    /// Returns the requests in `questions` that cannot succeed in any run from `start`. The caller
+    /// has already followed one path from `start` to `end`; `walked` holds the fingerprints of the
+    /// states on that path. A success from `end` also counts for `start`, so `end` is searched
+    /// first.
     fn ask_at_the_end(
         &self,
         start: State,
@@ -224,8 +226,8 @@ impl ClusterModel {
     }
 
     /// Whether the request `question` succeeds in some run from `start`. The search is depth-first,
-    /// and tries promising actions first. It also returns true if it hits a limit: the caller must
-    /// then discard the result.
+    /// and tries promising actions first. If the search hits a limit, it also returns true, so the
+    /// caller must check `known` before it uses the result.
     fn can_answer(&self, start: &State, question: Question, known: &Known) -> bool {
         let mut seen = HashSet::new();
         let mut work = vec![start.clone()];
@@ -262,8 +264,8 @@ impl ClusterModel {
         false
     }
 
-    /// Returns the possible actions that neither cause a fault nor end one. Message deliveries come
-    /// first.
+    /// Returns the possible actions, except faults and recoveries from faults. Message deliveries
+    /// come first.
     fn free_actions(&self, configuration: &State) -> Vec<Action> {
         let mut actions = self.arrivals(configuration);
         self.node_actions(configuration, &mut actions);
@@ -274,7 +276,8 @@ impl ClusterModel {
         actions
     }
 
-    /// Returns the message deliveries, followed by the message losses that need no new fault.
+    /// Returns the possible message deliveries. They are followed by the message losses that an
+    /// earlier fault explains, such as a crash of the receiver.
     fn arrivals(&self, configuration: &State) -> Vec<Action> {
         let mut actions = Vec::new();
         self.network_actions(configuration, &mut actions);

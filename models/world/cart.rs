@@ -1,10 +1,11 @@
 //! Models shopping carts: computes the cart values that clients put, and evaluates the properties
 //! `no-lost-item` and `no-returned-item`.
 //!
-//! Clients merge and change a cart with [`Contents`], as the client library does. The properties
-//! merge all copies and hints into one cart, and compare that cart with the history of puts. The
-//! history does not use the cart's tags. Instead, a remove *cancels* each add of the same item that
-//! the remove overwrote. A delete cancels all adds that it overwrote.
+//! Clients merge and change a cart with [`Contents`], as the client library does. To check the
+//! properties, the model merges all copies and hints into one cart, and compares that cart with the
+//! history of puts. The comparison does not rely on the tags inside the cart. Instead, a remove
+//! *cancels* an add of the same item if the remove's put overwrote the add's put. A delete cancels
+//! all adds that it overwrote.
 
 use super::{ClusterModel, State};
 use crate::scenario::{Edit, Op};
@@ -28,9 +29,9 @@ pub(super) fn cart_read(answer: &Answer) -> Contents {
 }
 
 impl ClusterModel {
-    /// Returns the value that the put number `put` writes. For a cart, the value is `read`, the
-    /// cart that the client read last, with one item added or removed. An added item is tagged with
-    /// the number of the put.
+    /// Returns the value that the put with the number `put` writes. For a shopping cart, `read` is
+    /// the cart that the client read last, and the result is that cart with one item added or
+    /// removed. An added item is tagged with the put's number.
     pub(super) fn value_of(&self, put: usize, read: Option<&Contents>) -> Option<Value> {
         let Some(edit) = &self.plan().step_of(put).edit else { return self.plan().value(put) };
         let mut cart = read.cloned().unwrap_or_default();
@@ -41,9 +42,9 @@ impl ClusterModel {
         Some(cart.to_value())
     }
 
-    /// Finds a violation of `no-lost-item`: an acknowledged add whose item is missing from the
-    /// cart. An add does not count if a remove has cancelled it and that remove has taken effect.
-    /// Returns the add's put number.
+    /// Finds a violation of `no-lost-item`: an item was added to a cart and acknowledged, but is
+    /// missing now. Ignores an item that a later remove has successfully removed. Returns the
+    /// number of the put that added the item.
     pub(crate) fn lost_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective =
@@ -52,9 +53,9 @@ impl ClusterModel {
         adds.find(|&(add, item)| !self.cart_of(state, add).items().contains(item)).map(|it| it.0)
     }
 
-    /// Finds a violation of `no-returned-item`: an item that is in the cart although it was
-    /// removed. An item counts as removed if each add of it that took effect is cancelled by an
-    /// acknowledged remove. Returns the put number of one such add.
+    /// Finds a violation of `no-returned-item`: a removed item is in the cart again. An item counts
+    /// as removed if an acknowledged remove has overwritten every successful add of the item.
+    /// Returns the number of a put that added the item.
     pub(crate) fn returned_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective = ghost.covered_by(self.held(state));
@@ -66,8 +67,8 @@ impl ClusterModel {
         self.standing(ghost, effective, Puts::default()).find(is_back).map(|it| it.0)
     }
 
-    /// Returns each add in `puts`, with its item, unless a remove or delete in `later` cancels that
-    /// add.
+    /// Returns the puts in `puts` that add an item to a cart, each with its item. Skips a put if a
+    /// write in `later` has removed that item again, or has deleted the cart.
     fn standing(
         &self,
         ghost: &Ghost,

@@ -1,9 +1,9 @@
 //! Clients: which requests they can send, and what they remember of the answers.
 //!
-//! A node handles a request in the same step in which the client sends it. An answer also reaches
-//! the client in the same step in which the node sends it. A scenario can allow lost answers, and
-//! puts that arrive twice while their client waits. The model does not cover lost requests, or
-//! requests that arrive after their client has given up.
+//! In the model, requests and answers between clients and nodes arrive in the step in which they
+//! are sent. A scenario can allow lost answers, and puts that arrive twice while their client
+//! waits. The model has no lost requests, and no requests that arrive after their client has given
+//! up.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -32,7 +32,8 @@ pub(super) struct Answered {
     /// The puts that this client's previous get of the key returned. Only gets of the current
     /// session count.
     pub(super) previous: Puts,
-    /// Whether the request failed. A refusal by a non-member does not count as a failure.
+    /// Whether the request failed. It does not count as a failure if a node outside the cluster
+    /// refuses the request.
     pub(super) failed: bool,
 }
 
@@ -57,8 +58,8 @@ impl ClusterModel {
         self.final_reads(state, actions);
     }
 
-    /// Adds the actions that send a client's next request. If the script names a node, only that
-    /// node gets the request. Otherwise there is an action for each running node.
+    /// Adds the actions in which `client` sends its next request. If the scenario specifies a node
+    /// for that request, only that node is tried. Otherwise every running node is tried.
     fn calls(&self, state: &State, client: usize, actions: &mut Vec<Action>) {
         let script = &state.run.clients[client];
         let step = usize::from(script.done);
@@ -77,8 +78,8 @@ impl ClusterModel {
         }
     }
 
-    /// Adds the actions for the *final read*: one extra get, of any key through any node. It is
-    /// possible after all client scripts have ended and the network is empty. Scenarios with a
+    /// Adds the actions for the *final read*: one extra get, of any key through any node. This get
+    /// is possible once all clients have finished and the network is empty. Scenarios with a
     /// `setup` have no final read, to keep their state space small.
     fn final_reads(&self, state: &State, actions: &mut Vec<Action>) {
         let reader = &state.run.clients[self.plan().clients()];
@@ -93,14 +94,14 @@ impl ClusterModel {
         }
     }
 
-    /// Whether all client scripts have ended and no message is in flight.
+    /// Whether all clients have finished their requests, and no message is in flight.
     pub fn has_ended(&self, state: &State) -> bool {
         let mut clients = 0..self.plan().clients();
         clients.all(|client| self.has_finished(state, client)) && state.network.is_empty()
     }
 
     /// Whether the client waits for an answer that will never come. That is the case if the
-    /// contacted node has lost the request, or the request's timeout timer.
+    /// contacted node no longer has the request, or no longer has a timeout set for it.
     fn is_lost(&self, state: &State, client: usize) -> bool {
         let script = &state.run.clients[client];
         let id = request_id(client, script.session, usize::from(script.done));
@@ -283,9 +284,9 @@ impl ClusterModel {
             .fold(Puts::default(), |set, put| set.with(Puts::one(put)))
     }
 
-    /// Clears the parts of a client's `memory` of `key` that are no longer needed. A part is needed
-    /// if a property or a script step from `next` onwards uses it. Keeping unneeded parts would
-    /// multiply the number of states. Returns true if `memory` is now empty.
+    /// Clears the parts of a client's `memory` of `key` that are no longer needed, because they
+    /// would multiply the number of states. A part is needed if the client's step `next` or a later
+    /// step uses it, or if a property does. Returns true if `memory` is now empty.
     fn forget(&self, client: usize, next: usize, key: u8, memory: &mut Memory) -> bool {
         let key = usize::from(key);
         let reads = self.plan().reads_later(client, next, key);

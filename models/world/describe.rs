@@ -1,5 +1,5 @@
-//! Prints states as text: first which properties are false, then what each node holds. Also gives
-//! requests readable names.
+//! Prints states as text: first the violated properties, then the data on each node. Also replaces
+//! request ids by readable names.
 
 use super::state::{Client, Host, ONE_WAY, Process, State};
 use super::{ClusterModel, Disk, client_of, names_of};

@@ -6,7 +6,8 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 
-/// The records of one node, in two layers: what the node reads, and what is durable.
+/// The records of one node, in two layers. `visible` is what the node reads. `durable` is what
+/// survives a crash, and is `None` if both layers are equal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Disk {
     visible: Records,
@@ -43,8 +44,8 @@ impl Disk {
         Disk { has_small_leaves, ..Disk::default() }
     }
 
-    /// Whether two disks share their records in memory: neither was written since one was cloned
-    /// from the other.
+    /// Whether the two disks still share their records in memory. If so, one is a clone of the
+    /// other, and neither has been written since.
     #[doc(hidden)]
     pub fn untouched_since(&self, other: &Disk) -> bool {
         self.visible.ptr_eq(&other.visible)
@@ -87,7 +88,8 @@ impl Disk {
         Disk { durable: None, ..self.clone() }
     }
 
-    /// A copy of this disk that a crash rolls back to its last flush, like restoring a backup.
+    /// Returns a copy of this disk that simulates restoring a backup: a crash rolls it back to its
+    /// last flush.
     #[doc(hidden)]
     #[must_use]
     pub fn that_goes_back(&self) -> Disk {
@@ -157,8 +159,8 @@ impl Store for Disk {
     }
 
     fn remove(&mut self, key: &RecordKey, durability: Durability) {
-        // Do nothing if there is no such record: a change would copy the map, and
-        // [`Disk::untouched_since`] would be false.
+        // Skip the removal if the record does not exist. Any write copies the map, and
+        // [`Disk::untouched_since`] would then report a change.
         let holds = |records: &Records| records.contains_key(key);
         if holds(&self.visible) || self.durable.as_ref().is_some_and(holds) {
             self.write(durability, |records| {

@@ -20,8 +20,8 @@ pub(super) struct Driver<'a> {
     /// Receives the effects of each node that takes part in the step.
     pub(super) watch: &'a mut dyn FnMut(NodeId, &Effects),
     pub(super) checks_refinement: bool,
-    /// The first node step that failed the refinement check, that is, a step that the proved
-    /// abstract model does not allow.
+    /// The first node step that the proved abstract model does not allow, if the refinement check
+    /// has found one.
     pub(super) deviation: Option<Deviation>,
 }
 

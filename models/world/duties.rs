@@ -1,4 +1,5 @@
-//! The fairness that `converges` assumes: which actions must happen once faults have stopped.
+//! Defines the fairness that `converges` assumes. A *duty* is an action that must eventually happen
+//! once faults have stopped.
 //!
 //! | duty | in the model |
 //! |---|---|
@@ -46,8 +47,9 @@ impl ClusterModel {
             }
             Action::Fire { node, timer, .. } => Some(of_timer(*node, *timer)),
             Action::Flush(_) => None,
-            // A buggy node may refuse to start on every disk. Restarts and wipes then repeat for
-            // ever, so their fairness duty is `Recurring` and not `Once`.
+            // A buggy node may refuse to start on any disk, so restarts and disk wipes can repeat
+            // for ever. Fairness must therefore treat them as `Recurring` actions, not as actions
+            // that happen `Once`.
             Action::Recover(_) | Action::Wipe(_) if Kind::Wipe.is_allowed(self.scenario()) => {
                 Some(Duty::Recurring(fingerprint(action)))
             }
@@ -57,8 +59,8 @@ impl ClusterModel {
     }
 }
 
-/// Returns the fairness duties of the timers that are set but held back. Such a timer cannot fire
-/// until a certain message in flight has arrived.
+/// Returns the fairness obligations (`Duty`) of the timers that are set but cannot fire yet. The
+/// model blocks such a timer until a certain message has arrived.
 pub(super) fn held_back<'a>(
     hosts: impl Iterator<Item = &'a Host>,
     network: impl Iterator<Item = &'a Envelope> + Clone,
@@ -76,9 +78,9 @@ pub(super) fn held_back<'a>(
     duties
 }
 
-/// Returns the fairness duty to deliver this message. The duty depends on the whole envelope,
-/// including its `orphan` and `dying` flags. So a flagged message and its unflagged retransmission
-/// have separate duties.
+/// Returns the fairness obligation (`Duty`) to deliver this message. The obligation is identified
+/// by the whole envelope, including the flags `orphan` and `dying`. So a retransmission with
+/// different flags has a separate obligation.
 pub(super) fn of_message(envelope: &Envelope) -> Duty {
     Duty::Recurring(fingerprint(envelope))
 }
@@ -87,7 +89,8 @@ fn of_timer(node: NodeId, timer: Timer) -> Duty {
     Duty::Recurring(fingerprint(&(node, timer)))
 }
 
-/// Whether a message is a `ReapAsk` from this reaper or a `ReapYes` to it.
+/// Whether the message belongs to the tombstone removal that the node `reaper` coordinates. Such a
+/// message is a `ReapAsk` from that node, or a `ReapYes` to it.
 fn is_of_round(envelope: &Envelope, reaper: NodeId) -> bool {
     match envelope.message {
         Message::SameLayout(SameLayout::ReapAsk { .. }) => envelope.from == reaper,

@@ -21,8 +21,8 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
 
 impl ClusterModel {
-    /// Adds the actions in which tombstones or hints expire. These actions depend on all hosts, so
-    /// the compact model in `packed/` cannot cache them.
+    /// Adds the actions in which tombstones or hints expire. These actions depend on the state of
+    /// all nodes, so the per-node caches in `packed/` cannot store them.
     pub(super) fn expiries(&self, state: &State, actions: &mut Vec<Action>) {
         let expiry = self.scenario().expiry;
         let running = || state.nodes.iter().filter_map(|host| host.up());
@@ -56,10 +56,10 @@ impl ClusterModel {
         }
     }
 
-    /// Records in `ghost` any deleted value that a get has `returned` after the value's tombstone
-    /// was removed. Such a value violates `no-resurrection`, even if another replica still holds
-    /// the tombstone. A delete counts only if it was acknowledged before the get began;
-    /// `acknowledged` holds those writes.
+    /// Detects deleted values that come back. If a get has `returned` a deleted value after its
+    /// tombstone was removed, records that value in the history (`ghost`). This violates
+    /// `no-resurrection`, even if another replica still has the tombstone. Only deletes in
+    /// `acknowledged` count, which were acknowledged before the get began.
     pub(super) fn note_revived(&self, ghost: &mut Ghost, returned: Puts, acknowledged: Puts) {
         if !self.asks(Property::NoResurrection) {
             return;

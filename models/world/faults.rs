@@ -1,5 +1,6 @@
-//! Actions on nodes that involve no message: timers, crashes, lost disks, partitions, and recovery.
-//! `packed/reads.rs` must list everything that these rules read of hosts and messages.
+//! The actions that involve no message: timers, crashes, lost disks, partitions and recovery. If
+//! you make these rules read more of a node or a message, update `packed/reads.rs`. Otherwise
+//! cached results become wrong.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -96,14 +97,15 @@ impl ClusterModel {
                 return network
                     .any(|e| (e.from == node || e.to == node) && is_rollback_check(&e.message));
             }
-            // A straggler timeout ends the wait for replicas after the quorum is reached. It can be
-            // premature only for a put, because only a put's coordinator then suspects the replicas
-            // that did not answer.
+            // After a request has its quorum, the straggler timer ends the wait for the remaining
+            // replicas. Firing it early counts as a fault only for a put, because only then does
+            // the coordinator suspect those replicas.
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
             _ => return false,
         };
-        // A request that was refused for a layout mismatch is retried after gossip, so gossip in
-        // flight may still lead to an answer.
+        // If two nodes have different ring layouts, one refuses the other's request, and the
+        // request is retried after gossip. So a gossip message in flight may still lead to an
+        // answer.
         let is_news =
             |e: &Envelope| network::is_gossip(&e.message) && (e.from == node || e.to == node);
         let belongs = |e: &Envelope| e.message.request() == Some(id) || is_news(e);
@@ -111,14 +113,15 @@ impl ClusterModel {
         let worked_on = |host: &Hashed<Host>| {
             host.up().is_some_and(|other| other.id() != node && other.is_pending(id))
         };
-        // A coordinator waits only for messages in flight. A node that forwarded the request also
-        // waits for the node that now coordinates it.
+        // A coordinator can get a response only from a message in flight. But a node that forwarded
+        // the request can also get one later, as long as another node is still working on the
+        // request.
         let forwards = state.up(node).is_some_and(|node| node.is_forwarded(id));
         in_flight || (forwards && state.nodes.iter().any(worked_on))
     }
 
-    /// Whether a timer may fire now. The model postpones a timer if firing would only send a
-    /// useless message: one that would be lost, or would change nothing.
+    /// Whether a timer may fire now. The model postpones a timer if the timer would only send a
+    /// message that is lost or that changes nothing.
     pub(super) fn can_matter(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         let is_free = !state.network.iter().any(|envelope| is_held_back(node, timer, envelope));
         match (timer, peer_of(timer)) {
@@ -145,8 +148,9 @@ impl ClusterModel {
     pub(super) fn recover(&self, state: &mut State, node: NodeId, driver: &mut Driver<'_>) {
         let start = self.next_start(state, node);
         let verify = self.verify(state);
-        // A reap timer normally waits for all older messages (see `handle`). The first reap timer
-        // after a restart does not wait. That only allows more runs, so it is sound.
+        // Normally the timer for tombstone removal waits until all older messages have arrived (see
+        // `handle`). After a restart, the first such timer does not wait. This is sound, because it
+        // only adds runs.
         if let Some(handled) = driver.run(self, state, node, &Event::Start(node, start)) {
             (driver.watch)(node, &handled.effects);
             state.nodes[node.0 as usize] = handled.host.clone();
@@ -158,28 +162,28 @@ impl ClusterModel {
     }
 
     /// Returns the event that makes a restarted node check whether its disk was rolled back.
-    /// Returns `None` unless the scenario allows unnoticed rollbacks.
+    /// Returns `None` if the scenario never rolls back a disk without telling the node.
     pub(super) fn verify(&self, state: &State) -> Option<Event> {
         self.faults()
             .unnoticed
             .then(|| Event::Verify(next_incarnation(state), latest_session(state)))
     }
 
-    /// Whether a message with the node's new rollback counter is still in flight to a neighbour.
-    /// The model does not crash the node meanwhile, because the protocol cannot detect a rollback
-    /// to a backup that the neighbours have not heard of.
+    /// Whether the node is still sending its new rollback counter to a neighbour. Neighbours use
+    /// that counter to detect a disk that was restored from a backup. They cannot detect this
+    /// before the counter arrives, so the model does not crash the node in the meantime.
     fn announces_rollback_counter(&self, state: &State, node: NodeId) -> bool {
         let tells = |e: &Hashed<Envelope>| e.from == node && is_rollback_update(&e.message);
         self.faults().unnoticed && state.network.iter().any(tells)
     }
 
-    /// The start input for a node that is down. The node gets a new incarnation if its disk is
-    /// empty or was restored.
+    /// Returns the input with which a crashed node restarts. If its disk is empty or was restored
+    /// from a backup, the node gets a new identity (incarnation).
     pub(super) fn next_start(&self, state: &State, node: NodeId) -> Start {
         let latest = latest_session(state);
         let disk = state.host(node).disk();
-        // Each incarnation of a node needs a unique number. If the disk can be restored from a
-        // backup, any crash can start a new incarnation, so crashes are counted too.
+        // Each new identity (incarnation) of a node needs a unique number, so count the faults that
+        // can create one. Lost disks always count. Crashes count too if they can restore a backup.
         let restored = if disk.goes_back() { state.spent[Fault::Crash] } else { 0 };
         let incarnation = match self.faults().unnoticed {
             true => next_incarnation(state),
@@ -208,8 +212,8 @@ impl ClusterModel {
     }
 }
 
-/// Whether the `timer` of `node` must wait until the message `envelope` has arrived. These waits
-/// are assumptions: the model does not cover runs in which the timer fires earlier.
+/// Whether the `timer` of `node` must wait until the message `envelope` has arrived. Each such wait
+/// is an assumption of the model: runs in which the timer fires earlier are not checked.
 pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> bool {
     let Envelope { from, to, ref message, .. } = *envelope;
     match timer {
@@ -219,8 +223,8 @@ pub(super) fn is_held_back(node: NodeId, timer: Timer, envelope: &Envelope) -> b
         }
         // No node starts to gossip while any gossip message is in flight.
         Timer::Gossip(_) => network::is_gossip(message),
-        // The reap timer waits for every message that was in flight when the timer was set. The
-        // model assumes that no message takes longer than the reap delay.
+        // The timer for tombstone removal waits for every message that was in flight when the timer
+        // was set. The model assumes that no message takes longer than this timer's delay.
         Timer::Reap => envelope.dies_for(node),
         _ => false,
     }
@@ -236,8 +240,8 @@ pub(super) fn is_rollback_check(message: &Message) -> bool {
     matches!(message, AskMark { .. } | KnownMark { .. } | Marked { .. })
 }
 
-/// Returns an unused incarnation number: the total number of faults so far. This is for scenarios
-/// in which any restart may start a new incarnation.
+/// Returns an unused number for a node's new identity (incarnation). The total number of faults so
+/// far is used, because in these scenarios any restart may need a new identity.
 fn next_incarnation(state: &State) -> Incarnation {
     Incarnation(u64::from(state.spent.total()))
 }

@@ -33,8 +33,8 @@ struct Stored<'a> {
 }
 
 impl ClusterModel {
-    /// Returns the state of a newly founded cluster. All nodes have just bootstrapped, and hold the
-    /// writes from the scenario's `past` section. No message is in flight.
+    /// Returns the state of a newly created cluster. All nodes have just started for the first
+    /// time, and store the writes from the scenario's `[past]` table. No message is in flight.
     pub fn founded(&self) -> State {
         let nodes = u64::from(self.scenario.cluster.nodes);
         let disk = Disk::empty(self.scenario.batches == Batches::Small);
@@ -65,8 +65,8 @@ impl ClusterModel {
         state
     }
 
-    /// Takes a backup of a node's disk, and delivers the node's new rollback counter to its
-    /// neighbours.
+    /// Takes a backup of a node's disk. Then delivers the node's new rollback counter to its
+    /// neighbours, so that they can detect a later restore of that backup.
     fn back_up(&self, state: &mut State, node: NodeId) {
         *state = self.step(state, &Action::Flush(node));
         while let Some(sent) = state.network.first().cloned() {
@@ -116,8 +116,8 @@ impl ClusterModel {
             let replaced = past.iter().filter(|other| write.over.contains(&other.write.value));
             let copy =
                 replaced.fold(versioning.empty_object(), |all, other| all.merge(&other.object));
-            // Give each write of this coordinator a different epoch, so that no two writes get the
-            // same dot.
+            // Give each write of this coordinator a different epoch number. The epoch is part of
+            // the write's id (dot), so the ids are then unique.
             let taken = past.iter().filter(|other| other.coordinator == coordinator).count();
             let epoch = Epoch(taken as u64);
             let actor = Actor { node: coordinator, incarnation: Incarnation(0), epoch };
@@ -157,8 +157,8 @@ impl ClusterModel {
         own.chain(hints).map(input).collect()
     }
 
-    /// Records the scenario's past writes in the history. Each writing client moves to its next
-    /// script step, and starts a new session.
+    /// Records the writes from the scenario's `[past]` table in the history. After each such write,
+    /// its client moves on to its next step and starts a new session.
     fn remember(&self, run: &mut Run) {
         for Stored { write, client, step, coordinator, .. } in self.past() {
             let (put, operation) = (write.put(), self.plan.operation(client, step));

@@ -1,11 +1,11 @@
-//! A reduction that prunes timers and messages that change nothing. Each rule picks candidates and
-//! then runs them on the real core. A step that changes its node, answers a client or causes
-//! further work is never pruned.
+//! A state-space reduction that removes (*prunes*) timers and messages that change nothing. Each
+//! rule selects candidates, and then tests them by running the real protocol code. A step is kept
+//! if it changes its node, answers a client or causes further work.
 //!
-//! The reduction makes two assumptions. First, a message that changes nothing now, or whose
-//! receiver is down, does nothing new if it arrives later. Second, a node that lets a timer lapse
-//! sets it again when there is work. `--reductions off` and every fourth generated scenario
-//! (`families.rs`) prune nothing, and so test both assumptions.
+//! The reduction makes two assumptions. First, if a message changes nothing now, or its receiver is
+//! down, then delivering it later adds no new behaviour. Second, a node that does not renew a timer
+//! sets it again when there is new work. Both assumptions are tested by searches without pruning:
+//! `--reductions off`, and every fourth generated scenario (`families/`).
 
 use super::ClusterModel;
 use super::memo::{Event, Handled};
@@ -19,24 +19,24 @@ use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
 use std::sync::Arc;
 
-/// The maximum number of replies in an *idle* conversation between two nodes. A conversation is
-/// idle, and can be pruned, if it changes neither node.
+/// The model removes a message if neither it nor the replies that it causes change a node. This is
+/// the maximum number of replies that the model follows to find out.
 const LONGEST_CHAT: u8 = 3;
 
 impl ClusterModel {
-    /// Turns off the pruning of steps that change nothing. Anti-entropy then runs even if the
-    /// replicas are equal, and useless messages stay in flight until they arrive or are lost. The
-    /// verdicts do not change. The final read happens later in a run, because it waits for an empty
-    /// network.
+    /// Turns off the removal (pruning) of steps that change nothing. Anti-entropy then runs even if
+    /// the replicas are equal, and useless messages stay in flight until they arrive or are lost.
+    /// The verdicts do not change. The checker's extra read at the end of a run happens later,
+    /// because it waits for an empty network.
     #[must_use]
     pub fn without_pruning(mut self) -> ClusterModel {
         self.is_unpruned = true;
         self
     }
 
-    /// Makes the model prune each message that [`Self::is_dead`] considers, without first testing
-    /// the message on the protocol core. Use this only to replay trace files from earlier versions,
-    /// which pruned in this way.
+    /// Makes the model remove every message that might be useless ([`Self::is_dead`]), without
+    /// testing the message on the protocol code first. Earlier versions did this, so use it only to
+    /// replay their trace files.
     #[must_use]
     pub(crate) fn pruning_unchecked(mut self) -> ClusterModel {
         self.prunes_unchecked = true;
@@ -47,9 +47,9 @@ impl ClusterModel {
         !self.is_unpruned && !self.may_begin_again()
     }
 
-    /// Whether a node can coordinate a finished put a second time. That needs two things. A fault
-    /// must duplicate a message or a put. And a deliberate bug from the museum must let a node with
-    /// an empty disk accept old sessions.
+    /// Whether a node could coordinate the same put again after the put has finished. This needs a
+    /// fault that duplicates a message or a put. It also needs a deliberate bug that lets a node
+    /// with an empty disk accept old sessions.
     fn may_begin_again(&self) -> bool {
         let policy = self.config().policy();
         self.faults()[Fault::Duplicate] + self.faults()[Fault::RepeatedPut] > 0
@@ -68,11 +68,11 @@ impl ClusterModel {
 
     /// Whether a message is *dead*: it can no longer have an effect. The candidates are:
     ///
-    /// - answers to a finished request, and reads whose answer would be one. A finished request
-    ///   stays finished: a client sends a get only once, and a repeated put is recognised by its
-    ///   session, or refused by a node whose disk may have lost the session;
+    /// - responses to a finished request, and reads that would cause such a response. A finished
+    ///   request never restarts: a client sends a get only once, and nodes recognise a repeated put
+    ///   by its session, or refuse it if they may have lost that session;
     /// - comparisons of Merkle trees. If the trees differ later, the next exchange finds it;
-    /// - messages whose view makes them useless ([`ClusterModel::view_matters`]).
+    /// - messages that a newer ring layout has made useless ([`ClusterModel::view_matters`]).
     pub(super) fn is_dead(&self, state: &State, envelope: &Hashed<Envelope>) -> bool {
         let is_outdated = || self.has_view(envelope) && !self.view_matters(state, envelope);
         (is_of_finished_request(state, envelope) && self.is_only_answered(state, envelope))
@@ -81,8 +81,8 @@ impl ClusterModel {
             || (self.prunes_unchecked && (is_of_finished_request(state, envelope) || is_outdated()))
     }
 
-    /// Whether a change of the cluster's layout can make this message obsolete. That applies to
-    /// gossip, and to messages that are valid only under their sender's layout.
+    /// Whether a change of the ring layout can make this message obsolete. That is true for gossip,
+    /// and for messages that a receiver accepts only if it has the same layout as the sender.
     pub(super) fn has_view(&self, Envelope { message, .. }: &Envelope) -> bool {
         self.scenario().membership.is_some() && (message.is_bound() || is_gossip(message))
     }
@@ -96,18 +96,18 @@ impl ClusterModel {
         })
     }
 
-    /// Whether a message is *idle*: it changes neither its sender nor its receiver. The message may
-    /// start a chain of at most `replies` further messages between these two nodes, which must be
-    /// idle too.
+    /// Whether delivering this message would change neither its sender nor its receiver. The two
+    /// nodes may exchange up to `replies` further messages as a result, but those must not change
+    /// them either.
     fn is_idle(&self, state: &State, envelope: &Hashed<Envelope>, replies: u8) -> bool {
         self.sends_only(state, envelope, |sent| {
             replies > 0 && sent.to == envelope.from && self.is_idle(state, sent, replies - 1)
         })
     }
 
-    /// Whether the receiver of a message would stay unchanged, and would send only messages that
-    /// `allowed` accepts. The receiver may stop suspecting the sender. That does not count as a
-    /// change, because the retry timer can end a suspicion at any time.
+    /// Whether delivering the message would leave its receiver unchanged, and would send only
+    /// messages that `allowed` accepts. One change is ignored: the receiver may stop suspecting the
+    /// sender. Its retry timer can do that at any time anyway.
     fn sends_only(
         &self,
         state: &State,
@@ -128,8 +128,8 @@ impl ClusterModel {
         self.handled(host, &Event::Timer(timer))
     }
 
-    /// Whether a timer only sends messages to `peer`. Such a timer can be postponed while those
-    /// messages could not arrive.
+    /// Whether firing `timer` does nothing except send messages to `peer`. The model can postpone
+    /// such a timer while `peer` is unreachable.
     pub(super) fn only_asks(&self, host: &Hashed<Host>, timer: Timer, peer: NodeId) -> bool {
         self.fired(host, timer).is_none_or(|after| {
             self.is_same(host, timer, &after)
@@ -138,9 +138,9 @@ impl ClusterModel {
         })
     }
 
-    /// Whether firing `timer` has left the node unchanged. Normally it does not count as a change
-    /// if the only difference is that `timer` is no longer set. It does count while the node
-    /// verifies its disk, because the node then ignores even timers that have work to do.
+    /// Whether firing `timer` has left the node unchanged. The node normally also counts as
+    /// unchanged if the timer is merely no longer set. The exception is a node that is checking its
+    /// disk for a rollback, because that node ignores even timers that have work to do.
     fn is_same(&self, host: &Hashed<Host>, timer: Timer, after: &Handled) -> bool {
         let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
@@ -172,8 +172,8 @@ impl ClusterModel {
         self.causes(state, node, Timer::Exchange(peer), 0)
     }
 
-    /// Whether firing `timer` sends a message with a real effect to the timer's peer. See
-    /// [`Self::is_idle`] for the messages that have no effect.
+    /// Whether firing `timer` sends its peer a message that has an effect. [`Self::is_idle`]
+    /// decides that, following up to `replies` replies.
     fn causes(&self, state: &State, node: NodeId, timer: Timer, replies: u8) -> bool {
         let is_busy = |sent: &Hashed<Envelope>| {
             peer_of(timer) == Some(sent.to) && !self.is_idle(state, sent, replies)

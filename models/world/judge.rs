@@ -44,17 +44,18 @@ impl ClusterModel {
         }
     }
 
-    /// Checks `only-merges` for one step: the node may merge data into its copies, but must not
-    /// drop any. Crashes, lost disks and tombstone expiry are exempt.
+    /// Checks `only-merges` for one step: a node may merge data into its copies, but must not drop
+    /// data from them. Crashes, lost disks and tombstone expiry are exempt.
     pub(super) fn only_merges(&self, before: &State, action: &Action, after: &State) -> bool {
         matches!(action, Action::Crash(_) | Action::LoseDisk(_) | Action::Wipe(_))
             || matches!(action, Action::ExpireTombstones(_))
             || changed(before, after).all(|(old, new)| self.has_only_merged(old, new))
     }
 
-    /// Whether each copy in `new` includes the corresponding copy in `old`. Three things may be
-    /// removed: a hint, a copy of a key that the node no longer owns, and a reaped tombstone.
-    /// `no-lost-write` and `no-resurrection` catch a removal that comes too early.
+    /// Whether each copy in `new` includes the corresponding copy in `old`. A node may remove three
+    /// things: a hint, a copy of a key that it no longer owns, and a tombstone that is
+    /// garbage-collected. If it removes one too early, `no-lost-write` or `no-resurrection` reports
+    /// that.
     pub(super) fn has_only_merged(&self, old: &Host, new: &Host) -> bool {
         let is_kept = |(name, record): (&RecordKey, &Record)| {
             let Record::Object(object) = record else { return true };
@@ -89,19 +90,21 @@ impl ClusterModel {
     }
 
     /// Re-evaluates the invariants about stored data after the step from `before` to `after`. To
-    /// save time, skips the invariants that this step cannot affect. If the `match` below puts a
-    /// property in the wrong arm, violations of that property are found late or never.
+    /// save time, skips the invariants that this step cannot affect. Take care when you change the
+    /// `match` below: if it skips a property wrongly, violations are found late or never.
     pub(super) fn judge_stores(&self, before: &State, after: &mut State) {
         let (wrote, may_lose) = (has_written(before, after), may_lose(before, after));
         let may_have_changed = |property: &Property| match property {
             Property::NoLostWrite | Property::DurableF => may_lose,
-            // A step that only removes a message cannot violate `unique-dots`. But it can end a
-            // violation, so check again if the invariant was violated before.
+            // Removing a message cannot cause a violation of `unique-dots` (two writes with the
+            // same id). But it can end one, so check again if the invariant was violated before
+            // this step.
             Property::UniqueDots => {
                 wrote || has_sent_objects(before, after) || before.violated.has(*property)
             }
             Property::NoFalseConcurrency | Property::BoundedSiblings => wrote,
-            // Properties of answers, steps and continuations are checked elsewhere.
+            // The remaining properties are checked here only if they are about stored data.
+            // Properties about answers, single steps or liveness are checked elsewhere.
             _ => may_lose && property.subject() == Subject::Stores,
         };
         let changed: SmallVec<[Property; 8]> = self.asked().filter(may_have_changed).collect();
@@ -206,8 +209,9 @@ impl ClusterModel {
             let (client, step) = step_of(operation);
             match plan.step(client, step) {
                 Some(step) => plan.key(step) == key,
-                // An operation that is in no client's script is the final read. A history contains
-                // at most one final read, and it reads the key that is being checked.
+                // An operation that belongs to no client of the scenario is the checker's extra
+                // read at the end of the run. There is at most one such read, and it reads the key
+                // that is being checked.
                 None => true,
             }
         };
@@ -235,8 +239,8 @@ impl ClusterModel {
 
     /// Returns the acknowledged puts that would be lost if the disks in the bit set `removed`
     /// failed. The function merges the owners' copies and the hints on the remaining disks. A put
-    /// survives if the merged data contains it, or contains a put that replaced it. A put also
-    /// survives if a reaped tombstone replaced it.
+    /// survives if the merged data contains that put, or a put that replaced it. A put also counts
+    /// as surviving if it was deleted and the tombstone was garbage-collected.
     #[doc(hidden)]
     pub fn lost(&self, state: &State, removed: u32) -> Puts {
         self.lost_by(&self.disks(state), &state.run.ghost, removed)
@@ -304,8 +308,8 @@ impl ClusterModel {
             && carriers.all(|envelope| self.in_flight(envelope, &mut agree))
     }
 
-    /// Checks `bounded-siblings`: a copy may hold at most as many siblings as its key has
-    /// concurrent puts.
+    /// Checks `bounded-siblings`: the number of siblings in a copy must not exceed the largest
+    /// number of concurrent puts of that key.
     fn bounded_siblings(&self, disks: &Disks, ghost: &Ghost) -> bool {
         let most = |key| ghost.most_concurrent(self.plan().puts_of(key));
         let is_bounded = |copy: &Copy| copy.siblings < 2 || copy.siblings <= most(copy.key);

@@ -117,7 +117,8 @@ impl Kind {
         }
     }
 
-    /// The kind of fault whose budget these actions use up. `None` if they are not faults.
+    /// Returns the kind of fault that actions of this kind represent, or `None` if they are not
+    /// faults.
     pub const fn fault(self) -> Option<Fault> {
         match self {
             Kind::Crash => Some(Fault::Crash),
@@ -161,15 +162,16 @@ impl Kind {
             Kind::Duplicate => may(Fault::Duplicate),
             Kind::RequestTimeout | Kind::Retry => cluster.nodes > 1 && suspects,
             Kind::PrematureTimeout => cluster.nodes > 1 && may(Fault::Timeout),
-            // Hints also arise with strict quorums: during a layout change, an old owner keeps a
-            // hint for a new owner that was declared down.
+            // Hints can exist even with strict quorums. During a membership change, an old owner
+            // stores a hint if the new owner was declared down.
             Kind::Handoff => {
                 let gives_hints = scenario.asks_sloppily() || scenario.declares_down();
-                // A hint can exist without any suspicion if the scenario starts with `past` writes.
+                // Normally a hint needs a suspected node. But the scenario's `[past]` table can
+                // also put hints into the initial state.
                 gives_hints && cluster.handoff && (suspects || !scenario.past.is_empty())
             }
-            // The anti-entropy timer also drives refills, which follow a lost disk or a layout
-            // change.
+            // The same timer also makes a node fetch its data from its peers, after a lost disk or
+            // a membership change. So it can fire even if anti-entropy is off.
             Kind::Exchange => {
                 let refills = may(Fault::DiskLoss) || faults.restored_disks || changes;
                 cluster.anti_entropy || refills

@@ -1,8 +1,8 @@
-//! A cache of node steps. The same event at an equal host always has the same result, so most steps
-//! of an exploration are a look-up.
+//! A cache of node steps. A step's result depends only on the event and on the state of the node's
+//! machine (its *host*). So most steps of a search are cache hits.
 //!
-//! Equal hosts and equal messages are also stored only once, so that most comparisons are
-//! comparisons of pointers.
+//! Equal hosts and equal messages are stored only once (interned), so most comparisons only compare
+//! pointers.
 
 use super::disk::Disk;
 use super::expiry::expire;
@@ -23,7 +23,8 @@ use dynamo_protocol::versions::{Incarnation, Object};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-/// An event at a host: an input for its node, or something that happens to the machine.
+/// An event on one machine: either an input for the node, or a change of the machine itself, such
+/// as a crash.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Event {
     Request(Request, Ambient),
@@ -33,10 +34,10 @@ pub(crate) enum Event {
     Verify(Incarnation, ClientId),
     Mark,
     Suspect(NodeId),
-    /// The protocol commands that make up one operator order.
+    /// The protocol commands for one membership change that an operator requests.
     Commands(Vec<Command>),
-    /// The node merges this object into its copy of the key. Only the abstraction
-    /// (`packed/abstraction/`) uses this event.
+    /// The node merges this object into its copy of the key. Only the over-approximating model
+    /// (`packed/abstraction/`) uses this event, in place of background repair.
     Import(Key, Object),
     /// The node crashes and keeps what is durable on its disk.
     Crash,
@@ -53,8 +54,8 @@ pub(crate) struct Handled {
     pub(super) effects: Effects,
     /// The messages in `effects`, in the same order, with their hashes computed.
     pub(super) sent: Vec<Hashed<Envelope>>,
-    /// The cached result of the refinement check for this step. It is computed when a search first
-    /// checks the step.
+    /// Caches whether the proved abstract model allows this step. The value is computed when a
+    /// search first needs it.
     pub(super) deviation: OnceLock<Option<Box<Deviation>>>,
 }
 
@@ -66,8 +67,8 @@ impl Handled {
     }
 }
 
-/// The cache of node steps: maps a host and an event to the result. One cache is valid for only one
-/// cluster configuration.
+/// The cache of node steps. It maps a machine's state and an event to the result of the step. A
+/// cache is valid for only one cluster configuration.
 #[derive(Debug, Default)]
 pub(super) struct Memo {
     pub(super) variant: Variant,
@@ -231,7 +232,8 @@ impl Event {
         }
     }
 
-    /// The request that the node may start to coordinate because of this event, if any.
+    /// Returns the id of the client request that the node may start to coordinate when it handles
+    /// this event, if any.
     pub(super) fn request(&self) -> Option<RequestId> {
         match self {
             Event::Request(request, _) => Some(request.id),

@@ -1,5 +1,5 @@
-//! The network: which messages can be delivered, lost or duplicated, and what a node's effects
-//! change outside the node.
+//! The model's network. It decides which messages can be delivered, lost or duplicated, and applies
+//! the messages and answers that a node sends.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -62,7 +62,8 @@ pub(super) fn is_gossip(message: &Message) -> bool {
     matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)))
 }
 
-/// Whether a message belongs to anti-entropy between two owners, or to a refill.
+/// Whether the message belongs to anti-entropy, or to a node's fetching of its data after a lost
+/// disk or a membership change (a refill).
 pub(super) fn is_exchange(message: &Message) -> bool {
     use SameLayout::{RefillAsk, RefillPage, Roots, Subtree, Swap};
     let Message::SameLayout(message) = message else { return false };
@@ -72,8 +73,8 @@ pub(super) fn is_exchange(message: &Message) -> bool {
     )
 }
 
-/// The answers that one step gives to clients. There can be several, because a layout change can
-/// finish several requests at once.
+/// The answers that one step gives to clients. There can be several, because a membership change
+/// can finish several requests in the same step.
 pub(super) type Replies<'a> = SmallVec<[(RequestId, &'a Answer); 1]>;
 
 pub(super) fn set_timers(effects: &Effects, timers: &mut BTreeSet<Timer>) {

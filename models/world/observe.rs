@@ -2,10 +2,10 @@
 //! operations. The Stateright actor model needs this, because no single actor knows the global
 //! order.
 //!
-//! The answers are replayed through the cluster model's own bookkeeping, each get after the puts
-//! that it returned. This is exact for every property that needs only each client's own order and
-//! the reads-from relation. `regular` and `linearizable` need real-time order, and are not checked
-//! here.
+//! The answers are replayed in the cluster model, in an order in which each get comes after the
+//! puts that it returned. The result is exact for properties that depend only on each client's own
+//! order and on the reads-from relation. `regular` and `linearizable` depend on real-time order, so
+//! they are not checked here.
 
 use super::client::Answered;
 use super::state::{Network, Nodes, State, Violated};
@@ -41,8 +41,9 @@ impl ClusterModel {
         !needs_history && !property.is_about_continuations()
     }
 
-    /// Builds the model state for these nodes, messages and clients, and evaluates every observable
-    /// property in it. A wrong answer at any earlier time counts as a violation.
+    /// Builds a state of the cluster model from these nodes, messages and clients. Evaluates each
+    /// property that does not need the global order of operations. A wrong answer counts as a
+    /// violation even if it was not the last answer.
     #[doc(hidden)]
     pub fn observed(&self, nodes: Nodes, mut network: Network, clients: &[Seen]) -> State {
         network.sort();
@@ -66,7 +67,7 @@ impl ClusterModel {
     }
 
     /// Returns the request that `client` sends next, after it has received `answers`. Returns
-    /// `None` if the client's script has ended.
+    /// `None` if the client has no request left.
     #[doc(hidden)]
     pub fn next_request(&self, client: usize, answers: &[Answer]) -> Option<Request> {
         self.plan().step(client, answers.len())?;
@@ -80,9 +81,9 @@ impl ClusterModel {
         Some(self.request(&state, client, answers.len()))
     }
 
-    /// Records in `state` the start of each client's next request, if the client is known to have
-    /// sent it. This includes requests without an answer, because another client may already have
-    /// read the value of such a put.
+    /// Records in `state` that each client has sent its next request, if `clients` shows that it
+    /// did. Requests without an answer are recorded too, because another client may already have
+    /// read the value of an unanswered put.
     fn call_all(&self, state: &mut State, clients: &[Seen]) {
         for (client, seen) in clients.iter().enumerate() {
             let step = usize::from(state.run.clients[client].done);

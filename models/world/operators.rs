@@ -1,6 +1,6 @@
-//! Operators change the membership. Each issues its orders in sequence, as soon as its contact node
-//! accepts the next one. Staging and committing a change are one step of the model, because a
-//! staged plan has no effect before its commit.
+//! Models the operators who change the membership. Each operator gives a sequence of commands
+//! (*orders*). The next order is possible as soon as the contacted node would accept it. The model
+//! stages and commits a change in one step, because a staged plan has no effect before the commit.
 
 use super::ClusterModel;
 use super::action::Action;
@@ -34,9 +34,9 @@ impl ClusterModel {
         self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
     }
 
-    /// Advances an operator by one order. Returns the node that the operator contacts, and the
-    /// event for that node. If the order declares a node down, requests that wait for the down node
-    /// may finish.
+    /// Takes the next command (order) of an operator. Returns the node that receives the command,
+    /// and the event for that node. A command that declares a node down can finish requests that
+    /// were waiting for it.
     pub(super) fn order(&self, state: &mut State, operator: usize) -> (NodeId, Event) {
         let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
         state.run.ordered[operator] += 1;
@@ -63,20 +63,21 @@ impl ClusterModel {
         membership.is_some_and(|membership| membership.gossips(node.0, peer.0))
     }
 
-    /// Whether gossip between `node` and `peer` can change anything. It can if the two nodes know
-    /// different layouts. It also can if one node has finished the current stage of a layout
-    /// change, and the other does not know that yet.
+    /// Whether gossip between `node` and `peer` can change anything. It can if the two nodes have
+    /// different ring layouts. It also can if one node has finished the current stage of a
+    /// membership change, and the other has not learned that yet.
     pub(super) fn gossip_matters(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
         let (Some(mine), Some(theirs)) = (state.up(node), state.up(peer)) else { return false };
         digest(mine) != digest(theirs) || hears(mine, theirs) || hears(theirs, mine)
     }
 
-    /// Whether a message about the layout can still have an effect. This applies to gossip, and to
-    /// messages that are valid only under their sender's view of the layout.
+    /// Whether a message that depends on the ring layout can still have an effect. Such a message
+    /// is either gossip, or a request that is accepted only if both nodes use the same layout (the
+    /// same *view*).
     ///
-    /// A node never returns to an older view, unless its disk is lost or restored. So gossip has no
-    /// effect once sender and receiver know the same layouts. And a request is never served once
-    /// both nodes have moved past the request's view.
+    /// A node never returns to an older view, unless its disk is lost or restored. So gossip is
+    /// useless once sender and receiver have the same layouts. A request is useless once both nodes
+    /// have a newer view than the request.
     pub(super) fn view_matters(&self, state: &State, envelope: &Envelope) -> bool {
         let (Some(from), Some(to)) = (state.up(envelope.from), state.up(envelope.to)) else {
             return true;
@@ -87,15 +88,16 @@ impl ClusterModel {
         if envelope.message.is_bound() {
             return !envelope.view.is_before(&to.view()) || from.view().is_before(&to.view());
         }
-        // Only gossip may be pruned, and only if both nodes know the same layouts and can gossip
-        // again later. Keep every other message.
+        // Keep the message unless it is gossip that is no longer needed. Gossip is not needed if
+        // both nodes have the same ring layouts and can gossip again later.
         let may_begin =
             self.begins_gossips(from.id(), to.id()) || self.begins_gossips(to.id(), from.id());
         if !network::is_gossip(&envelope.message) || !may_begin || digest(from) != digest(to) {
             return true;
         }
-        // A node whose request was refused for a view mismatch retries once it hears that the peer
-        // has the same view. This gossip may carry that news, so keep it if either node is waiting.
+        // If a peer refused a request because of a different ring layout, the sender retries once
+        // it learns that their layouts match. This gossip may tell it so. Keep the gossip if either
+        // node is waiting to retry.
         let asks_again = |asker: &Node<Disk>, of: &Node<Disk>| {
             asker.is_behind(of.id()) || asker.waits_for(of.id())
         };
@@ -115,13 +117,14 @@ fn digest(node: &Node<Disk>) -> Option<LayoutHash> {
     node.membership().map(|membership| membership.digest())
 }
 
-/// Whether the node `of` has finished the current stage of a layout change, while the node `hearer`
-/// is still waiting for that news.
+/// Whether the node `of` has finished the current stage of a membership change, and the node
+/// `hearer` is still waiting to be told so.
 fn hears(hearer: &Node<Disk>, of: &Node<Disk>) -> bool {
     hearer.awaited().contains(&of.id()) && of.has_done()
 }
 
-/// Executes an order on a node, passing each command to `tell`. `None` if the node refuses.
+/// Converts an operator's `order` to protocol commands, and passes each command to `tell`. Returns
+/// `None` if the node refuses a command.
 fn obey(
     node: &mut Node<Disk>,
     order: &Order,

@@ -1,5 +1,5 @@
-//! An index over the clients' scripts. It numbers all operations and puts, and tells what each
-//! client must remember between its steps.
+//! An index over the requests that the scenario lists for each client (its *script*). The index
+//! numbers all operations and puts, and says what each client must remember between its steps.
 
 use crate::scenario::{Op, Scenario, Step};
 use dynamo_judge::small::Puts;
@@ -11,7 +11,7 @@ use dynamo_protocol::message::Answer;
 pub struct Plan {
     scripts: Vec<Vec<Step>>,
     keys: Vec<Key>,
-    /// The position of each put, as (client index, step index), in script order.
+    /// The position of each put, as (client index, step index), in ascending order.
     puts: Vec<(usize, usize)>,
     /// The index of each client's first operation, followed by the total number of operations.
     first_operation: Vec<usize>,
@@ -33,13 +33,14 @@ impl Plan {
         self.scripts.len()
     }
 
-    /// The number of operations, the final read included.
+    /// Returns the number of client operations, including the extra read that the checker adds at
+    /// the end of a run.
     pub fn operations(&self) -> usize {
         self.first_operation[self.clients()] + 1
     }
 
-    /// The global index of a client's operation. The final read belongs to an extra client after
-    /// the last one.
+    /// Returns the index of a client's step among the operations of all clients. The checker's
+    /// extra read at the end of a run belongs to an additional, last client.
     pub fn operation(&self, client: usize, step: usize) -> usize {
         self.first_operation[client] + step
     }
@@ -82,8 +83,9 @@ impl Plan {
         (0..self.puts()).filter(of_key).fold(Puts::default(), |set, put| set.with(Puts::one(put)))
     }
 
-    /// The value that a put writes: v1, v2, ... in script order; `None` for a delete. The value of
-    /// a cart depends on the run, see `ClusterModel::value_of`.
+    /// Returns the value that a put writes: `v1` for the first put, `v2` for the second, and so on.
+    /// Returns `None` for a delete. For shopping carts, use `ClusterModel::value_of`, because their
+    /// value depends on the run.
     pub fn value(&self, put: usize) -> Option<Value> {
         let (client, step) = self.puts[put];
         let deletes = self.scripts[client][step].op == Op::Delete;
@@ -109,8 +111,9 @@ impl Plan {
         Some(&self.keys[self.key(self.step(client, step)?)])
     }
 
-    /// Whether a client must start a new session after this answer. It must if no node has
-    /// answered, or if its failed put may still be applied later.
+    /// Whether a client must start a new session after this answer. It must after a timeout, or if
+    /// the node does not serve its session. It also must after a failed put, because that put may
+    /// still be applied later.
     pub fn ends_session(&self, client: usize, step: usize, answer: &Answer) -> bool {
         match answer {
             Answer::TimedOut | Answer::OtherSession { .. } => true,
@@ -144,8 +147,8 @@ impl Plan {
 /// client's index.
 const SESSION_STRIDE: u64 = 16;
 
-/// Returns the request id for step `step` of a client's script. `session` is the step at which the
-/// client's current session began.
+/// Returns the request id for the step with index `step` of `client`. A session is numbered by the
+/// index of its first step, and `session` is that number.
 #[doc(hidden)]
 pub fn request_id(client: usize, session: u8, step: usize) -> RequestId {
     let client = client as u64 + SESSION_STRIDE * u64::from(session);

@@ -1,7 +1,7 @@
 //! Evaluates `refines`: gives each step of a node to the refinement check of `models/proofs/`.
 //!
-//! The check looks at only one node. So it adds no data to the model's states, and runs only once
-//! for each cached node step.
+//! The check depends on only one node's step. So it adds no data to the model's states, and its
+//! result is cached together with that step.
 
 use super::driver::Driver;
 use super::memo::{Event, Handled};
@@ -25,9 +25,9 @@ impl Scenario {
 }
 
 impl ClusterModel {
-    /// Whether searches check the property `refines` automatically, although the scenario does not
-    /// list it. They do not check it for a protocol variant or a museum bug, because those differ
-    /// from the proved model on purpose.
+    /// Whether searches check `refines` (the code follows the proved model) even though the
+    /// scenario does not list that property. They skip it for a user's protocol variant or a
+    /// deliberate bug, because those differ from the proved model on purpose.
     pub(crate) fn watches_refinement(&self) -> bool {
         let scenario = self.scenario();
         scenario.outside_the_proof().is_none()
@@ -57,8 +57,9 @@ impl ClusterModel {
         let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
         let memory =
             |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
-        // The model implements a backup by keeping all later writes buffered. Do not report these
-        // writes as buffered, because the proved model treats a restore as a lost disk.
+        // The model simulates a backup by keeping all later writes buffered. These writes are not
+        // really buffered, so do not report them as such. The proved model treats a restored backup
+        // as a lost disk instead.
         let disk = handled.host.disk();
         let buffered = (disk.has_buffered() && !disk.goes_back())
             .then(|| disk.writes_since(&disk.after_crash()));

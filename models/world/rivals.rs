@@ -5,8 +5,8 @@ use crate::scenario::Property;
 use dynamo_judge::small::{Ghost, Puts};
 
 impl ClusterModel {
-    /// Marks `put` as *uninformed* if it replaces a value that its client has not read.
-    /// Last-writer-wins keeps no siblings, so this mark is the only evidence that two writes
+    /// Records `put` in `ghost.uninformed` if it replaces a value that its client has not read.
+    /// Last-writer-wins keeps no siblings, so this record is the only evidence that two writes
     /// succeeded without seeing each other.
     pub(super) fn note_uninformed(
         &self,

@@ -1,7 +1,7 @@
 //! Runs a scenario's `setup` to compute the initial state of the search.
 //!
-//! A setup consists of ordinary steps of the model, and every trace begins with them, so the
-//! initial state is reachable. But the search covers only this one interleaving of the setup.
+//! A setup consists of ordinary steps of the model, so the state after it is reachable. Every trace
+//! begins with these steps. The search does not try other interleavings of the setup.
 
 use super::action::Action;
 use super::kind::Kind;
@@ -13,7 +13,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::Message;
 
-/// The action limit of a setup. A setup that needs more is rejected.
+/// The maximum number of actions that a scenario's `setup` may expand to. A longer setup is
+/// rejected.
 const MAX_ACTIONS: usize = 1000;
 
 struct SetupRun<'a> {
@@ -65,8 +66,9 @@ impl SetupRun<'_> {
         (self.actions.len() < MAX_ACTIONS).then_some(())
     }
 
-    /// Returns an action for each timer that can fire now. Leaves out premature timeouts, because
-    /// they are faults. Also leaves out a reap timer that must still wait for a message.
+    /// Returns an action for each timer that can fire now. Omits premature timeouts, because they
+    /// are faults. Also omits the timer for tombstone removal while it must wait for an older
+    /// message.
     fn timers(&self) -> Vec<Action> {
         let nodes = (0..).map(NodeId).zip(&self.state.nodes);
         let set =
@@ -79,8 +81,9 @@ impl SetupRun<'_> {
         set.filter(may_fire).map(fire).collect()
     }
 
-    /// Runs until the cluster is quiet: delivers all messages except those to the nodes in `late`,
-    /// and times out requests that cannot be answered. Stops early if `is_enough` holds.
+    /// Delivers all messages, except those to the nodes in `late`, and times out the requests that
+    /// cannot be answered. Repeats this until nothing is left to do, or until `is_enough` returns
+    /// true.
     fn calm(&mut self, late: &[u8], is_enough: &dyn Fn(&State) -> bool) -> Option<()> {
         while !is_enough(&self.state) {
             let Some(next) = self.arrival(late).or_else(|| self.timeout()) else { break };
@@ -106,9 +109,9 @@ impl SetupRun<'_> {
         self.timers().into_iter().find(is_timeout)
     }
 
-    /// Runs a layout change until all members are in `phase`, by firing the nodes' gossip timers.
-    /// To get past the phase `Moving`, the nodes also exchange copies, hand off hints, and clean
-    /// up.
+    /// Advances a membership change until all members are in `phase`, by firing the nodes' gossip
+    /// timers. For phases after `Moving`, the nodes must also transfer copies, hand off hints and
+    /// clean up, so those timers fire too.
     fn change_until(&mut self, phase: Phase) -> Option<()> {
         let is_there = |state: &State| has_come_to(state, phase);
         while !is_there(&self.state) {
@@ -136,8 +139,8 @@ impl SetupRun<'_> {
     }
 }
 
-/// Returns the sender, receiver and body of a message. Omits the `orphan` and `dying` flags,
-/// because they can change while the message is in flight.
+/// Returns the parts of a message that identify it: sender, receiver and body. Omits the flags
+/// `orphan` and `dying`, because they can change while the message is in flight.
 fn content(sent: &Envelope) -> (NodeId, NodeId, Message) {
     (sent.from, sent.to, sent.message.clone())
 }
@@ -154,8 +157,8 @@ fn has_come_to(state: &State, phase: Phase) -> bool {
     })
 }
 
-/// Returns the two numbers by which a setup step refers to an action. The first is the node, client
-/// or operator that acts. The second is the other node involved, if any.
+/// Returns the two numbers by which a `setup` step such as `gossip 0-1` refers to this action. The
+/// first is the node, client or operator that acts. The second is the other node involved, if any.
 fn names(action: &Action) -> (Option<u8>, Option<u8>) {
     let small = |node: &NodeId| u8::try_from(node.0).ok();
     match action {

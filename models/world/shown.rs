@@ -12,7 +12,7 @@ use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
 use std::sync::{Mutex, PoisonError};
 
-/// The part of a disk that properties read.
+/// The data on one disk that the property checks need.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct DiskSummary {
     pub(super) copies: Vec<Copy>,
@@ -29,10 +29,10 @@ pub(super) struct Copy {
     pub(super) key: usize,
     /// The puts whose values or tombstones this copy holds.
     pub(super) held: Puts,
-    /// The number of versions in this copy. It is larger than the size of `held` if one put was
-    /// coordinated twice, and so created two versions.
+    /// The number of versions in this copy. It exceeds the size of `held` if a duplicated put has
+    /// created two versions.
     pub(super) siblings: usize,
-    /// For a hint, the owner that it is kept for.
+    /// If this copy is a hint, the owner to which it must be delivered.
     home: Option<NodeId>,
     object: Object,
 }
@@ -50,8 +50,9 @@ pub(super) struct Views {
     shown: Table<Hashed<DiskSummary>, Hashed<DiskSummary>>,
     held: Table<(Disks, u32), Puts>,
     stores: Table<(Disks, Ghost), Violated>,
-    /// The interned dots, as (key index, dot text). A dot's position in this list is its number.
-    /// The list is never cleared, because the numbers must stay stable; it stays small.
+    /// The write ids (dots) seen so far, as (key index, id as text). The position in this list is a
+    /// dot's interned number. The list is never cleared, because these numbers must stay valid. It
+    /// remains small.
     dots: Mutex<Vec<(usize, String)>>,
 }
 
@@ -141,9 +142,9 @@ impl ClusterModel {
         )
     }
 
-    /// Whether a copy counts as stored: it must be on an owner of its key, or be a hint for an
-    /// owner. A get or a handoff would never find a copy elsewhere. If the layout can change, every
-    /// copy counts, because it may still move to the owners; `converges` checks that it does.
+    /// Whether a copy counts as stored. It must be on an owner of its key, or be a hint for an
+    /// owner, because gets and handoffs look nowhere else. If the membership can change, every copy
+    /// counts, because it may still move to the owners. `converges` then checks that it does move.
     fn is_in_place(&self, node: NodeId, copy: &Copy) -> bool {
         let owners = self.config().ring().preference_list(&self.plan().keys()[copy.key]);
         self.scenario().membership.is_some() || owners.contains_primary(copy.home.unwrap_or(node))
@@ -156,7 +157,7 @@ impl ClusterModel {
         objects.map(|object| self.puts_in(&object)).fold(Puts::default(), Puts::with)
     }
 
-    /// The merge of all owners' copies and hints of a key.
+    /// Merges the owners' copies and the hints of `key` into one object.
     pub(super) fn merged(&self, disks: &Disks, key: usize) -> Option<Object> {
         merge(disks, key, |node, copy| self.is_in_place(node, copy))
     }
@@ -185,7 +186,8 @@ impl ClusterModel {
         let mut dots = Vec::new();
         for (key, object) in objects {
             let key = self.plan().keys().iter().position(|k| k == key).unwrap_or(0);
-            // Use `Debug`, because `Display` omits the dot's incarnation.
+            // Format the write's id (dot) with `Debug`. `Display` omits the node's incarnation, so
+            // different dots could look equal.
             let named = object.dots().map(|(dot, by)| (format!("{dot:?}"), by));
             let others =
                 object.versions().into_iter().map(|(version, written)| (version, written.by));

@@ -16,11 +16,11 @@ use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Record, Store as _};
 
-/// The bit in `Marks` that records a step which violates `only-merges`. Every search records such
-/// steps, even if the scenario does not check that property.
+/// The bit in `Marks` that is set if a step violates `only-merges`, that is, if a node drops data
+/// from a copy. Every search sets this bit, even if the scenario does not list that property.
 const COPY_SHRANK: u32 = u32::BITS - 1;
-/// The bit in `Marks` that records a step which violates `refines`. See
-/// [`ClusterModel::watches_refinement`] for when steps are checked.
+/// The bit in `Marks` that is set if the proved model does not allow a step (a violation of
+/// `refines`). [`ClusterModel::watches_refinement`] says which searches check this.
 pub(crate) const DEVIATED: u32 = COPY_SHRANK - 1;
 const _: () = assert!(Mechanism::ALL.len() <= DEVIATED as usize);
 
@@ -78,8 +78,9 @@ impl Space for ClusterModel {
         wanted
     }
 
-    /// Whether `only-merges` was violated unexpectedly. A violation is expected if the scenario
-    /// enables a museum bug or checks that property itself.
+    /// Whether a node unexpectedly dropped data from a copy (a violation of `only-merges`). Such a
+    /// violation is expected if the scenario turns on a deliberate bug, or lists that property
+    /// itself.
     fn is_broken(&self, marks: Marks) -> bool {
         let scenario = self.scenario();
         marks.has(COPY_SHRANK)
@@ -118,14 +119,16 @@ impl Space for ClusterModel {
 }
 
 impl ClusterModel {
-    /// Whether pruning made this search unsound. Pruning assumes that nodes only merge copies, and
-    /// `marks` records whether a step broke that assumption.
+    /// Whether the removal of useless messages (pruning) made this search unsound. Pruning assumes
+    /// that nodes never drop data from a copy. `marks` records whether a step broke that
+    /// assumption.
     #[cfg(feature = "stateright")]
     pub(crate) fn is_reduced_wrongly(&self, marks: Marks) -> bool {
         self.prunes() && self.is_broken(marks)
     }
 
-    /// Takes a step in which the external `hosts` run the nodes. `watch` receives their effects.
+    /// Takes one step, but lets `hosts` (for example, Stateright actors) run the nodes. `watch`
+    /// receives the nodes' effects.
     #[cfg(feature = "stateright")]
     pub(crate) fn step_on(
         &self,
@@ -179,8 +182,9 @@ impl ClusterModel {
         if reconciles(state, action, after) {
             marks.add(Mechanism::Reconciled as u32);
         }
-        // Detect the end of a refill by comparing the states before and after the step.
-        // `Note::Refilled` cannot be used for this, because a node emits it once for each peer.
+        // Detect that a node has finished fetching its data (a refill), by comparing the states
+        // before and after the step. `Note::Refilled` is not enough, because a node emits that note
+        // once for each peer.
         if let Action::Deliver(envelope) = action
             && let Message::SameLayout(SameLayout::RefillPage { .. }) = envelope.message
             && is_whole(after, envelope.to)

@@ -20,9 +20,9 @@ use std::hash::{Hash, Hasher};
 
 /// One state of the cluster model.
 ///
-/// Every part is canonical: states that behave the same and satisfy the same properties should be
-/// equal, or the state space grows. But every difference that can matter must be in the state, or
-/// distinct states are merged and verdicts become wrong.
+/// Keep every part in a canonical form. States that behave the same and satisfy the same properties
+/// should be equal, or the state space grows. But states that can behave differently must be
+/// unequal, or the search skips one of them and gives wrong verdicts.
 ///
 /// States share their parts. Most steps lead to a state that was already visited, so cloning must
 /// be cheap.
@@ -32,7 +32,8 @@ pub struct State {
     pub nodes: Nodes,
     /// The messages in flight: a set, sorted.
     pub network: Network,
-    /// Clients, history, epochs and operators. Most steps leave them unchanged.
+    /// The parts of the state that rarely change: the clients, the history, and the counters for
+    /// epochs and operator commands.
     pub run: Hashed<Run>,
     /// How many faults of each kind have happened so far in this run.
     pub spent: FaultCounts,
@@ -44,33 +45,36 @@ pub struct State {
     pub violated: Violated,
 }
 
-/// The rarely changing parts of a state. They change only when a client sends a request or gets an
-/// answer, an operator gives an order, or a node starts a new epoch.
+/// The rarely changing parts of a state. They change when a client sends a request or gets an
+/// answer, when an operator gives a command, or when a node starts a new version counter (epoch).
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Run {
-    /// One entry for each scripted client, followed by an extra client that makes the final read.
+    /// One entry for each client of the scenario. One more entry follows, for the extra read that
+    /// the checker adds at the end of a run.
     pub clients: SmallVec<[Hashed<Client>; 4]>,
     /// The history that properties are checked against. It is ghost state: the nodes cannot see it.
     pub ghost: Ghost,
-    /// The number of epochs that each node has started. This count is also the number of the node's
-    /// next epoch.
+    /// For each node, the number of epochs that it has used. An epoch is the part of a write's id
+    /// that changes when the node starts a new version counter. The count is also the number of the
+    /// node's next epoch.
     pub epochs: SmallVec<[u8; 8]>,
     pub ordered: SmallVec<[u8; 8]>,
 }
 
-/// The hosts of a state, n0 first.
+/// The machine of each node, starting with node n0.
 pub type Nodes = SmallVec<[Hashed<Host>; 4]>;
 
 /// The messages in flight, sorted and without duplicates.
 pub type Network = SmallVec<[Hashed<Envelope>; 8]>;
 
-/// The machine of one node: its process or its disk, and its timers.
+/// The machine of one node. It has the node's timers, and either the running process or, after a
+/// crash, only the disk.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Host {
     /// The running process, or the disk of a node that is down.
     pub process: Process,
-    /// The timers that are set. Several nodes may set timers of the same name.
+    /// The timers that this node has set. A timer's name is unique only within its node.
     pub timers: BTreeSet<Timer>,
 }
 
@@ -91,20 +95,21 @@ pub struct Envelope {
     pub from: NodeId,
     /// The receiver.
     pub to: NodeId,
-    /// The sender's view of the layout when it sent the message.
+    /// Identifies the ring layout that the sender was using when it sent the message.
     pub view: View,
     /// The message.
     pub message: Message,
     /// Whether the sender crashed after sending this message. If so, the message may be lost
     /// without using the fault budget.
     pub orphan: bool,
-    /// A bit set of the nodes that set their reap timer (for tombstone removal) while this message
-    /// was in flight. Those timers cannot fire until the message arrives or is lost. The model thus
-    /// assumes that no message takes longer than the reap delay.
+    /// A bit set of the nodes that set their timer for tombstone removal while this message was in
+    /// flight. Those timers cannot fire until the message has arrived or is lost. This models the
+    /// assumption that no message takes longer than that timer's delay.
     pub dying: u8,
 }
 
-/// A client between two steps of its script, or waiting for an answer.
+/// The state of one client: its progress through its requests, and what it remembers of the
+/// answers.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Client {
@@ -112,8 +117,8 @@ pub struct Client {
     /// The step at which the client's current session began. A timeout starts a new session.
     pub session: u8,
     pub waiting: Option<Waiting>,
-    /// What the client remembers about each key, by key index. Data is kept only while a later
-    /// script step or a property needs it.
+    /// The data that the client remembers about each key, by key index. Data is kept only while a
+    /// later request or a property check needs it.
     pub memory: BTreeMap<u8, Memory>,
 }
 
@@ -136,8 +141,8 @@ pub struct Memory {
     pub cart: Contents,
     /// The puts that the last get returned, kept while a later put or get needs them.
     pub read: Puts,
-    /// The client's own acknowledged puts. They are kept while the script has a later get, so that
-    /// `read-your-writes` can be checked.
+    /// The client's own acknowledged puts. They are needed to check `read-your-writes`, so they are
+    /// kept only while the client still has a get of this key to make.
     pub own: Puts,
 }
 
@@ -145,9 +150,9 @@ pub struct Memory {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Violated(pub u32);
 
-/// Hashes the set without the invariants about stored data, which are computed from the rest of the
-/// state. The engine fingerprints a state before it evaluates those invariants, so they must not
-/// affect the hash.
+/// Hashes the set, but omits the invariants about stored data. The engine hashes a state before it
+/// evaluates those invariants, so they must not affect the hash. This loses nothing, because they
+/// are computed from the rest of the state.
 impl Hash for Violated {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         const STORES: Violated = Violated::all_of(Subject::Stores);
@@ -244,8 +249,8 @@ impl State {
         is_cut_off(self.far_side, from, to)
     }
 
-    /// Records that the node `reaper` has set its reap timer. The timer cannot fire until every
-    /// message that is now in flight has arrived or is lost.
+    /// Records that the node `reaper` has set its timer for tombstone removal. The timer cannot
+    /// fire until every message that is now in flight has arrived or is lost.
     #[doc(hidden)]
     pub fn let_die(&mut self, reaper: NodeId) {
         let lives_on = |envelope: &Envelope| !envelope.dies_for(reaper);
@@ -302,7 +307,8 @@ impl State {
     }
 }
 
-/// The flag in [`State::far_side`] for a one-way partition. No node uses this bit.
+/// The flag in [`State::far_side`] that marks a partition as one-way. Its bit is above the bits of
+/// all nodes.
 pub(super) const ONE_WAY: u8 = 1 << MAX_NODES;
 
 pub(super) fn is_cut_off(far_side: u8, from: NodeId, to: NodeId) -> bool {
@@ -311,7 +317,8 @@ pub(super) fn is_cut_off(far_side: u8, from: NodeId, to: NodeId) -> bool {
 }
 
 impl Envelope {
-    /// Whether the reap timer of `reaper` must wait for this message.
+    /// Whether the node `reaper` must wait for this message before its timer for tombstone removal
+    /// can fire.
     #[doc(hidden)]
     pub fn dies_for(&self, reaper: NodeId) -> bool {
         self.dying >> reaper.0 & 1 == 1

@@ -4,20 +4,21 @@
 //! only by swapping keys that have the same preference list. No verdict then depends on which
 //! client is which. So the later client waits until the earlier one has sent its first request.
 //!
-//! The reduction changes and merges no states. Of all runs that differ only in which client is
-//! which, it explores one. That is also a run of the whole space, and as long as the others. So the
-//! reduction is sound for `converges`, too: a state contains nothing about clients that have not
-//! begun, so each continuation that is left out has an equivalent one that is explored.
+//! The reduction does not change or merge states. If several runs differ only in which client is
+//! which, it explores one of them. That run is a real run, and has the same length as the others.
+//! The reduction is also sound for `converges`. A state contains nothing about clients that have
+//! not started, so each skipped continuation is equivalent to an explored one.
 //!
-//! The reduction relies on `unique-dots`: if one dot names two values, nodes keep the larger value,
-//! and clients are not interchangeable. Where `unique-dots` is refuted, other verdicts may depend
-//! on the reduction.
+//! The reduction assumes that no two writes have the same id (`unique-dots`). If two writes do,
+//! nodes keep the larger value, so it matters which client wrote which value. If `unique-dots` is
+//! refuted, the other verdicts may therefore depend on the reduction.
 //!
-//! The reduction is off if the order of names matters. A node that has lost its disk refuses
-//! sessions up to the latest one (see `Start`), so the order of client ids matters. It also matters
-//! for two last-writer-wins puts at the same time, for truncated vector clocks, for policies of the
-//! museum, and perhaps for a variant. The order of keys matters for pages, batches and hints. In a
-//! sequential scenario the clients take turns anyway.
+//! The reduction is off if the order of client ids can matter. That is the case if a disk can be
+//! lost, because the node then refuses all sessions up to the latest id (see `Start`). It is also
+//! the case for simultaneous last-writer-wins puts, truncated vector clocks, deliberate bugs and
+//! protocol variants. Keys are not swapped if their order can matter, as it does when pages,
+//! batches or hints are processed in key order. A sequential scenario needs no reduction, because
+//! its clients already have a fixed order.
 
 use super::ClusterModel;
 use super::state::State;
@@ -31,9 +32,10 @@ use std::collections::BTreeMap;
 type Exchange<'a> = BTreeMap<&'a str, &'a str>;
 
 impl ClusterModel {
-    /// Turns on symmetry reduction. Verdicts and the lengths of counterexamples do not change. The
-    /// call has no effect if the reduction is not known to be sound for this scenario, or if no two
-    /// clients are interchangeable. [`ClusterModel::is_symmetric`] tells whether it had an effect.
+    /// Turns on symmetry reduction, which does not change verdicts or the lengths of
+    /// counterexamples. The reduction applies only if two clients are interchangeable, and if it is
+    /// known to be sound for this scenario. [`ClusterModel::is_symmetric`] tells whether it
+    /// applies.
     #[must_use]
     pub fn up_to_symmetry(mut self) -> ClusterModel {
         let clients = self.scenario.clients.len();
@@ -77,8 +79,8 @@ impl ClusterModel {
     }
 }
 
-/// Finds a swap of keys that turns the script `one` into the script `other`. Returns `None` if the
-/// scripts differ in any other way.
+/// Finds a swap of keys that turns one client's requests (`one`) into another client's requests
+/// (`other`). Returns `None` if the requests differ in more than their keys.
 fn exchange<'a>(one: &'a [Step], other: &'a [Step]) -> Option<Exchange<'a>> {
     let mut exchange = Exchange::new();
     for (mine, theirs) in one.iter().zip(other) {

@@ -1,5 +1,5 @@
-//! The middle stages of a pass: searching the abstraction, and finding real runs for its
-//! counterexamples (*candidates*).
+//! Searches the over-approximating model (the *abstraction*), and tries to find a real run for each
+//! of its counterexamples (*candidates*).
 
 use super::{Pass, Report};
 use crate::check::Method;
@@ -16,9 +16,10 @@ enum Search {
     Walks,
 }
 
-/// The searches that try to turn a counterexample of the abstract model into a real run. They are
-/// tried in this order. Each entry has three parts: the kind of search, the event orders that it
-/// explores, and whether clients must contact the same nodes as in the abstract run.
+/// The searches that try to turn a counterexample of the over-approximating model into a real run,
+/// in the order in which they are tried. Each entry gives the kind of search and the interleavings
+/// to explore. If its flag is true, clients must contact the same nodes as in the approximate
+/// counterexample.
 const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::Prompt, true),
     (Search::Walks, Orders::Prompt, false),
@@ -40,8 +41,8 @@ impl Pass<'_> {
         let (open, storage, every_way) = (self.open.clone(), self.storage, self.strategy.every_way);
         abstraction.judge_only(&open);
         let mut limits = self.limits(states);
-        // Keep part of the remaining time for later searches. They must confirm the abstraction's
-        // counterexamples, or continue a resumable exhaustive search.
+        // Reserve some of the remaining time for later searches. They may have to confirm a
+        // counterexample on the real model, or to resume an exhaustive search.
         limits.time =
             limits.time.map(|time| time - time / if storage.continues() { 2 } else { 10 });
         let asked = BTreeSet::from_iter(open.iter().copied().map(Abstraction::stand_in));
@@ -64,9 +65,10 @@ impl Pass<'_> {
         self.conclude(&abstraction, &doubtful);
     }
 
-    /// Gives the verdict `holds` to the undecided properties, if the protocol code meets the
-    /// assumptions of the abstraction. The properties in `doubtful` stay undecided, because each
-    /// has an abstract counterexample that no real run has confirmed.
+    /// Gives the verdict `holds` after a complete search of the over-approximating model
+    /// (`abstraction`). First checks that the protocol code meets that model's assumptions. The
+    /// properties in `doubtful` stay undecided: that model violates them, but no real
+    /// counterexample was found.
     fn conclude(&mut self, abstraction: &Abstraction, doubtful: &[Property]) {
         let sure: Vec<Property> =
             self.open.iter().copied().filter(|it| !doubtful.contains(it)).collect();
@@ -88,8 +90,9 @@ impl Pass<'_> {
         }
     }
 
-    /// Searches for a real counterexample that needs no more faults than an abstract counterexample
-    /// did. Returns true if such a run is found or was already known.
+    /// Tries to confirm a counterexample of the over-approximating model. Searches for a real
+    /// counterexample with the same faults or fewer. Returns true if one is found, or is already
+    /// known.
     fn realise(
         &mut self,
         abstraction: &Abstraction,
@@ -97,9 +100,9 @@ impl Pass<'_> {
         (outline, faults): (Vec<Action>, FaultCounts),
         report: Report<'_>,
     ) -> bool {
-        // Do not search if an earlier attempt failed for this property and these faults. With
-        // `every_way`, any failed attempt for the property is enough to skip the search, because an
-        // exhaustive search must then run anyway.
+        // Skip the search if it has already failed for this property and these faults. If all
+        // minimal sets of faults are wanted (`every_way`), skip it after any failure for this
+        // property, because an exhaustive search is then needed anyway.
         let is_vain = |it: &(Property, FaultCounts)| {
             it.0 == property && (self.strategy.every_way || it.1 == faults)
         };

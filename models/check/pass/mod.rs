@@ -1,5 +1,5 @@
-//! Runs the stages of `decide.rs` on one model, and tracks verdicts, statistics and the remaining
-//! limits.
+//! Runs the sequence of searches that `decide.rs` describes, on one model. Tracks the verdicts, the
+//! statistics, and how much of each limit remains.
 
 mod candidates;
 
@@ -14,7 +14,7 @@ use crate::world::{Abstraction, Action, ClusterModel};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     First,
-    /// Searches the abstraction. The number, if given, is the state limit.
+    /// Searches the smaller, over-approximating model. The number, if given, is the state limit.
     Abstraction(Option<u64>),
     Narrowed,
     /// Searches the whole model like `Last`, but uses only half of the remaining time. The other
@@ -23,9 +23,9 @@ pub(super) enum Stage {
     Last,
 }
 
-/// The stages of a pass, in order. The abstraction is searched twice. The first search is brief and
-/// finds most violations. The second is complete, and needs fewer states because it skips the
-/// properties that are already refuted.
+/// The searches on one model, in order. The over-approximating model (`Abstraction`) is searched
+/// twice. The first search is brief and finds most violations. The second is complete, but skips
+/// the properties that are already refuted, which saves states.
 pub(super) const STAGES: &[Stage] = &[
     Stage::First,
     Stage::Abstraction(Some(30_000)),
@@ -34,9 +34,9 @@ pub(super) const STAGES: &[Stage] = &[
     Stage::Last,
 ];
 
-/// If the scenario has no abstract model, the state limit of the first stage is multiplied by this
-/// factor. Stopping that stage early would waste work, because the last stage would repeat the same
-/// search from the start.
+/// Multiplies the state limit of the first search if the scenario has no smaller,
+/// over-approximating model. Stopping the first search early would then waste work, because the
+/// last search repeats it from the start.
 const WITHOUT_ABSTRACTION: u64 = 8;
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
@@ -48,27 +48,27 @@ pub(super) struct Pass<'a> {
     strategy: Strategy,
     storage: Storage<'a>,
     began: Instant,
-    /// The abstraction that is still to be searched. `None` if it has been searched or does not
-    /// apply.
+    /// The over-approximating model that still has to be searched. `None` if that search is
+    /// finished, or if the scenario has no such model.
     abstraction: Option<Abstraction>,
     no_abstraction: Option<String>,
-    /// The properties that still need searching.
+    /// The properties that are not decided yet.
     open: Vec<Property>,
-    /// The counterexamples of the abstract model that no real run has confirmed. Each entry gives
-    /// the violated property and the faults used.
+    /// The counterexamples of the over-approximating model for which no real run was found. Each
+    /// entry gives the violated property and the faults used.
     unreal: Vec<(Property, FaultCounts)>,
     found: Exploration<Action>,
     methods: Vec<(Property, Method)>,
-    /// The share of the statistics in `found.progress` that comes from the most recent exhaustive
-    /// search. The next exhaustive search subtracts this share, so that it does not count the same
-    /// states twice.
+    /// The statistics of the latest search of the whole model. The next such search visits the same
+    /// states again. So it first subtracts these numbers from `found.progress`, to count each state
+    /// only once.
     exhausted: Progress,
-    /// Whether one of the caller's limits was hit. No further stage runs then.
+    /// True once a search has hit one of the caller's limits. No further search runs after that.
     has_ended: bool,
 }
 
 impl<'a> Pass<'a> {
-    /// Prepares a pass. Its time limit counts from `began`.
+    /// Prepares the searches on one model. The time limit is measured from `began`.
     pub(super) fn new(
         model: &'a ClusterModel,
         asked: &'a [Property],
@@ -110,8 +110,9 @@ impl<'a> Pass<'a> {
             return Ok(());
         }
         let (began, before) = (Instant::now(), self.found.elapsed);
-        // Have all mechanisms in the scenario's `reaches` been seen? If not, an exhaustive search
-        // is still needed, because no other search can show that a mechanism is unreachable.
+        // Check whether the searches have seen every mechanism that the scenario requires in
+        // `reaches`. If one is missing, an exhaustive search is needed, because only that search
+        // can show that a mechanism is unreachable.
         let has_marks = self.found.marks.include(self.model.wanted());
         match stage {
             Stage::First => return self.first(report),
@@ -144,8 +145,8 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// The limits for the next search: what remains of the caller's limits, and at most `states`
-    /// states.
+    /// Returns the limits for the next search: the unused part of the caller's limits, capped at
+    /// `states` states.
     fn limits(&self, states: Option<u64>) -> Limits {
         let all = self.strategy.limits;
         let left = all.states.map(|all| all.saturating_sub(self.found.progress.unique));
@@ -153,8 +154,8 @@ impl<'a> Pass<'a> {
         Limits { states: left.into_iter().chain(states).min(), time, ..all }
     }
 
-    /// Returns a closure that is true until the time is up or the user interrupts. Long
-    /// computations outside a search call it to know when to stop.
+    /// Returns a closure that returns false once the time is up or the user has interrupted. Long
+    /// computations outside a search call the closure to find out whether to continue.
     fn goes_on(&self) -> impl Fn() -> bool + Sync + use<> {
         let (Limits { time, stop, .. }, began) = (self.strategy.limits, self.began);
         let limits = Limits { time, stop, ..Limits::default() };
@@ -205,8 +206,8 @@ impl<'a> Pass<'a> {
             self.open.clone()
         };
         if storage.continues() {
-            // Give this search at least a quarter of the total time limit. Each resumed run then
-            // makes progress, even if the earlier stages used up the time.
+            // Give this search at least a quarter of the total time limit, even if the earlier
+            // searches have used up the time. Otherwise a resumed check might never make progress.
             limits.time =
                 self.strategy.limits.time.map(|all| limits.time.unwrap_or(all).max(all / 4));
         }
@@ -233,10 +234,9 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    /// Returns true if a counterexample of `property` with these `faults` is no longer needed.
-    /// Normally that is so once any counterexample of `property` is known. If the search wants
-    /// every minimal set of faults (`every_way`), the known counterexample must use a subset of
-    /// `faults`.
+    /// Whether a known counterexample makes it unnecessary to search for one with these `faults`.
+    /// Normally any counterexample of `property` is enough. If all minimal sets of faults are
+    /// wanted (`every_way`), the known counterexample must use a subset of `faults`.
     fn is_covered(&self, property: Property, faults: FaultCounts) -> bool {
         let mut known = self.found.refuted.iter().filter(|(refuted, _)| *refuted == property);
         known.any(|(_, trace)| !self.strategy.every_way || self.spent(trace).is_within(faults))

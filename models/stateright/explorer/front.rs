@@ -40,8 +40,8 @@ pub(super) trait Corrections: Sync {
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()>;
 }
 
-/// Runs Stateright's server for `model` on a port of its own, and relays the requests of `listener`
-/// to it. Returns only if it fails.
+/// Starts Stateright's server for `model` on a private port, and forwards the requests from
+/// `listener` to that server. Returns only on failure.
 pub(super) fn serve<M>(
     model: M,
     listener: TcpListener,

@@ -53,7 +53,8 @@ pub enum ExplorerError {
     Action(String),
 }
 
-/// A model that both the Explorer and our own engine can explore. All encodings implement it.
+/// A model that both Stateright's Explorer and our own engine can explore. The cluster model and
+/// both actor models implement this trait.
 #[doc(hidden)]
 pub trait Explorable:
     Model<
@@ -148,8 +149,8 @@ pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
     Box::new(model)
 }
 
-/// Serves the Explorer at `address` and returns only if it fails. The Explorer checks nothing until
-/// its user asks it to run to completion.
+/// Serves Stateright's Explorer at `address`. Returns only on failure. No properties are checked
+/// until the user starts a complete search from the page.
 #[doc(hidden)]
 pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
     match listen(address) {
@@ -167,9 +168,9 @@ impl<M: Explorable> Corrections for OnDemand<M> {
         hide_the_dummy(status);
     }
 
-    /// Shows a warning for a property only in the states where the property is false. By itself,
-    /// Stateright 0.31 warns in the states before, at and after the counterexample that it found,
-    /// and shows all other states as safe.
+    /// Shows a warning for a property only in the states where the property is false. Stateright
+    /// 0.31 would instead warn along the one counterexample that it found, and would show all other
+    /// states as safe.
     fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
         hide_the_dummy(view);
         let violated = self.0.violated(&follow(&self.0, &path[1..])?.1);

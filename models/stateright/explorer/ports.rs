@@ -20,11 +20,11 @@ pub fn free_address(address: SocketAddr) -> Result<SocketAddr, ExplorerError> {
     listen(address)?.local_addr().map_err(|error| ExplorerError::Address { address, error })
 }
 
-/// A port that is reserved for Stateright's server. That server cannot take an already bound
-/// listener, and does not report which port it binds, so we must choose the port in advance.
+/// A port that is reserved for Stateright's server. We must choose the port in advance, because
+/// that server neither accepts a bound listener nor reports which port it binds.
 ///
-/// An open connection keeps the port in use, so the system does not hand it out as a free one. A
-/// listener that asks for the port by its number still gets it (`SO_REUSEADDR`).
+/// An open connection on the port stops the system from giving it to a process that asks for any
+/// free port. A listener that asks for this exact port can still bind it (`SO_REUSEADDR`).
 pub(super) struct Reserved {
     pub(super) address: SocketAddr,
     _connection: [TcpStream; 2],

@@ -1,9 +1,9 @@
 //! The model that Stateright's Explorer serves. It has several initial states: one for exploring
 //! the scenario freely, and one for each counterexample or example that the page links to.
 //!
-//! Each run needs its own initial state, because the runs of one scenario can belong to different
-//! models. For example, `linearizable` needs the history in the state, and a counterexample may
-//! need a different placement of the keys. The initial state also selects what the diagram
+//! Each run needs its own initial state, because the runs of one scenario can come from different
+//! models. For example, the model for `linearizable` records the history, and a counterexample may
+//! need the keys at other positions on the ring. The initial state also determines what the diagram
 //! highlights.
 
 use super::{Encodes, follow};
@@ -26,7 +26,8 @@ pub(super) enum Purpose {
     RefutesOwn(&'static str),
     /// A run that reaches the user-defined goal with this name.
     ReachesOwn(&'static str),
-    /// A run from a file, with the property that it refutes.
+    /// A run that was loaded from a trace file. The value is the property that the run refutes, if
+    /// any.
     Saved(Option<Property>),
 }
 
@@ -143,9 +144,9 @@ impl<M: Encodes> Start<M> {
         Purpose::Refutes(property).entry(None, more)
     }
 
-    /// Returns an extra entry for the page's property list, shown in the run's last state. It
-    /// reports the mechanism, goal or user-defined property that the run demonstrates, because the
-    /// state itself does not record these.
+    /// Returns an extra entry for the page's list of properties, to be shown in the run's last
+    /// state. The entry says which mechanism, goal or user-defined property the run demonstrates.
+    /// The state itself does not record that.
     fn last_entry(&self) -> Option<Value> {
         let (icon, summary, verb) = match self.purpose {
             Purpose::Reaches(_) | Purpose::ReachesOwn(_) => ("✓", "Reached here", "reached"),
@@ -160,8 +161,8 @@ impl<M: Encodes> Start<M> {
         )
     }
 
-    /// Draws the run, highlighting the first violated property and the steps that reach the
-    /// mechanisms.
+    /// Draws the run as an SVG diagram. Highlights the first violated property, and the steps that
+    /// use the demonstrated mechanisms.
     fn diagram(&self, actions: &[Action], state: &<M as Model>::State) -> String {
         let refuted = self.truths(actions, state).into_iter().find(|(_, is_true)| !is_true);
         let trace = Trace::new(&self.cluster, refuted.map(|(property, _)| property), actions);

@@ -1,8 +1,8 @@
-//! Opens Stateright's Explorer with the verdicts of a check, and with a link to the run behind each
-//! of them.
+//! Opens Stateright's Explorer with the verdicts of a check. Each verdict links to its
+//! counterexample or example, if it has one.
 //!
-//! Stateright's own search does not run here. It cannot decide `converges` or availability, and it
-//! reports that a property holds as soon as it stops.
+//! Stateright's own search is not used here, for two reasons. It cannot decide `converges` or
+//! availability. And whenever it stops, it reports every unrefuted property as holding.
 
 use super::front::{self, Corrections};
 use super::starts::{Purpose, Start, Starts};
@@ -48,11 +48,12 @@ struct Line {
 }
 
 impl<M: Encodes> Explorer<M> {
-    /// Lists the verdicts of `report`. `encode` makes the model whose states the page shows:
-    /// `ActorCluster::new`, or `|cluster| cluster`.
+    /// Builds an Explorer page that lists the verdicts of `report`. `encode` builds the model to
+    /// show. Pass `ActorCluster::new` for the actor model, or `|cluster| cluster` for the cluster
+    /// model.
     ///
     /// # Errors
-    /// If a counterexample is not a run of that model.
+    /// Fails if a counterexample cannot be replayed in the model that `encode` builds.
     pub fn new(report: &Report, encode: fn(ClusterModel) -> M) -> Result<Self, ExplorerError> {
         let (starts, lines) = (Starts(Vec::new()), Vec::new());
         let mut explorer = Explorer { report: report.clone(), encode, starts, lines, opening: 0 };
@@ -76,11 +77,11 @@ impl<M: Encodes> Explorer<M> {
         Ok(explorer)
     }
 
-    /// Lists a mechanism as a `sometimes` property. `found` is the result of the search for a run
-    /// that reaches it.
+    /// Adds a protocol mechanism to the page, as a `sometimes` property. `found` is the result of
+    /// searching for a run that uses the mechanism.
     ///
     /// # Errors
-    /// If the run is not one of the model.
+    /// Fails if the run cannot be replayed in the model that the page shows.
     pub fn add_example(
         &mut self,
         mechanism: Mechanism,
@@ -94,15 +95,17 @@ impl<M: Encodes> Explorer<M> {
         self.add_result(Purpose::Reaches(mechanism), status, trace)
     }
 
-    /// Lists a saved run of the same scenario, and opens the page at its end.
+    /// Adds a saved run of the same scenario to the page. The page then opens at the last state of
+    /// that run.
     ///
     /// # Errors
-    /// If the run is not one of the model.
+    /// Fails if the run cannot be replayed in the model that the page shows.
     pub fn open_at(&mut self, trace: &Trace) -> Result<(), ExplorerError> {
         let refuted = trace.property.filter(|_| trace.refutes());
         self.opening = self.add_start(Purpose::Saved(refuted), trace)?;
         let (start, length) = (Some(self.opening), self.length(self.opening));
-        // A saved counterexample refutes its property, even if the check was inconclusive.
+        // If the saved run is a counterexample, show its property as refuted, even if the check was
+        // inconclusive.
         if let Some(subject) = refuted.map(Purpose::Refutes)
             && !self.lines.iter().any(|line| line.subject == subject && line.start.is_some())
         {

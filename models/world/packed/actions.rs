@@ -1,4 +1,4 @@
-//! Lists the actions that are possible in a packed state.
+//! Lists the actions that are possible in a state of the compact (*packed*) model.
 
 use super::cache::{Caches, List, Lists, key, spread};
 use super::parts::{OTHER_TOPICS, Scene};
@@ -54,9 +54,10 @@ impl Packed {
         }
     }
 
-    /// Adds the clients' actions, from a cache. The cache key has four parts: the scene (clients,
-    /// history and faults), the nodes that are up, whether the network is empty, and a summary
-    /// (`reads::outline`) of each node that a client waits for.
+    /// Adds the clients' possible actions to `actions`, using a cache. The cache key contains
+    /// everything that these actions depend on. That is the scene (clients, history and faults),
+    /// which nodes are up, whether the network is empty, and a summary of each node that a client
+    /// waits for.
     pub(super) fn client_actions(
         &self,
         caches: &mut Caches,
@@ -72,9 +73,9 @@ impl Packed {
         caches.actions.copy(list, actions);
     }
 
-    /// Sums the hashes of the host summaries (`reads::outline`) of the nodes in the bit set
-    /// `nodes`. The loop ends when the set is empty, because `trailing_zeros` is then not a valid
-    /// index.
+    /// Returns the sum of the summary hashes (`reads::outline`) of the nodes in the bit set
+    /// `nodes`. Once the set is empty, `trailing_zeros` is out of range for `hosts`, which ends the
+    /// loop.
     #[inline(always)]
     fn outlines(&self, state: &PackedState, mut nodes: u8) -> u128 {
         let mut sum = 0_u128;
@@ -85,8 +86,9 @@ impl Packed {
         sum
     }
 
-    /// Adds the operators' actions. Their cache key is the operator's position in its script, and
-    /// the host of its contact node.
+    /// Adds the operators' possible commands to `actions`, using a cache. The cache key is the
+    /// number of commands that the operator has given, and the state of the node that receives the
+    /// next one.
     fn orders(
         &self,
         caches: &mut Caches,
@@ -123,8 +125,8 @@ impl Packed {
         sum
     }
 
-    /// Evaluates a rule of the model on the unpacked state, and stores the resulting actions in
-    /// `lists`.
+    /// Handles a cache miss: calls `rule` on the full form of `state`, and stores the resulting
+    /// actions in `lists`.
     fn ask(
         &self,
         lists: &mut Lists<PackedAction>,

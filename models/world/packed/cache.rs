@@ -1,5 +1,5 @@
-//! Caches for the results of the model's rules. Each thread has its own, so threads never wait for
-//! each other.
+//! Caches for the model's possible actions, steps and property checks. Each thread has its own
+//! caches, so threads do not wait for each other.
 
 use super::parts::Packet;
 use super::steps::Change;
@@ -16,14 +16,14 @@ pub(super) fn key(numbers: [u32; 4]) -> Key {
     numbers.into_iter().fold(0, |key, number| key << 32 | u128::from(number))
 }
 
-/// Scrambles a number so that it can be added to a sum of hashes. The factor is odd, so the mapping
-/// is injective.
+/// Scrambles a number so that it can be added to a sum of hashes. Different numbers give different
+/// results, because multiplying by an odd constant is reversible.
 pub(super) fn spread(number: u128) -> u128 {
     number.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645)
 }
 
-/// A hash table with linear probing. The search is bound by memory latency, and a lookup here needs
-/// one memory access where a Swiss table needs two.
+/// A hash table with linear probing. It is used because memory latency limits the speed of the
+/// search. A lookup needs one memory access here, but two in the standard `HashMap`.
 pub(super) struct Cache<A> {
     /// The table's slots. Their number is a power of two, and at least half of them are empty.
     slots: Vec<Option<([u64; 2], A)>>,
@@ -146,18 +146,18 @@ pub(super) struct Caches {
     pub(super) partitions: Cache<List>,
     pub(super) actions: Lists<PackedAction>,
     pub(super) has_work: Cache<bool>,
-    /// Cached step results that depend on only one host. The value `None` means that the step
-    /// depends on more, so the caller must look in `changes_in_scene`.
+    /// Caches the results of steps that depend on only one node's state. A stored `None` means that
+    /// the step also depends on other data, so the caller must look in `changes_in_scene`.
     pub(super) changes: Cache<Option<Change>>,
-    /// Cached step results that depend on one host and on the scene (clients, history and faults).
-    /// The value `None` means that the step cannot be cached.
+    /// Caches the results of steps that depend on one node's state and on the scene (clients,
+    /// history and faults). A stored `None` means that the step cannot be cached.
     pub(super) changes_in_scene: Cache<Option<Change>>,
     pub(super) sent: Lists<Packet>,
     pub(super) orphans: Cache<Packet>,
     pub(super) is_before: Cache<bool>,
     pub(super) is_dead: Cache<bool>,
-    /// Cached results of the `no-resurrection` check: the number of the updated scene, and whether
-    /// the property holds.
+    /// Caches the results of the `no-resurrection` check. Each entry has the interned number of the
+    /// updated scene (clients, history and faults), and whether the property holds.
     pub(super) resurrections: Cache<(u32, bool)>,
     pub(super) stores: Cache<Violated>,
     pub(super) abstraction: super::abstraction::Cached,
@@ -165,7 +165,8 @@ pub(super) struct Caches {
     pub(super) scratch: (Vec<PackedAction>, PackedState),
 }
 
-/// The number of cache sets. If there are more threads than this, threads share sets.
+/// The number of `Caches` instances. Each thread normally has its own; any further threads must
+/// share.
 const SHARDS: usize = 64;
 
 /// A thread's caches are cleared when their lists reach this many items.

@@ -1,5 +1,5 @@
-//! Checks the invariants about stored data in a packed state. These invariants depend on the
-//! contents of the disks and on the history.
+//! Checks the invariants about stored data in a state of the compact (*packed*) model. These
+//! invariants depend on the contents of the disks and on the history.
 
 use super::cache::Caches;
 use super::{Packed, PackedState};

@@ -1,14 +1,15 @@
 //! A compact encoding of the cluster model for fast searches. It has the same states, the same
 //! actions in the same order, and the same verdicts as [`ClusterModel`].
 //!
-//! A million states are built from a few thousand distinct hosts, messages and *scenes* (clients,
-//! history, faults spent). Each such part is interned as a number (`parts.rs`), and a state is a
-//! row of numbers. Most rules of the model read only one or two parts. So each rule is evaluated
-//! once for these parts, and its result is cached (LTSmin calls this transition caching).
+//! A million states are built from a few thousand distinct node states (*hosts*), messages and
+//! *scenes* (clients, history and faults so far). Each such part is interned as a number
+//! (`parts.rs`), and a state is a list of these numbers. Most rules of the model read only one or
+//! two parts. So each rule is evaluated once for those parts, and the result is cached. LTSmin
+//! calls this transition caching.
 //!
-//! The rules stay in the model. This folder only knows *what each rule reads* (`reads.rs`). If a
-//! rule starts to read more, cached results become wrong. `models/tests/reductions/packed.rs`
-//! catches that by comparing both models state by state.
+//! The rules themselves are in the cluster model. This folder only declares *which parts each rule
+//! reads* (`reads.rs`). If a rule reads more than is declared, cached results become wrong.
+//! `models/tests/reductions/packed.rs` detects that by comparing both models state by state.
 
 mod abstraction;
 mod actions;
@@ -48,15 +49,15 @@ pub struct Packed {
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct PackedState {
-    /// The sum of the hashes of all parts. Unlike the part numbers, it is the same in every
-    /// process.
+    /// The sum of the hashes of the state's parts (nodes, messages and the rest). It is the same in
+    /// every process, whereas the interned numbers of the parts are not.
     sum: u128,
     hosts: [u32; MAX_NODES as usize],
     scene: u32,
     /// The violated properties. Invariants about stored data are not included: they are computed on
     /// demand.
     violated: Violated,
-    /// The messages in flight, sorted as in the unpacked state.
+    /// The messages in flight, in the same order as in the full `State`.
     network: Vec<Packet>,
 }
 
@@ -87,8 +88,8 @@ impl ClusterModel {
         packed
     }
 
-    /// Runs the breadth-first search [`explore`] on the packed form of this model. The result is
-    /// the same as without packing, but the search is much faster.
+    /// Runs the breadth-first search [`explore`] on a compact, cached encoding of this model. The
+    /// result is the same as on the model itself, but the search is much faster.
     #[doc(hidden)]
     pub fn search(
         &self,
@@ -100,8 +101,8 @@ impl ClusterModel {
         packed.unpacked(explore(&packed, asked, limits, report))
     }
 
-    /// Runs [`explore_frontier`] on the packed form of this model. The result is the same as
-    /// without packing, but the search is much faster.
+    /// Finds the minimal sets of faults that violate each property ([`explore_frontier`]). Uses a
+    /// compact, cached encoding of this model, which gives the same result much faster.
     #[doc(hidden)]
     pub fn search_frontier(
         &self,
@@ -113,8 +114,8 @@ impl ClusterModel {
         packed.unpacked(explore_frontier(&packed, asked, limits, report))
     }
 
-    /// Runs [`explore_depth_first`] on the packed form of this model. The result is the same as
-    /// without packing, but the search is much faster.
+    /// Runs [`explore_depth_first`] on a compact, cached encoding of this model. The result is the
+    /// same as on the model itself, but the search is much faster.
     #[doc(hidden)]
     pub fn search_depth_first(
         &self,
@@ -138,7 +139,7 @@ impl Packed {
         state.network.iter().map(|packet| &**self.envelope(packet.number))
     }
 
-    /// Converts the counterexamples of a packed search to ordinary actions.
+    /// Converts the counterexamples in a search result from compact actions to ordinary `Action`s.
     pub fn unpacked(&self, found: Exploration<PackedAction>) -> Exploration<Action> {
         found.map(|action| self.unpack_action(action))
     }
@@ -267,9 +268,9 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
-        // With pruning on, every message in flight can still have an effect, so the replicas count
-        // as agreed only if the network is empty. Test that first: most states have a message in
-        // flight, and then need not be unpacked.
+        // If useless messages are pruned, any message in flight can still have an effect. The
+        // replicas then count as agreed only if the network is empty. Test that first, because it
+        // avoids expanding the compact state in most cases.
         match state.network.is_empty() || !self.model.prunes() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,

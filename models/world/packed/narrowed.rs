@@ -11,15 +11,15 @@ use crate::world::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 
-/// The maximum number of states in the nested search that looks for a way to agreement. If that
-/// search needs more states, it does not report a violation of `can-converge`.
+/// The state limit for the nested search that tests whether the replicas can still agree. If that
+/// search hits the limit, no violation of `can-converge` is reported.
 pub(crate) const MOST_STATES_AHEAD: usize = 20_000;
 
 /// Which interleavings to explore, from the fewest to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Orders {
-    /// Explores no anti-entropy. Responses are delivered immediately, and messages that cannot
-    /// arrive are lost immediately.
+    /// Explores the fewest runs. Anti-entropy never runs, responses are delivered immediately, and
+    /// messages that cannot arrive are lost immediately.
     Prompt,
     NoAntiEntropy,
     All,
@@ -121,8 +121,9 @@ impl Space for Narrowed<'_> {
         self.whole.violated(state)
     }
 
-    /// Evaluates the liveness properties from `state` on the full model, because the narrowed model
-    /// lacks some actions. Convergence is evaluated only after all client scripts have ended.
+    /// Evaluates the liveness properties from `state`. Uses the full model, because this reduced
+    /// model omits some actions that may be needed for progress. Convergence is evaluated only
+    /// after all clients have finished.
     fn violated_ahead(
         &self,
         state: &PackedState,
@@ -142,8 +143,8 @@ impl Space for Narrowed<'_> {
         violated
     }
 
-    /// Reports that the replicas agree in every state. This turns off the engine's own convergence
-    /// check, which would find false violations because the narrowed model lacks some actions.
+    /// Always reports that the replicas agree, which turns off the engine's own convergence check.
+    /// That check would find false violations, because this reduced model omits some actions.
     fn agreement(&self, _: &PackedState) -> Agreement {
         Agreement::OnNothing
     }

@@ -23,8 +23,8 @@ pub(super) struct Parts {
     topics: Pool<()>,
 }
 
-/// An interned host, with precomputed facts about it. Equal hosts of different nodes are interned
-/// separately.
+/// The interned state of one machine (host), with precomputed facts about it. Equal states of two
+/// different nodes get separate entries.
 pub(super) struct HostPart {
     pub(super) hash: u128,
     /// The hash of the host's [`reads::outline`]: the parts of the host that decide which actions
@@ -34,10 +34,11 @@ pub(super) struct HostPart {
     pub(super) shown: u128,
     pub(super) dots: Dots,
     pub(super) is_up: bool,
-    /// A bit set of the message classes (`reads::Topic`) that affect which actions this host can
-    /// take.
+    /// A bit set of message categories (`reads::Topic`). This node's possible actions depend on
+    /// whether a message of such a category is in flight.
     pub(super) interests: u128,
-    /// A bit set of the nodes whose summaries (`outline`) affect which actions this host can take.
+    /// A bit set of nodes. This node's possible actions depend on the state summaries (`outline`)
+    /// of those nodes.
     pub(super) looks_at: u8,
     /// The timers that fire only if they have work to do. Each entry holds the timer, its hash, and
     /// the peer whose state decides whether there is work.
@@ -47,23 +48,25 @@ pub(super) struct HostPart {
 
 pub(super) struct EnvelopePart {
     pub(super) hash: u128,
-    /// The classes that this message belongs to ([`reads::topics`]), as a bit set.
+    /// A bit set of the categories that this message belongs to, such as "gossip of node 1"
+    /// ([`reads::topics`]).
     pub(super) topics: u128,
     pub(super) dots: Dots,
     pub(super) duty: Duty,
     pub(super) envelope: Hashed<Envelope>,
 }
 
-/// The last bit of a set of message topics. The first 127 topics each have their own bit, and all
-/// further topics share this one.
+/// Message categories (topics) are stored in a 128-bit set. The first 127 categories each have
+/// their own bit, and all further categories share this last bit.
 pub(super) const OTHER_TOPICS: u32 = u128::BITS - 1;
 
-/// A message in a packed state.
+/// A message in flight, in the compact form that `PackedState` stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Packet {
     pub(super) number: u32,
     pub(super) watches: Watch,
-    /// Sender and receiver, four bits each. Messages sort by this field first.
+    /// The ids of the sender (high four bits) and the receiver (low four bits). Messages are sorted
+    /// by this field first.
     pub(super) ends: u8,
     pub(super) is_orphan: bool,
 }
@@ -82,12 +85,12 @@ impl Packet {
 /// partition.
 pub(super) struct Scene {
     pub(super) hash: u128,
-    /// A hash of the fault state: the fields `spent` and `far_side`.
+    /// A hash of the faults so far (`spent`) and of the current network partition (`far_side`).
     pub(super) faults: u128,
     /// The hash of the history.
     pub(super) ghost: u128,
-    /// For each node, the time on its clock (high 16 bits) and the number of its next epoch (low 16
-    /// bits).
+    /// For each node, the time on its clock (high 16 bits), and its next unused epoch number for
+    /// write ids (low 16 bits).
     pub(super) ambients: [u32; MAX_NODES as usize],
     /// The set of nodes that clients wait for.
     pub(super) awaited: u8,
@@ -97,10 +100,10 @@ pub(super) struct Scene {
     pub(super) far_side: u8,
 }
 
-/// A fast filter for violations of `unique-dots`. Each dot owns five bits in each of the two words.
-/// The first word stores the number of the dot's put, and the second stores the complement of that
-/// number. Filters are combined with OR. So if two different puts use one dot, the two words have a
-/// bit in common.
+/// A fast test for two puts with the same write id (dot), which would violate `unique-dots`. Each
+/// dot is assigned five bits in each of the two words. The first word stores the number of the
+/// dot's put, and the second stores the complement of that number. Values are combined with OR. If
+/// two different puts use the same dot, the two words then have a bit in common.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Dots([u128; 2]);
 
@@ -116,8 +119,8 @@ impl Dots {
         Dots([self.0[0] | other.0[0], self.0[1] | other.0[1]])
     }
 
-    /// Whether two puts may share a dot. The result `false` is always right; `true` can be a false
-    /// positive.
+    /// Whether two puts may have the same write id (dot). The result `false` is always right, but
+    /// `true` can be a false positive.
     pub(super) fn may_clash(self) -> bool {
         self.0[0] & self.0[1] != 0
     }
@@ -181,8 +184,8 @@ impl Packed {
         packed
     }
 
-    /// Converts a packed state back to a full `State`. The invariants about stored data are not
-    /// evaluated, so `violated` does not include them.
+    /// Converts a compact state back to a full `State`. The invariants about stored data are not
+    /// evaluated, so the result's `violated` does not include them.
     pub fn unpack(&self, state: &PackedState) -> State {
         let network = state.network.iter().map(|packet| self.envelope(packet.number).clone());
         State { network: network.collect(), ..self.unpack_without_network(state) }

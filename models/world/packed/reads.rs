@@ -1,6 +1,6 @@
-//! Declares which parts of a host, a message or an action the model's rules read. Rule results are
-//! cached under exactly these parts. Omitting one makes the packed model wrong; listing an
-//! unnecessary one only makes it slower.
+//! Declares which parts of a node, a message or an action the model's rules read. These parts form
+//! the cache keys for the rules' results. If a part is missing here, cached results are wrong. An
+//! unnecessary part only makes the search slower.
 
 use crate::hashed::Hashed;
 use crate::scenario::MAX_NODES;
@@ -12,9 +12,9 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use std::hash::Hash;
 
-/// Returns the *outline* of a host: the parts that decide which actions are possible. It must
-/// contain everything that `client_actions` and `actions_of` read from the host. Only what they
-/// read through `has_work` is left out, because that has its own cache.
+/// Returns the *outline* of a machine's state: the parts that determine which actions are possible.
+/// The outline is a cache key, so it must contain everything that `client_actions` and `actions_of`
+/// read from `host`. The exception is what they read through `has_work`, which has its own cache.
 pub(super) fn outline(model: &ClusterModel, host: &Hashed<Host>) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
@@ -26,15 +26,16 @@ pub(super) fn outline(model: &ClusterModel, host: &Hashed<Host>) -> impl Hash {
     (requests, timers, disk.has_buffered(), disk.is_full, disk.records().next().is_some())
 }
 
-/// Whether this host's possible actions depend on the other hosts' outlines (see `outline`). That
-/// is the case while its node has forwarded a request. Otherwise `actions_of` only reads whether
-/// the other hosts are up.
+/// Whether this node's possible actions depend on the state summaries (`outline`) of all other
+/// nodes. That is the case while the node waits for a request that it has forwarded. Otherwise its
+/// actions depend only on which other nodes are up.
 pub(super) fn looks_at_all(host: &Host) -> bool {
     host.up().is_some_and(|node| node.pending().any(|id| node.is_forwarded(id)))
 }
 
-/// A class of messages. The rule `actions_of` does not depend on individual messages. It depends
-/// only on which of these classes have a message in flight.
+/// A category of messages, such as all messages of one request. A node's possible actions
+/// (`actions_of`) do not depend on individual messages, but only on which categories have a message
+/// in flight.
 #[derive(Hash)]
 pub(super) enum Topic {
     Request(RequestId),
@@ -63,8 +64,8 @@ pub(super) fn topics(envelope: &Envelope) -> Vec<Topic> {
     topics
 }
 
-/// Returns the message classes that affect which actions this host can take (`actions_of`). `nodes`
-/// is the size of the cluster.
+/// Returns the categories of message that affect this node's possible actions (`actions_of`) while
+/// they are in flight. `nodes` is the size of the cluster.
 pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     let of_timer = |timer: &Timer| match *timer {
         Timer::Request(id) | Timer::Straggler(id) => vec![Topic::Request(id), Topic::Gossip(node)],
@@ -77,9 +78,9 @@ pub(super) fn interests(node: NodeId, host: &Host, nodes: u8) -> Vec<Topic> {
     host.timers.iter().flat_map(of_timer).chain([Topic::RollbackUpdateFrom(node)]).collect()
 }
 
-/// Returns the peer whose state decides whether `timer` has work to do. The rule `has_work` reads
-/// the host and clock of this peer, and of `node` itself. Returns `None` for a timer that always
-/// has work.
+/// Returns the peer whose state determines whether `timer` has work to do. `has_work` reads only
+/// the states and clocks of that peer and of `node`. Returns `None` for a timer that always has
+/// work.
 pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     match timer {
         Timer::Exchange(peer) | Timer::Gossip(peer) => Some(peer),
@@ -88,9 +89,9 @@ pub(super) fn peer_of_chore(node: NodeId, timer: Timer) -> Option<NodeId> {
     }
 }
 
-/// A bit set of the state parts that a cached result depends on. Bit `n` stands for the summary
-/// (`outline`) of node `n`. Bit `8 + n` stands for the whole host of node `n`, including its clock
-/// and next epoch.
+/// A bit set of the state parts that a cached result depends on. Bit `n` means the state summary
+/// (`outline`) of node `n`. Bit `8 + n` means the full state of node `n`, including its clock and
+/// its next epoch number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Watch(pub(super) u16);
 
@@ -108,10 +109,10 @@ impl Watch {
     }
 }
 
-/// Returns the state parts that `is_dead` reads to decide whether this message can be pruned. For
-/// layout messages and Merkle tree comparisons, these are the hosts of sender and receiver. For
-/// reads and responses, they are the coordinator's outline and the receiver's host. Other messages
-/// are never pruned, and depend on nothing.
+/// Returns the state parts that determine whether this message has become useless (`is_dead`).
+/// Messages about the ring layout and Merkle tree comparisons depend on the full states of sender
+/// and receiver. Reads and responses depend on the receiver's full state and on the coordinator's
+/// state summary. Other messages never become useless, so they depend on nothing.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
     match coordinator_of(envelope) {
@@ -124,9 +125,8 @@ pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     }
 }
 
-/// Returns the only node whose host `action` reads and changes, or n0 if the action involves no
-/// host. Expiry is an exception: it reads all hosts, so expiry actions and their results are never
-/// cached.
+/// Returns the one node whose state `action` reads and changes. Returns n0 if the action involves
+/// no node. Expiry actions are an exception, because they read all nodes, so they are never cached.
 pub(super) fn seat(action: &Action) -> NodeId {
     match action {
         Action::Deliver(envelope)

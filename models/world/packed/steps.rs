@@ -1,4 +1,4 @@
-//! Applies an action to a packed state.
+//! Applies an action to a state of the compact (*packed*) model.
 
 use super::cache::{Cache, Caches, Key, List, Lists, halves, key, spread};
 use super::parts::Packet;
@@ -12,18 +12,18 @@ use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use smallvec::SmallVec;
 
-/// The cached effect of an action on a packed state. It does not include changes to the messages
+/// The cached effect of an action on a compact state. It does not include changes to the messages
 /// that are already in flight.
 #[derive(Clone, Copy)]
 pub(super) struct Change {
-    /// The amount to add to the interned number of the action's host. The next field does the same
-    /// for the scene (clients, history and faults).
+    /// The difference between the interned numbers of the node's new state and its old state. The
+    /// field `scene` is the same difference for the clients, history and faults.
     host: u32,
     scene: u32,
-    /// The amount to add to the state's hash sum, for the new host and the new scene.
+    /// The amount by which the step changes `PackedState::sum`, not counting the messages.
     sum: [u64; 2],
-    /// The hosts and host summaries that the action changed. A message that depends on one of them
-    /// may have become useless, so `is_dead` must test that message again.
+    /// The nodes whose full state or state summary the action changed. A message that depends on
+    /// such a node may have become useless, so `is_dead` must test that message again.
     stirs: Watch,
     has_new_disk: bool,
     sent: List,
@@ -50,7 +50,8 @@ const ANSWERS: Violated = Violated(
 );
 
 impl Packed {
-    /// Takes one step, with the same result as the unpacked model.
+    /// Applies `action` to `state` and writes the result to `after`. Uses cached results where
+    /// possible, but gives the same result as the full model.
     #[inline]
     pub(super) fn go(
         &self,
@@ -60,8 +61,9 @@ impl Packed {
         action: PackedAction,
         marks: &mut Marks,
     ) {
-        // A cached step prunes only the messages that it affects, so it is correct only if `state`
-        // is already pruned. The initial state is not pruned, so its steps bypass the cache.
+        // A cached step removes only the messages that this step makes useless. So it is correct
+        // only if `state` has no useless messages yet. The initial state may have some, so its
+        // steps bypass the cache.
         let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
         let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
         let node = usize::from(action.node);
@@ -82,9 +84,10 @@ impl Packed {
         }
     }
 
-    /// Computes the result of an action without looking at the messages in flight. Returns the
-    /// messages sent, the next scene, the violated properties and the next host. The action must
-    /// not set a reap timer, because that would change the messages in flight.
+    /// Computes the result of an action, ignoring the messages in flight. Returns the messages
+    /// sent, the new scene (clients, history and faults), the violated properties and the new node
+    /// state. The action must not set the timer for tombstone removal, because that changes flags
+    /// on the messages in flight.
     pub(super) fn effect(
         &self,
         caches: &mut Caches,
@@ -178,11 +181,12 @@ impl Packed {
         state.sum = state.sum.wrapping_add(self.parts.envelopes[packet.number].hash);
     }
 
-    /// Whether a message can no longer have an effect. `packet.watches` must not be empty.
+    /// Whether a message can no longer have an effect. Call this only if `packet.watches` is not
+    /// empty.
     ///
-    /// The lowest bit of `packet.watches` selects the test. For a message of a request, that bit is
-    /// the number of the coordinator. For other messages, the bit is not a valid index into
-    /// `hosts`.
+    /// The lowest set bit of `packet.watches` selects the test. If the message belongs to a client
+    /// request, the position of that bit is the coordinator's node id. For other messages, the
+    /// position is out of range for `hosts`.
     #[inline(always)]
     pub(super) fn is_dead(
         &self,
@@ -234,8 +238,9 @@ impl Packed {
         }
     }
 
-    /// Returns two cache keys for the result of an action. The first covers only the action's host
-    /// ([`Reads::Host`]), and is `None` if that is never enough. The second also covers the scene
+    /// Returns two cache keys for the result of an action. The first contains only the acting
+    /// node's state and clock ([`Reads::Host`]). It is `None` for kinds of action that always
+    /// depend on more. The second key also contains the clients, history and faults
     /// ([`Reads::HostAndScene`]).
     #[inline(always)]
     fn keys(&self, state: &PackedState, action: PackedAction) -> (Option<Key>, Key) {
@@ -247,8 +252,8 @@ impl Packed {
         ((!reads_scene(kind)).then(|| read(ambient)), read(state.scene))
     }
 
-    /// Computes a change on a cache miss, by running the step in the unpacked model with an empty
-    /// network.
+    /// Computes the effect of an action after a cache miss. Runs the step in the full model, with
+    /// an empty network.
     fn work_out(
         &self,
         sent: &mut Lists<Packet>,
@@ -262,8 +267,8 @@ impl Packed {
             reads = Reads::All;
         }
         let mut watch = |effect: &Effect| match effect {
-            // Setting the reap timer sets a flag on every message in flight, so the step cannot be
-            // cached.
+            // Setting the timer for tombstone removal sets a flag on every message in flight. The
+            // result then depends on the network, so the step cannot be cached.
             Effect::SetTimer { timer: Timer::Reap, .. } => reads = Reads::All,
             Effect::Reply { .. } | Effect::Note(Note::Reaped) if reads == Reads::Host => {
                 reads = Reads::HostAndScene;

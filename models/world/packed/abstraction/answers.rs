@@ -1,11 +1,13 @@
-//! Fuses a request to a replica and its response into one step.
+//! Combines the delivery of a request to a replica, and the delivery of its response, into one
+//! step. This reduces the number of states.
 //!
-//! In a real run a replica's response either counts for the quorum, or comes too late or never. A
-//! response that counts can instead arrive right after its request: it commutes with the
-//! coordinator's other steps (a premise), and answering a client earlier only makes the properties
-//! stricter. If the response does not count, the request might as well still be in flight, provided
-//! that it did no more to the replica than a silent merge. Each condition of this argument is
-//! tested at the step. If one fails, the response stays in flight.
+//! In a real run, a replica's response either counts towards the quorum or does not. A response
+//! that counts can be moved directly after its request. It commutes with the coordinator's other
+//! steps (`premises.rs` checks this), and an earlier answer to the client can only make the
+//! properties harder to satisfy. A response that does not count can be modelled by leaving the
+//! request in flight, provided that the request changed the replica no more than a background merge
+//! would. The code tests these conditions at each step. If one is false, the response stays in
+//! flight.
 
 use super::roles::Role;
 use super::steps::Meet;
@@ -45,14 +47,15 @@ impl Abstraction {
         });
     }
 
-    /// Whether the abstraction may ignore runs in which this response arrives after the quorum is
-    /// reached. It always may, except for a get with blocking read repair. Such a get counts a late
-    /// copy as a confirmation, so three conditions must hold:
+    /// Whether this over-approximating model may skip the runs in which `answer` arrives after the
+    /// quorum is reached. The only problem is a get with blocking read repair, which counts a late
+    /// copy as a confirmation. For such a get, three conditions must hold:
     ///
-    /// - The abstraction reads the copy when it arrives, so the replica must still hold it: no disk
-    ///   is lost, and the copy is not a hint.
-    /// - The get writes when it reaches its quorum, so the coordinator's disk must not fill up.
-    /// - No `Drop` fault is left in the budget. The model's network stores a copy and an equal
+    /// - The replica must still have the copy, because this model reads the copy only when it
+    ///   arrives. So no disk may be lost, and the copy must not be a hint.
+    /// - The coordinator's disk must not fill up, because the get writes to it when the quorum is
+    ///   reached.
+    /// - No further message may be dropped. The model's network stores a copy and an equal
     ///   confirmation as one message, so one drop could lose both.
     fn may_skip_late_copy(&self, state: &AbstractState, answer: Packet) -> bool {
         let (model, envelope) = (self.model(), self.real.envelope(answer.number));
@@ -82,8 +85,9 @@ impl Abstraction {
         }
         let after = self.go(caches, state, action);
         let acknowledged = |it: &AbstractState| parts.scenes[it.real.scene].run.ghost.acknowledged;
-        // Under last-writer-wins, a put is allowed to replace every write that was acknowledged
-        // before it. So do not deliver an acknowledgement early: that could hide a lost write.
+        // Under last-writer-wins, a put may replace every write that was acknowledged before the
+        // put began. An early acknowledgement could therefore make a lost write look correctly
+        // replaced, so do not deliver it early.
         let excuses = self.model().is_register() && acknowledged(state) != acknowledged(&after);
         let writes = parts.hosts[host].shown != parts.hosts[after.real.hosts[node]].shown;
         if excuses || writes || !is_allowed(&after) {
@@ -93,19 +97,19 @@ impl Abstraction {
         Some(after)
     }
 
-    /// Whether the response `answer` may be delivered early. That requires three things: no fault
-    /// can duplicate it, no premature timeout can send the request to fallbacks first, and its
-    /// receiver does not suspect its sender.
+    /// Whether the response `answer` may be delivered early. Three conditions must hold. No fault
+    /// can duplicate the response. No premature timeout can redirect the request to fallbacks
+    /// first. And the receiver does not suspect the sender.
     fn may_hurry(&self, state: &AbstractState, answer: Packet) -> bool {
         self.left(state)[Fault::Duplicate] == 0
             && !(self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0)
             && !self.ends_suspicion(state, answer)
     }
 
-    /// Simplifies a state by taking, at once, the steps whose order does not matter. First, a
-    /// response to a put is delivered if no fault can stop it any more. Second, a copy that its
-    /// coordinator no longer waits for (`is_owed`) is removed if it may be lost or would change
-    /// nothing.
+    /// Simplifies a state by immediately taking two kinds of step whose order does not matter. It
+    /// delivers a response to a put if no fault can still affect that response. It also removes a
+    /// copy in flight that its coordinator no longer waits for (`is_owed`), if that copy may be
+    /// lost or would change nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;
         while let Some(&packet) = state.real.network.get(place) {

@@ -2,13 +2,13 @@
 //! witness is a run of the protocol code in which a new request succeeds, while all other messages
 //! stay in flight.
 //!
-//! A witness uses only the messages and timers of the new request, and the retry timers that end
-//! suspicions. So a witness is possible whatever else is in flight, and depends only on the few
-//! hosts that it touches. The witness must succeed for each combination of background merges on
-//! these hosts (`silent.rs`). Results are cached, with these hosts as the key.
+//! A witness uses only the new request's messages and timers, and the retry timers that end
+//! suspicions. So it is independent of the other messages in flight, and depends only on the few
+//! nodes that it involves. The witness must succeed for each combination of background merges on
+//! these nodes (`silent.rs`). Results are cached by the states of these nodes.
 //!
-//! If there is no witness, the property may still hold after other work has finished. So such a
-//! state is only a candidate violation.
+//! A missing witness does not prove a violation, because the request may still succeed after other
+//! work has finished. The violation must be confirmed on the real model.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::hashed::Hashed;
@@ -34,7 +34,8 @@ pub(in crate::world::packed) enum Witness {
 }
 
 /// The fixed inputs of one availability test: the new request, its coordinator, and the nodes that
-/// are `down`. `seen` is the bit set of nodes whose state the test may read so far.
+/// are `down`. The test may read only the states of the nodes in the bit set `seen`, because only
+/// those are part of the cache key.
 struct Attempt<'a> {
     state: &'a AbstractState,
     id: RequestId,
@@ -71,8 +72,8 @@ impl Abstraction {
     }
 
     /// Whether a new request to `coordinator` succeeds while the nodes in `down` are down. The
-    /// results are cached as a decision tree. Each entry holds either the result, or the next node
-    /// whose state must be added to the cache key.
+    /// result depends on few nodes, so the cache is a decision tree. Each entry holds either the
+    /// result, or the next node whose state must be added to the cache key.
     fn succeeds(
         &self,
         caches: &mut Caches,

@@ -1,15 +1,15 @@
-//! Models hinted handoffs and refills in fewer steps. Both begin with a timer. If that timer only
-//! sends, it may as well fire at the moment when its message arrives. [`Abstraction::only_sends`]
-//! tests this at each step.
+//! Models hinted handoffs and refills (a node fetches its lost data) in fewer steps than the real
+//! model. Both begin with a timer. If the timer does nothing except send a message, the timer and
+//! the delivery can be one step. [`Abstraction::only_sends`] tests this condition each time.
 //!
-//! **A handoff is one step**, taken when the hint is released. The earlier merge at the hint's home
-//! is a silent step. This requires that the home keeps what it has merged: no disk may be full, and
-//! none may still be lost.
+//! **A handoff is one step**, which happens when the fallback deletes the hint. If the owner merges
+//! the hint earlier, that is modelled as a background merge. This is valid only if the owner keeps
+//! the merged data. So no disk may be full, and no further disk may be lost.
 //!
-//! **A refill request arrives as soon as it is sent.** Resending it after a loss is the same as
-//! sending it late. It stays in flight only if a second lost disk could make it outdated, or a
-//! duplicate could repeat it. The page in response also arrives at once if it brings nothing and
-//! the refill continues: only the timing of the last page matters.
+//! **A refill request arrives as soon as it is sent.** Resending a lost request has the same effect
+//! as sending it late. The request stays in flight only if a second lost disk could make it
+//! outdated, or if it could be duplicated. The response (a page of data) also arrives immediately
+//! if it has no new data and is not the last page.
 
 use super::roles::Role;
 use super::steps::{Meet, Packets};
@@ -23,8 +23,8 @@ use crate::world::packed::parts::Packet;
 
 impl Abstraction {
     /// Whether the timer in `action` only sends messages, and leaves its node unchanged. This must
-    /// hold after any background merges (`silent.rs`). Only such a timer can be postponed until its
-    /// message arrives.
+    /// be true whichever objects the node has merged in the background (`silent.rs`). The model may
+    /// fire such a timer and deliver its message in one step.
     pub(super) fn only_sends(
         &self,
         caches: &mut Caches,
@@ -38,7 +38,8 @@ impl Abstraction {
         })
     }
 
-    /// Takes the step in which a refilling node asks `peer` for the next page of data.
+    /// Takes the step in which a node that has lost its data asks `peer` for the next page of that
+    /// data.
     pub(super) fn refill(
         &self,
         caches: &mut Caches,
@@ -49,9 +50,9 @@ impl Abstraction {
     ) {
         let (sent, ..) = self.real.effect(caches, &state.real, action);
         if sent.iter().all(|packet| self.facts(caches, *packet).role == Role::Repair) {
-            // The refill from this peer is finished, so the timer only starts ordinary
-            // anti-entropy. Emit no step for that, because the abstraction already lets owners
-            // merge at any time.
+            // The node has already fetched all its data from this peer, so the timer starts
+            // ordinary anti-entropy. No step is needed for that, because this model lets owners
+            // merge objects at any time.
             return;
         }
         let pair = [action.node, peer];
@@ -90,8 +91,9 @@ impl Abstraction {
         });
     }
 
-    /// Delivers the refill page that answers the request `question`, provided that the page makes
-    /// no difference. Returns `None` if the page brings new data or ends the refill.
+    /// A node that fetches its lost data has sent the request `question`. This function delivers
+    /// the page of data that answers it, but only if the page makes no difference. Returns `None`
+    /// if the page has new data or completes the fetch.
     fn with_idle_page(
         &self,
         caches: &mut Caches,
@@ -137,8 +139,8 @@ impl Abstraction {
     }
 
     /// Completes a hinted handoff: the owner merges the hint, and the fallback gets the
-    /// confirmation. If the owner suspects the fallback, the suspicion stays. In a real run, the
-    /// hint may have arrived before the suspicion began.
+    /// confirmation. If the owner suspects the fallback, it keeps that suspicion, because in a real
+    /// run the hint may have arrived before the suspicion began.
     fn go_home(
         &self,
         caches: &mut Caches,

@@ -1,7 +1,7 @@
-//! Checks the abstraction's assumption that reordered steps commute. The abstraction moves two
-//! kinds of step earlier: it delivers responses at once, and it ends a get as soon as the client is
-//! answered. This file swaps each such step with the node's next step. Both orders must give the
-//! same messages, answers and node state.
+//! Checks an assumption of the over-approximating model: the steps that it reorders must commute.
+//! That model delivers responses immediately, and ends a get as soon as the client has its answer.
+//! This module swaps each such step with the node's next step. Both orders must give the same
+//! messages, answers and node state.
 
 use super::Abstraction;
 use super::met::Met;
@@ -58,9 +58,9 @@ impl Abstraction {
         event: &Event,
     ) -> Checked {
         let first = self.then(before, event);
-        // If both events belong to one request, only one case needs a check: two responses from
-        // different replicas, both before the quorum is reached. The abstraction reorders nothing
-        // else, because a request cannot time out while a response is in flight.
+        // If both events belong to the same request, check only one case: two responses from
+        // different replicas, both before the quorum is reached. The model never swaps other events
+        // of one request, because a request cannot time out while a response is in flight.
         if request_of(event) == request_of(answer) {
             let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
                 return Ok(());
@@ -77,8 +77,8 @@ impl Abstraction {
         })
     }
 
-    /// Applies one more event to `before`. Like the abstraction, this ignores repair messages, and
-    /// ends gets that have already answered their client.
+    /// Applies one more event to `before`. To match the over-approximating model, it ignores repair
+    /// messages, and ends gets that have already answered their client.
     fn then(&self, before: &Outcome, event: &Event) -> Outcome {
         let Some((host, effects)) = before.host.after(self.model().config(), event) else {
             return before.clone();
@@ -89,8 +89,8 @@ impl Abstraction {
             .filter(|packet| self.role(packet) != Role::Repair)
             .map(|packet| packet.short_hash());
         let answers = effects.0.iter().filter_map(|effect| match effect {
-            // Do not hash the error's count of replicas that responded, because no client reads
-            // that count.
+            // The error says how many replicas responded. Leave that number out of the hash,
+            // because no client reads it.
             Effect::Reply { id, answer: Answer::QuorumUnavailable { .. } } => Some(fingerprint(id)),
             Effect::Reply { id, answer } => Some(fingerprint(&(id, answer))),
             _ => None,
@@ -100,8 +100,9 @@ impl Abstraction {
         Outcome { host: self.without_stragglers(&host).unwrap_or(host), said }
     }
 
-    /// Fires all retry timers, which ends all suspicions. This hides a harmless difference: a late
-    /// response can end a suspicion, and an early one cannot.
+    /// Fires all retry timers, so that the node suspects no peer. This hides a harmless difference
+    /// between the two orders: a response ends a suspicion only if it arrives after the suspicion
+    /// began.
     fn trusting_all(&self, outcome: Outcome) -> Outcome {
         let retries = outcome.host.timers.iter().filter(|timer| matches!(timer, Timer::Retry(_)));
         let retries: Vec<Event> = retries.copied().map(Event::Timer).collect();

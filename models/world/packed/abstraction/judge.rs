@@ -6,15 +6,16 @@
 //!
 //! The argument for `converges` has three parts:
 //!
-//! 1. Every state can *come to rest* without faults, losses or silent steps: all scripts end, and
-//!    the network empties. The engine decides this on the state graph. A real node may have merged
-//!    more than the abstract one, and then leave that path for another abstract state. This happens
-//!    only finitely often, because copies only grow.
-//! 2. From each state at rest, and each combination of copies, the real nodes reach agreement by
-//!    their own timers and messages.
+//! 1. Every state can *come to rest*: all clients finish, and the network becomes empty. This needs
+//!    no faults, lost messages or background merges. The engine checks it on the state graph. A
+//!    real node may have merged more objects than the abstract node, and so take a different path.
+//!    That happens only finitely often, because copies only grow.
+//! 2. From each state at rest, the real nodes reach agreement through their own timers and
+//!    messages. This is checked for each combination of background merges.
 //! 3. No node returns to an earlier state (`progress.rs`), so in every run the nodes eventually
-//!    stop changing. From then on the order of steps makes no difference, and a fair run also takes
-//!    the steps of parts 1 and 2. These would change a node, unless the replicas agree.
+//!    stop changing. After that, the order of steps does not matter, and a fair run also takes the
+//!    steps of parts 1 and 2. If the replicas still differed, those steps would change a node. So
+//!    the replicas agree.
 
 use super::steps::Meet;
 use super::{AbstractState, Abstraction, cached};
@@ -24,14 +25,14 @@ use crate::world::packed::PackedState;
 use crate::world::packed::cache::Caches;
 use crate::world::{Kind, Violated};
 
-/// The maximum number of steps in which the nodes must reach agreement, after all scripts have
-/// ended and the network is empty. A longer run counts as a failure.
+/// After all clients have finished and the network is empty, the nodes must reach agreement within
+/// this many steps. A longer run counts as a failure.
 const MOST_STEPS: usize = 4096;
 
 impl Abstraction {
-    /// Whether `test` holds in every real state that `state` stands for. These are all combinations
-    /// of the background merges (`silent.rs`) that the nodes can make. Each node first stops
-    /// suspecting its peers.
+    /// Whether `test` is true in every real state that the abstract `state` represents. There is
+    /// one real state for each combination of background merges on the nodes (`silent.rs`). Before
+    /// the test, all nodes stop suspecting their peers.
     pub(super) fn in_all_combinations(
         &self,
         caches: &mut Caches,
@@ -54,8 +55,8 @@ impl Abstraction {
         })
     }
 
-    /// Returns the states that `host` can reach by background steps (`silent.rs`), keeping only
-    /// those in which the retry timers have ended its suspicions.
+    /// Returns the states that a node (`host`) can reach by background merges and retry timers
+    /// (`silent.rs`). Keeps only the states in which the node suspects as few peers as possible.
     pub(super) fn trusting(
         &self,
         caches: &mut Caches,
@@ -100,14 +101,14 @@ impl Abstraction {
         let terms = [self.real.shown(&state.real), ghost, self.pools[state.pool].hash];
         let read = terms.into_iter().fold(self.real.up(&state.real).into(), u128::wrapping_add);
         let (violated, is_visible) = cached(caches, |answers| &mut answers.stores, read, ask);
-        // Also check the underlying real state, because its messages in flight can carry objects
-        // that were never on a disk.
+        // Also check the real state with its network. A message in flight can carry an object that
+        // was never on a disk, and the check above does not see such objects.
         (violated.with(self.real.false_of_stores(caches, &state.real)), is_visible)
     }
 
-    /// Turns background merges into explicit steps if they can change which values the cluster
-    /// holds. `no-resurrection` is checked only on explicit steps, so it would otherwise miss these
-    /// merges.
+    /// This model normally leaves background merges implicit. This function makes a merge an
+    /// explicit step if it can change which values the cluster stores. That is needed for
+    /// `no-resurrection`, which is checked only on explicit steps.
     pub(super) fn visible_merges(
         &self,
         caches: &mut Caches,
@@ -131,16 +132,16 @@ impl Abstraction {
         scripts.all(|(client, script)| plan.step(client, script.done.into()).is_none())
     }
 
-    /// Whether all client scripts have ended, and the network is as good as empty. The only
-    /// messages allowed are copies that their coordinators no longer wait for (`is_owed`).
+    /// Whether all clients have finished, and no important message is in flight. A copy that is
+    /// sent to an owner is ignored if its coordinator no longer waits for the response (`is_owed`).
     pub(super) fn comes_to_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut packets = state.real.network.iter();
         self.have_finished(state)
             && packets.all(|&packet| self.is_owed(state, packet, self.facts(caches, packet)))
     }
 
-    /// Returns the states that result from emptying the network, by delivering or losing each
-    /// message. Returns no states if a client script has not ended yet.
+    /// Returns all states that result from emptying the network, by delivering or losing each
+    /// message. Returns an empty list if some client has not finished yet.
     fn rests(&self, caches: &mut Caches, state: &AbstractState) -> Vec<AbstractState> {
         let mut cleared = Vec::new();
         if self.have_finished(state) {
@@ -149,8 +150,9 @@ impl Abstraction {
         cleared.into_iter().map(|(state, _)| state).collect()
     }
 
-    /// Emits a step for each way to empty the network that uses the fault budget. These steps are
-    /// explicit so that a counterexample lists all the faults that it needs.
+    /// Calls `meet` with each state that results from emptying the network with the help of a new
+    /// fault. These are explicit steps, so that a counterexample lists all the faults that it
+    /// needs.
     pub(super) fn rests_by_faults(
         &self,
         caches: &mut Caches,
@@ -165,7 +167,7 @@ impl Abstraction {
         }
     }
 
-    /// Whether the replicas converge after the client scripts have ended. The function empties the
+    /// Whether the replicas converge after all clients have finished. The function empties the
     /// network in every way that needs no new fault. From each resulting state, the protocol code
     /// must reach agreement.
     pub(super) fn converges_at_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
@@ -186,8 +188,8 @@ impl Abstraction {
         })
     }
 
-    /// Returns a cache key for everything that convergence depends on. The key covers the hosts and
-    /// the history. If some node is down, it also covers the clients and the faults so far.
+    /// Returns the cache key for the convergence check. The key is a hash of all nodes and the
+    /// history. If some node is down, it also includes the clients and the faults so far.
     fn hosts_hash(&self, real: &PackedState) -> u128 {
         let scene = &self.real.parts.scenes[real.scene];
         match self.real.hosts(real).all(|host| host.is_up) {

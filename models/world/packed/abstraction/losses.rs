@@ -1,14 +1,14 @@
-//! Lost messages, and the faults that explain them.
+//! Models lost messages in the over-approximating model, and decides which fault causes each loss.
 //!
 //! A message that stays in flight for ever has almost the same effect as a lost message. The only
-//! difference is that it blocks certain steps: a timeout, the next refill request, or the final
-//! read. So the abstraction loses a message only right before such a step. The loss costs a fault
-//! only if no earlier fault explains it.
+//! difference is that it blocks some steps: a timeout, a node's next request for its lost data, or
+//! the checker's last read. So this model loses a message only directly before such a step. The
+//! loss counts as a new fault unless an earlier fault explains it.
 //!
-//! The abstraction does not track when a fault ends. After a crash, a lost disk or a full disk, the
-//! node may miss any message, except responses to its new requests. After a partition, any message
-//! between the two sides may be lost. These messages may also still arrive. A one-way partition
-//! counts for both directions, because losing a request also represents losing its response
+//! This model does not track when a fault ends. After a crash, a lost disk or a full disk, the node
+//! may miss any message, except responses to its new requests. After a partition, any message
+//! between the two sides may be lost. All these messages may also still arrive. A one-way partition
+//! is treated as two-way, because in this model a lost request also represents a lost response
 //! (`answers.rs`).
 
 use super::roles::Role;
@@ -86,9 +86,10 @@ impl Abstraction {
         let [packet, rest @ ..] = packets else { return cleared.push((state, loses)) };
         let (packet, facts) = (*packet, self.facts(caches, *packet));
         let is_owed = self.is_owed(&state, packet, facts);
-        // Removing the message costs no fault if an earlier fault explains the loss. It is also
-        // free for a late copy (`is_owed`) from a suspected sender: in the real run, that copy may
-        // have arrived before the suspicion began.
+        // Removing the message needs no new fault in two cases. Either an earlier fault explains
+        // the loss. Or the message is a copy that nobody waits for (`is_owed`), and its receiver
+        // suspects the sender. In a real run, that copy may have arrived before the suspicion
+        // began.
         let is_free = state.lossy.may_lose(packet, facts.role)
             || (is_owed && self.ends_suspicion(&state, packet));
         if is_owed && !is_free {
@@ -109,9 +110,9 @@ impl Abstraction {
         }
     }
 
-    /// Returns the faults that could explain the loss of `packet`, and that the budget still
-    /// allows. Each fault comes with the set of messages that may be lost after it. A crash here
-    /// only loses messages; `steps.rs` handles crashes that change a node's state.
+    /// Returns the faults that could cause the loss of `packet`, within the remaining fault budget.
+    /// Each fault is paired with the set of messages that may be lost after it. Only the lost
+    /// messages of a crash are modelled here; `steps.rs` models its effect on the node's state.
     fn explanations(
         &self,
         state: &AbstractState,

@@ -1,5 +1,5 @@
-//! Records the hosts, messages and steps that a search of the abstraction has encountered. After
-//! the search, `premises.rs` checks the abstraction's assumptions on these records.
+//! Records the node states, messages and steps that a search of the over-approximating model has
+//! visited. After the search, `premises.rs` checks that model's assumptions on these records.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::world::Kind;
@@ -10,20 +10,24 @@ use crate::world::packed::{PackedAction, PackedState};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{MutexGuard, PoisonError};
 
-/// Everything that a search of the abstraction has encountered. Hosts, messages and object pools
-/// are identified by their interned numbers.
+/// Everything that a search of the over-approximating model has visited. Node states (hosts),
+/// messages and sets of mergeable objects (pools) are stored as their interned numbers.
 #[derive(Default)]
 pub(super) struct Met {
     pub(super) pools: BTreeMap<u32, InPool>,
-    /// The events that each host was given.
+    /// For each node state (by interned number), the events that the search applied to it.
     pub(super) events: BTreeMap<u32, HashSet<Event>>,
-    /// Responses that were delivered early, as (host before, response, host after).
+    /// The responses that the search delivered early. Each entry is (receiver's state before,
+    /// response, receiver's state after).
     pub(super) hurried: HashSet<(u32, Event, u32)>,
-    /// Crashed hosts that were restarted immediately, as (node, host).
+    /// The nodes that crashed and were restarted in the same step. Each entry is (node id, state
+    /// after the crash).
     pub(super) crashed: BTreeSet<(u8, u32)>,
-    /// The transitions (old host, new host) caused by a message, a timer or a silent step.
+    /// The changes of a node's state that a message, a timer or a background merge caused. Each
+    /// entry is (old state, new state).
     pub(super) changes: BTreeSet<(u32, u32)>,
-    /// Whether a pool or a closure hit its size limit.
+    /// True if the set of mergeable objects, or the set of states that merges lead to, reached its
+    /// size limit. The search then cannot give the verdict `holds`.
     pub(super) is_incomplete: bool,
 }
 
@@ -31,19 +35,21 @@ pub(super) struct Met {
 /// is the set of objects that owners may merge in the background.
 #[derive(Default)]
 pub(super) struct InPool {
-    /// The hosts encountered, as (node id, interned host number).
+    /// The node states that the search visited. Each entry is (node id, interned number of the
+    /// state).
     pub(super) hosts: BTreeSet<(u8, u32)>,
-    /// Hosts with a get that has answered its client, but still waits for late responses to do read
-    /// repair. Each entry is (node, host with that get, host after the get was ended).
+    /// The node states with a get that has answered its client, but still waits for late responses
+    /// to do read repair. Each entry is (node id, state with that get, state after the get was
+    /// ended).
     pub(super) stragglers: BTreeSet<(u8, u32, u32)>,
-    /// Messages that the search removed from the network. The abstraction assumes that delivering
-    /// one of them, at any later time, does no more than a background merge.
+    /// The messages that the search removed from the network without delivering them. That is sound
+    /// only if delivering such a message, at any later time, does no more than a background merge.
     pub(super) packets: BTreeSet<u32>,
 }
 
-/// The kinds of record. Each is a tag in the cache key that prevents recording the same thing
-/// twice. `Event` must be the last variant, because the number of the action's kind is added to its
-/// tag.
+/// The kinds of fact that the search records. The kind is part of a cache key, which prevents
+/// recording a fact twice. Keep `Event` last, because the code adds the action's kind to its
+/// number.
 enum Noted {
     Packet,
     Crashed,
@@ -63,8 +69,9 @@ impl Abstraction {
         });
     }
 
-    /// Removes a message from the network, because background merges (`silent.rs`) stand in for its
-    /// delivery. Records the message, so that `premises.rs` can check this assumption later.
+    /// Removes a message from the network, because this model represents its delivery by background
+    /// merges (`silent.rs`). Records the message, so that `premises.rs` can later check that it
+    /// does nothing else.
     pub(super) fn set_aside(
         &self,
         caches: &mut Caches,
@@ -82,8 +89,8 @@ impl Abstraction {
         });
     }
 
-    /// Records a host transition, unless it is caused by a client request, a fault or the end of a
-    /// fault.
+    /// Records that a node's state changed from `old` to `new`. Skips changes that are caused by a
+    /// client request, a fault, or a recovery from a fault.
     pub(super) fn note_change(&self, caches: &mut Caches, kind: Kind, old: u32, new: u32) {
         let is_once = matches!(kind, Kind::Call | Kind::FinalRead | Kind::Recover | Kind::MakeRoom);
         if old != new && !is_once && kind.fault().is_none() {
@@ -108,8 +115,8 @@ impl Abstraction {
         });
     }
 
-    /// Records that `host` has handled the event of `action`. `host` is one of the states that the
-    /// action's node can be in.
+    /// Records that the search applied the event of `action` to the node state `host`. The model's
+    /// assumptions are later checked on these records.
     pub(super) fn note_event(
         &self,
         caches: &mut Caches,

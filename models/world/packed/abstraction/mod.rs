@@ -2,8 +2,8 @@
 //! more, so a property that holds here also holds in the real model. A violation here is only a
 //! *candidate*: the caller must find a real run for it.
 //!
-//! Every step is still a call of the real core. The abstraction only changes when steps are taken,
-//! and what is kept:
+//! Every step still calls the real protocol code. The abstraction changes only when steps happen,
+//! and which messages and timers are stored in the state:
 //!
 //! | file | in the real cluster | here |
 //! |---|---|---|
@@ -13,9 +13,10 @@
 //! | `losses.rs` | nodes stay down, partitions begin and heal, messages get lost | a message is lost, and a fault is spent for it, when a timeout needs the loss |
 //! | `judge.rs`, `available.rs` | properties are checked in each state | also in each combination of the postponed merges |
 //!
-//! The arguments at the head of these files rely on premises about the core. `premises.rs` checks
-//! them on the node states that the search has encountered. **A `holds` of the abstraction is valid
-//! only after [`Abstraction::check_premises`] has passed.**
+//! Each of these files starts with an argument for its soundness. The arguments make assumptions
+//! (*premises*) about the protocol code. `premises.rs` checks them on the node states that the
+//! search has visited. **A `holds` verdict from the abstraction is valid only after
+//! [`Abstraction::check_premises`] has passed.**
 
 mod answers;
 mod available;
@@ -57,23 +58,24 @@ pub struct Abstraction {
     /// Whether a coordinator can send a request to fallbacks after a timeout, while it still
     /// accepts late responses from the owners.
     has_fallbacks: bool,
-    /// Whether the final read also happens in runs with faults.
+    /// Whether the checker's extra read at the end of a run also happens in runs with faults.
     reads_after_faults: bool,
 }
 
-/// A state of the abstraction. It stands for all real states that differ from `real` only by repair
-/// messages and by *silent steps*. A silent step is a background merge, or the end of a suspicion
-/// (`silent.rs`).
+/// A state of the over-approximating model. It represents all real states that differ from `real`
+/// only by repair messages and by *silent steps*. In a silent step, a node merges an object in the
+/// background or stops suspecting a peer (`silent.rs`).
 #[derive(Clone, Debug)]
 pub struct AbstractState {
     real: PackedState,
-    /// The index of the pool: the set of objects that owners may merge silently.
+    /// The interned number of the *pool*: the set of objects that owners may merge in the
+    /// background.
     pool: u32,
     lossy: Lossy,
     hash: u128,
 }
 
-/// A step of the abstraction: one or more real steps.
+/// A step of the over-approximating model. It combines one or more steps of the real model.
 #[derive(Clone, Copy, Debug)]
 pub struct AbstractStep {
     /// The index of this step among the successors of its state.
@@ -85,7 +87,7 @@ pub struct AbstractStep {
     may_be_spurious: bool,
 }
 
-/// One thread's caches for the abstraction.
+/// One thread's caches for the over-approximating model.
 #[derive(Default)]
 pub(in crate::world::packed) struct Cached {
     hosts: Lists<u32>,
@@ -103,8 +105,8 @@ pub(in crate::world::packed) struct Cached {
     noted: Cache<()>,
 }
 
-/// Looks up `key` in the cache that `cache` selects, and calls `ask` on a miss. Here `ask` may use
-/// all caches itself, which [`Cache::answer`] does not allow.
+/// Looks up `key` in the cache that the closure `cache` selects. On a miss, calls `ask` and stores
+/// the result. Unlike with [`Cache::answer`], `ask` may itself use the caches.
 #[inline(always)]
 fn cached<A: Copy>(
     caches: &mut Caches,
@@ -119,8 +121,8 @@ fn cached<A: Copy>(
 }
 
 impl Abstraction {
-    /// Returns the reason why the abstraction is not sound for `scenario`, or `None` if the
-    /// abstraction can be used.
+    /// Returns the reason why this over-approximating model would be unsound for `scenario`.
+    /// Returns `None` if it can be used.
     pub fn refusal(scenario: &Scenario) -> Option<&'static str> {
         let reasons = [
             (scenario.membership.is_some(), "the layout changes"),
@@ -137,7 +139,7 @@ impl Abstraction {
         reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
     }
 
-    /// Builds the abstraction of a model.
+    /// Builds the smaller, over-approximating version of `model`.
     ///
     /// # Errors
     /// Returns the reason if the abstraction does not apply, see [`Abstraction::refusal`].
@@ -167,18 +169,19 @@ impl Abstraction {
         })
     }
 
-    /// Returns the property that the abstraction checks in place of `property`. Only `converges` is
-    /// replaced, by `can-converge`. If the abstraction's premises hold, `can-converge` in the
-    /// abstraction implies `converges` in the real model (see `judge.rs`).
+    /// Returns the property to check on this over-approximating model in place of `property`. Only
+    /// `converges` is replaced, by `can-converge`. If this model's assumptions hold, `can-converge`
+    /// here implies `converges` in the real model (see `judge.rs`).
     pub fn stand_in(property: Property) -> Property {
         if property == Property::Converges { Property::CanConverge } else { property }
     }
 
     /// Prepares the next search, which checks only the properties in `open`.
     ///
-    /// To save states, the search skips the final read in runs with faults, unless that read
-    /// matters. The read matters if `regular` or `linearizable` checks its answer, or if read
-    /// repair lets it write. It also matters for `no-resurrection` if a delete leaves no tombstone.
+    /// The checker normally adds one read at the end of each run. To save states, this search omits
+    /// that read in runs with faults, unless the read matters. It matters if `regular` or
+    /// `linearizable` checks its answer, or if it can write through read repair. It also matters
+    /// for `no-resurrection` if deletes leave no tombstones.
     pub fn judge_only(&mut self, open: &[Property]) {
         self.reads_after_faults = open.contains(&Property::Regular)
             || open.contains(&Property::Linearizable)
@@ -186,9 +189,9 @@ impl Abstraction {
             || self.model().scenario().cluster.read_repair != ReadRepair::Off;
     }
 
-    /// Summarises a counterexample of the abstraction. Returns the main real action of each step,
-    /// and the faults used. These actions do not form a complete run of the real model, but they
-    /// guide the search for such a run.
+    /// Summarises a counterexample of this over-approximating model. Returns the main real action
+    /// of each step, and the faults used. These actions are not a complete real run, but they guide
+    /// the search for one.
     pub fn outline(&self, candidate: &[AbstractStep]) -> (Vec<Action>, FaultCounts) {
         let step = |state, step| self.step(&state, step, &mut Marks::default());
         let last = candidate.iter().fold(self.initial(), step);
@@ -196,15 +199,15 @@ impl Abstraction {
         (leads.map(|action| self.real.unpack_action(action)).collect(), self.spent(&last))
     }
 
-    /// The packed real model that this abstraction runs on. Reuse it to search for a real
-    /// counterexample: its caches already hold most of the needed steps.
+    /// Returns the real model, in its compact form. Use it to search for a real counterexample,
+    /// because its caches already contain most of the needed steps.
     pub(crate) fn real(&self) -> &Packed {
         &self.real
     }
 
-    /// Returns the real states that `state` stands for, without their messages. There is one state
-    /// for each combination of background merges. Tests compare these states with those of the full
-    /// model.
+    /// Returns the real states that the abstract `state` represents, without their messages. There
+    /// is one real state for each combination of background merges. Tests compare these states with
+    /// those of the full model.
     pub fn combinations(&self, state: &AbstractState) -> Vec<State> {
         let mut all = Vec::new();
         self.in_all_combinations(&mut self.real.caches.mine(), state, &mut |_, real| {
@@ -232,8 +235,8 @@ impl Abstraction {
         self.spent(state)[fault] + self.left(state)[fault]
     }
 
-    /// Whether the disks keep all writes from now on. That is the case if no further disk can be
-    /// lost, and no disk is ever full in this run.
+    /// Whether all disks will store every write from now on. That is the case if no further disk
+    /// can be lost, and no disk is ever full in this run.
     fn disks_are_sound(&self, state: &AbstractState) -> bool {
         self.left(state)[Fault::DiskLoss] + self.in_all(state, Fault::FullDisk) == 0
     }
@@ -282,8 +285,9 @@ impl Space for Abstraction {
         found.unwrap_or_else(|| unreachable!("a state has the same steps each time"))
     }
 
-    /// Calls `meet` with each successor of `state`. Records no protocol mechanisms in the marks,
-    /// because a mechanism that occurs in the abstraction may be unreachable in the real cluster.
+    /// Calls `meet` with each successor of `state`. Does not record which protocol mechanisms the
+    /// steps use, because this over-approximation may use a mechanism that the real cluster never
+    /// reaches.
     fn successors(
         &self,
         state: &AbstractState,

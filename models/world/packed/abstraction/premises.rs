@@ -1,16 +1,20 @@
-//! Checks that the core meets the assumptions (*premises*) of the abstraction. The check runs after
-//! a search, on everything that the search has encountered (`met.rs`).
+//! Checks that the protocol code meets the assumptions (*premises*) of the over-approximating
+//! model. The check runs after a search, on everything that the search has visited (`met.rs`). The
+//! premises are:
 //!
-//! 1. **Repair only merges.** Each message that silent steps replace is delivered to each state of
-//!    its receiver, and so is each anti-entropy timer and each message that follows. The receiver
-//!    must stay within its closure, and send only objects of the pool. Each message must be nearer
-//!    to the end of its exchange than the one before.
-//! 2. **An answered get only repairs**, whichever copies come late.
+//! 1. **Repair only merges.** The model replaces repair messages by background merges. The check
+//!    delivers each such message to each state of its receiver. It does the same with anti-entropy
+//!    timers, and with all messages that result. The receiver must reach only states that
+//!    background merges can reach, and must send only known objects. Each message must bring its
+//!    exchange closer to the end.
+//! 2. **A get that has answered its client does only read repair**, whichever responses arrive
+//!    late.
 //! 3. **Steps commute** (`commutes.rs`).
 //! 4. **A restart after a crash does not depend on when it happens.**
 //! 5. **A store only merges, and a node makes progress** (`progress.rs`).
 //!
-//! The second and third premise are checked for each next step of a node, not for all later ones.
+//! Premises 2 and 3 are checked only against a node's next step, and not against longer sequences
+//! of steps.
 
 use super::Abstraction;
 use super::met::{InPool, Met};
@@ -27,24 +31,26 @@ use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Why the check of the abstraction's assumptions (its *premises*) did not pass.
+/// The reason why the assumptions (*premises*) of the over-approximating model could not be
+/// confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PremiseError {
     /// The check was stopped by a time limit or an interrupt.
     Unfinished,
-    /// A premise is violated. The text names the premise and the violating step.
+    /// The protocol code violates an assumption. The text describes the assumption and the
+    /// violating step.
     Broken(String),
 }
 
 pub(super) type Checked<T = ()> = Result<T, PremiseError>;
 
-/// A callback that the premise check calls between chunks of work. The check stops when the
-/// callback returns false.
+/// A callback that is called between chunks of work while the model's assumptions are checked. The
+/// check stops if the callback returns false.
 pub(super) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
 
 type Packets = BTreeSet<Hashed<Envelope>>;
 
-/// The number of hosts that a thread takes at a time.
+/// The number of items that a thread takes from the work list at a time.
 const PIECE: usize = 64;
 
 /// Runs `check` on all items in parallel, and collects its outputs. If several items fail, returns
@@ -72,11 +78,11 @@ pub(super) fn each<T: Sync, F: Send>(
 }
 
 impl Abstraction {
-    /// Checks the abstraction's assumptions (its *premises*) on everything that the searches have
-    /// encountered. Call this once, after the last search.
+    /// Checks that the protocol code meets the assumptions (*premises*) of this over-approximating
+    /// model, in all states that the searches have visited. Call this once, after the last search.
     ///
     /// # Errors
-    /// A premise is violated, or `goes_on` returned false.
+    /// Fails if an assumption is violated, or if `goes_on` returns false.
     pub fn check_premises(&self, threads: Threads, goes_on: GoesOn<'_>) -> Checked {
         let (met, threads): (Met, _) = (std::mem::take(&mut self.met()), (threads, goes_on));
         ensure(!met.is_incomplete, || "merges lead to too many different copies".into())?;
@@ -85,8 +91,8 @@ impl Abstraction {
         pools.sort_by_key(|(pool, _)| (self.pools[*pool].all.len(), self.pools[*pool].hash));
         let mut checked: Vec<(u32, Packets)> = Vec::new();
         for (pool, in_pool) in pools {
-            // Also check the messages from smaller pools of objects. Such a message can still
-            // arrive after later puts have added objects to the pool.
+            // A pool (the set of objects that owners may merge) grows with each put. A message that
+            // was sent under a smaller pool can still arrive now, so check those messages too.
             let earlier =
                 checked.iter().filter(|(other, _)| self.pools[*other].is_within(&self.pools[pool]));
             let earlier = earlier.flat_map(|(_, packets)| packets).cloned().collect();
@@ -97,8 +103,9 @@ impl Abstraction {
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
 
-    /// Checks two premises for one pool of objects: repair only merges, and an answered get only
-    /// repairs. Returns all messages that the abstraction replaces by background merges.
+    /// Checks two assumptions for one `pool`, a set of objects that owners may merge. First, repair
+    /// messages only merge objects. Second, a get that has answered its client does only read
+    /// repair. Returns all messages that the model replaces by background merges.
     fn only_merges(
         &self,
         threads: (Threads, GoesOn<'_>),
@@ -152,12 +159,13 @@ impl Abstraction {
             };
             let is_repair = |packet: &Envelope| self.role(packet) == Role::Repair;
             if is_refilling && !network::sent(&effects, site.node).all(|it| is_repair(&it)) {
-                // Skip refill requests. The search takes them as explicit steps, so they need not
-                // behave like a background merge.
+                // Skip a node's requests for its lost data (refill). The search delivers them in
+                // explicit steps, so they may do more than a background merge.
                 continue;
             }
-            // After a refill has finished, its timer sends nothing and is not set again. Put the
-            // timer back, so that the check below does not count the missing timer as a change.
+            // Once a node has fetched all its lost data, this timer sends nothing and is not set
+            // again. Restore the timer, so that the check below does not count its absence as a
+            // change.
             if network::sent(&effects, site.node).next().is_none() {
                 after.timers.insert(timer);
             }
@@ -212,8 +220,8 @@ impl Abstraction {
         let (Some(id), Some(node)) = (self.straggler(host), host.up()) else { return Ok(()) };
         let plan = self.model().plan();
         let step = plan.step(client_of(id.client), id.sequence as usize - 1);
-        // The final read is in no script, so its key is known only if the scenario has just one
-        // key.
+        // The checker's extra read at the end of a run is not a step of any client. So its key is
+        // known only if the scenario has just one key.
         let key = step.map(|step| plan.key(step)).or((plan.keys().len() == 1).then_some(0));
         let objects =
             site.objects.iter().filter(|it| key.is_some_and(|key| plan.keys()[key] == it.0));
@@ -266,12 +274,12 @@ impl Abstraction {
     }
 }
 
-/// The limits for background steps at one node: the states that the node may reach, and the objects
-/// that it may send.
+/// Describes what background repair is allowed to do at one node: the states that the node may
+/// reach, and the objects that it may send.
 struct Site<'a> {
     node: NodeId,
-    /// The states that the node can reach by background steps (`silent.rs`). The first entry is the
-    /// current state.
+    /// The states that the node can reach by merging objects in the background, or by ending
+    /// suspicions (`silent.rs`). The first entry is the current state.
     closure: Vec<&'a Host>,
     objects: &'a [(Key, Object, u128)],
 }
@@ -280,9 +288,9 @@ impl Site<'_> {
     /// Whether `effects` are acceptable for a background step. They must not answer a client. Each
     /// message must pass `is_allowed`, and may carry only objects from `self.objects`.
     ///
-    /// Adds the messages to `sent`, so that the caller checks them next. Responses are not added,
-    /// because the model prunes responses to a finished request. Refill pages are not added,
-    /// because the search delivers them explicitly.
+    /// Adds the messages to `sent`, so that the caller checks them next. Two kinds are not added.
+    /// Responses are skipped, because the model removes responses to a finished request. Pages of
+    /// data for a node that lost its disk are skipped, because the search delivers them explicitly.
     fn sends(
         &self,
         effects: &Effects,
@@ -324,8 +332,9 @@ fn holds(host: &Host, key: &Key, object: &Object) -> bool {
     matches!(host.disk().get(&RecordKey::Object(key.clone())), Some(Record::Object(copy)) if copy.includes(object))
 }
 
-/// Whether `packet` confirms the handoff of exactly the hint that `host` holds. The host then
-/// deletes the hint. The search takes that as an explicit step, so it needs no premise check.
+/// Whether `packet` confirms the handoff of exactly the hint that `host` stores. The host then
+/// deletes the hint. The search does that in an explicit step, so the message may do more than a
+/// background merge.
 fn releases_its_hint(host: &Host, packet: &Envelope) -> bool {
     let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &packet.message else {
         return false;

@@ -1,9 +1,10 @@
-//! Checks two premises on all node transitions that the search has encountered: a store only
-//! merges, and without faults or new requests a node never returns to an earlier state.
+//! Checks two assumptions on all node steps that the search has visited. First, a node never drops
+//! data from a copy. Second, a node returns to an earlier state only through a fault or a new
+//! request.
 //!
-//! The second premise ignores steps that store a new hint, because a late copy of a put can bring
-//! back a released hint. That repeats for ever only if some node sends copies for ever. The run to
-//! agreement in `judge.rs` rules this out for one order of steps.
+//! The second check ignores steps that store a new hint, because a late copy of a put can re-create
+//! a hint that was already handed off. This could repeat for ever only if some node sent copies for
+//! ever. The convergence check in `judge.rs` rules that out, but only for one order of steps.
 
 use super::Abstraction;
 use super::met::Met;

@@ -1,4 +1,4 @@
-//! Classifies messages by how the abstraction treats them.
+//! Classifies messages by how the over-approximating model treats them.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::world::network::{compares_trees, is_exchange};
@@ -11,12 +11,12 @@ use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// An anti-entropy or read repair message. The abstraction never keeps these messages in
-    /// flight: it lets owners merge objects at any time instead.
+    /// An anti-entropy or read repair message. This model removes such messages from the network,
+    /// and instead lets owners merge objects at any time.
     Repair,
-    /// A hint that is being handed off to its home.
+    /// A hint that a fallback is handing off to the key's owner.
     Hint,
-    /// An object that a put or a blocking get sends to an owner.
+    /// An object that is sent to an owner, by a put or by a get with blocking read repair.
     Object,
     /// Any other request from a coordinator to a replica.
     Question,
@@ -61,9 +61,9 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.roles, packet.number.into(), ask)
     }
 
-    /// Whether a message is an *owed object*: a copy on its way to an owner, for which the
-    /// coordinator no longer awaits a response. Delivering the copy has the same effect as a
-    /// background merge. So the abstraction delivers it only when it blocks another step.
+    /// Whether the message carries a copy to an owner, and its coordinator no longer waits for the
+    /// response. Delivering such a copy has the same effect as a background merge. So this model
+    /// delivers it only when it blocks another step.
     pub(super) fn is_owed(&self, state: &AbstractState, packet: Packet, facts: Facts) -> bool {
         let sender = self.host(state, packet.from()).up();
         let waits = |id| sender.is_some_and(|sender| sender.is_pending(id));

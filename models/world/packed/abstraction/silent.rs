@@ -1,13 +1,15 @@
-//! Silent steps: an owner merges an object of the *pool*, or a node stops suspecting another one.
+//! Models background repair as *silent steps*, which send no messages. In a silent step, an owner
+//! merges an object from the *pool*, or a node stops suspecting a peer.
 //!
-//! The pool holds every object that a disk has held in this run, and their merges. Anti-entropy,
-//! read repair and late copies of a put can deliver nothing else (a premise). So allowing a silent
-//! merge at any time covers all three.
+//! The pool contains every object that was on a disk in this run, and all merges of these objects.
+//! Anti-entropy, read repair and late copies of a put can deliver only such objects (`premises.rs`
+//! checks this). So all three can be modelled by allowing a silent merge at any time.
 //!
 //! A silent step changes one node and sends nothing, so it commutes with the steps of all other
-//! nodes. It is therefore postponed until its own node takes a step. That step is run on the node's
-//! *closure*: every state that silent steps lead to. An outcome is dropped if silent steps can
-//! reach it from another outcome. This compares real results, and assumes nothing about the step.
+//! nodes. The model therefore postpones it until the same node takes an ordinary step. That step is
+//! then tried on the node's *closure*: every state that silent steps can lead to. A result is
+//! dropped if silent steps can reach it from another result. This test compares real results, so it
+//! needs no assumption about the step.
 
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
@@ -36,16 +38,17 @@ impl Objects {
         self.all.iter().all(|object| other.all.iter().any(|other| other.2 == object.2))
     }
 
-    /// Whether two different puts in the pool share a dot. Repair can bring any two objects of the
-    /// pool together.
+    /// Whether two different puts in this set of objects have the same write id (dot). Any such
+    /// pair counts, because repair can bring any two of the objects to the same node.
     pub(super) fn has_clash(&self, model: &ClusterModel) -> bool {
         let dots = model.dots(self.all.iter().map(|(key, object, _)| (key, object)));
         dots.iter().any(|(dot, put)| dots.iter().any(|other| other.0 == *dot && other.1 != *put))
     }
 }
 
-/// The maximum number of objects in a pool, and of states that one node can reach by background
-/// merges. If a search reaches this limit, the abstraction cannot give the verdict `holds`.
+/// The size limit for two sets: the objects that owners may merge in the background, and the states
+/// that one node can reach by such merges. A search that reaches this limit cannot give the verdict
+/// `holds`.
 const MOST_OBJECTS: usize = 512;
 
 /// Possible states of one node, as interned host numbers.
@@ -62,8 +65,9 @@ impl Abstraction {
         *old = host;
     }
 
-    /// Builds a pool of objects, and returns its interned number. The pool contains `known`, the
-    /// objects on the disks of `hosts`, and all merges of these objects.
+    /// Builds a *pool*, a set of objects that owners may merge in the background, and returns its
+    /// interned number. The pool contains `known`, the objects on the disks of `hosts`, and all
+    /// merges of these objects.
     pub(super) fn pool_of(
         &self,
         hosts: impl Iterator<Item = u32>,
@@ -153,9 +157,9 @@ impl Abstraction {
         })
     }
 
-    /// Ends each get that has already answered its client, by firing the get's straggler timer.
-    /// Returns the resulting host, with the disk unchanged. Returns `None` if the host has no such
-    /// get.
+    /// Ends each get that has answered its client and only waits for late responses, by firing its
+    /// timeout. Returns the new state of the node, with the disk unchanged. Returns `None` if the
+    /// node has no such get.
     pub(super) fn without_stragglers(&self, host: &Host) -> Option<Host> {
         let mut settled: Option<Host> = None;
         for _ in 0..host.timers.len() {
@@ -170,9 +174,9 @@ impl Abstraction {
         settled
     }
 
-    /// Takes one step of the real model. Then removes the repair messages, because background
-    /// merges stand in for them. Violations from earlier steps are kept, because one abstract step
-    /// can consist of several real steps.
+    /// Takes one step of the real model. Then removes the repair messages from the network, because
+    /// this model represents them by background merges. Keeps the violations of the previous state,
+    /// because one abstract step can consist of several real steps.
     pub(super) fn go(
         &self,
         caches: &mut Caches,
@@ -200,8 +204,9 @@ impl Abstraction {
         AbstractState { real, pool, ..*state }
     }
 
-    /// Normalises a host after a step, by ending its answered gets ([`Self::without_stragglers`]).
-    /// Returns the new host, and the pool with the host's objects added.
+    /// Normalises a node's state (`host`) after a step, by ending the gets that have answered their
+    /// clients. Also adds the node's objects to `pool`, the set of objects that owners may merge.
+    /// Returns the new state and the new pool.
     fn settled(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> (u32, u32) {
         let ask = |_: &mut Caches| {
             let known = &self.pools[pool].all;
@@ -219,9 +224,9 @@ impl Abstraction {
         cached(caches, |answers| &mut answers.settled, key([host, pool, 0, 0]), ask)
     }
 
-    /// Returns the states of the action's node on which `action` must be tried. The candidates are
-    /// all states that the node can reach by background steps. A candidate is left out if it gives
-    /// no new outcome.
+    /// Returns the node states on which `action` must be tried. Before the action, its node may
+    /// have merged objects in the background, so the node has several possible states. A state is
+    /// skipped if it leads to no new result.
     pub(super) fn choices(
         &self,
         caches: &mut Caches,
@@ -249,8 +254,8 @@ impl Abstraction {
         Hosts::from_slice(caches.abstraction.hosts.get(list))
     }
 
-    /// Runs an action on `host`. Returns a hash of its effects outside the node, the new host, and
-    /// the new pool.
+    /// Runs `action` on the node state `host`. Returns a hash of the effects outside the node, the
+    /// new node state, and the new set of objects that owners may merge (pool).
     fn outcome(
         &self,
         caches: &mut Caches,

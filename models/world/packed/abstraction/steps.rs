@@ -1,9 +1,9 @@
-//! The steps of the abstraction. Each abstract step combines one main step of the real model with
-//! the real steps around it.
+//! The steps of the over-approximating model. Each step combines one main step of the real model
+//! with the real steps directly before and after it.
 //!
 //! **A crashed node restarts immediately.** Its disk is unchanged, and `losses.rs` lets it miss
-//! messages. A node that has lost its disk stays down, because the time of its restart decides
-//! which sessions it refuses.
+//! messages. A node that has lost its disk does not restart immediately, because the time of the
+//! restart determines which client sessions it refuses.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::explore::Space as _;
@@ -76,8 +76,9 @@ impl Abstraction {
         actions
     }
 
-    /// Returns the timer and fault actions that are possible at `node`, ignoring the network. Retry
-    /// timers are left out, because the abstraction fires them implicitly (`silent.rs`).
+    /// Returns the timer and fault actions that are possible at `node`, ignoring the network. Omits
+    /// the retry timers that end suspicions, because this model fires them implicitly
+    /// (`silent.rs`).
     fn moves(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Actions {
         self.closure_at(caches, state, node);
         let ask = |caches: &mut Caches| -> List {
@@ -170,8 +171,8 @@ impl Abstraction {
         }
     }
 
-    /// Removes `packets`, the messages that block `action`, and then takes the action. Emits
-    /// successors for each possible way to deliver or lose these messages.
+    /// Takes an `action` that is possible only after the messages in `packets` have left the
+    /// network. Calls `meet` with the successors for each way to deliver or lose these messages.
     pub(super) fn unblocked(
         &self,
         caches: &mut Caches,
@@ -187,9 +188,9 @@ impl Abstraction {
         }
     }
 
-    /// Takes `action` once for each choice of earlier background steps (`silent.rs`) that affects
-    /// its result. `each` receives the states before and after the action, and whether a background
-    /// step was needed.
+    /// Takes `action` once for each relevant set of background merges that its node may have made
+    /// before (`silent.rs`). `each` receives the states before and after the action, and whether
+    /// the node needed a background step.
     pub(super) fn lazily(
         &self,
         caches: &mut Caches,
@@ -222,9 +223,9 @@ impl Abstraction {
         });
     }
 
-    /// Crashes and restarts a node in one step. The step is skipped if it changes no node and no
-    /// message. The crash then stays in the fault budget, and `losses.rs` can use it later to
-    /// explain a lost message.
+    /// Crashes and restarts a node in one step. Skips the step if it changes neither a node nor a
+    /// message. The crash is then still available in the fault budget, and `losses.rs` can use it
+    /// later to lose a message.
     fn crash(
         &self,
         caches: &mut Caches,
