@@ -1,7 +1,7 @@
 //! Makes mimalloc the allocator of a program that says `use dynamo_allocator as _`.
 //!
-//! It is a crate of its own so that it is optimised: the command and the tests are not. No library
-//! uses it, because a program can have only one allocator.
+//! The allocator is a separate crate so that it is optimised even when the command and the tests
+//! are not. Libraries must not use it, because a program can have only one allocator.
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

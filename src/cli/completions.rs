@@ -16,7 +16,7 @@ Examples:
   dynamo completions bash > ~/.local/share/bash-completion/completions/dynamo
   dynamo completions man --output ~/.local/share/man/man1")]
 pub(super) struct CompletionsArgs {
-    /// The shell to complete, or `man` for man pages
+    /// The shell for which to print completions, or `man` for man pages
     kind: Kind,
     /// The folder for man pages
     #[arg(long, value_name = "FOLDER", required_if_eq("kind", "man"))]
@@ -30,7 +30,7 @@ enum Kind {
     Fish,
     Elvish,
     Powershell,
-    /// One man page for each verb
+    /// One man page for each subcommand
     Man,
 }
 

@@ -36,7 +36,7 @@ struct Cli {
     verb: Verb,
 }
 
-/// The verbs, in the order of `dynamo --help`.
+/// The subcommands, in the order in which `dynamo --help` lists them.
 #[derive(Subcommand)]
 enum Verb {
     #[cfg(feature = "lab")]
@@ -118,11 +118,12 @@ fn help_template() -> String {
     )
 }
 
-/// The command line, with a separator inserted between the addresses of `--node` and a following
-/// key or value. Without it, `get --node 127.0.0.1:7400 cart` would parse `cart` as another node.
+/// Returns the command line, with a separator inserted after the last address of `--node`. Without
+/// the separator, `get --node 127.0.0.1:7400 cart` would parse the key `cart` as an address.
 fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     const VERBS: [&str; 7] = ["get", "put", "delete", "export", "backup", "import", "restore"];
-    // A port needs at least three digits, so that `cart:1` is a key.
+    // Require at least three digits for a port, so that `cart:1` is parsed as a key, not as an
+    // address.
     let is_port = |text: &str| text.len() > 2 && text.parse::<u16>().is_ok();
     let is_node = |text: &str| text.rsplit_once(':').is_some_and(|(_, port)| is_port(port));
     let (mut words, mut nodes) = (Vec::<OsString>::new(), None);
@@ -180,7 +181,7 @@ fn is_interrupted() -> bool {
     INTERRUPTED.load(Ordering::Relaxed)
 }
 
-/// The error sentence of clap, without the usage text that follows.
+/// Returns the first sentence of a clap error, without the usage text that follows.
 fn first_sentence(error: &clap::Error) -> String {
     let text = error.render().to_string();
     let lines = text.lines().take_while(|line| !line.trim().is_empty());
@@ -246,8 +247,8 @@ fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
     fs::write(file, content).with_context(|| format!("cannot write {}", file.display()))
 }
 
-/// Prints the error of a cluster or node, and returns exit code 1. For bad usage or input, a
-/// subcommand returns `Err` instead, which gives exit code 64.
+/// Prints an error that came from a cluster or node, and returns exit code 1. Do not use this for
+/// bad usage or input: return `Err` instead, which gives exit code 64.
 fn fail(error: &anyhow::Error, json: bool) -> anyhow::Result<ExitCode> {
     match json {
         true => say_error(error)?,

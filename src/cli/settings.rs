@@ -29,7 +29,7 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         Ok(settings.with(nodes, |key| self.0.get(key).cloned())?)
     }
 
-    /// The flags that were given, each with a space before it.
+    /// Formats the flags that the user gave, each preceded by a space.
     #[cfg(feature = "lab")]
     pub(crate) fn words(&self) -> String {
         self.0.iter().map(|(key, value)| format!(" --{key} {value}")).collect()

@@ -5,8 +5,8 @@ use anyhow::{Context as _, Result};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-/// Calls `stop` on a background thread whenever SIGINT, SIGTERM or SIGHUP arrives. SIGHUP is
-/// handled only if the process is known not to ignore it.
+/// Calls `stop` on a background thread whenever SIGINT, SIGTERM or SIGHUP arrives. SIGHUP is left
+/// alone if the process ignores it, or if that cannot be determined.
 pub(super) fn on_stop(mut stop: impl FnMut() + Send + 'static) -> Result<()> {
     // Do not handle an ignored SIGHUP: a handler would undo `nohup`, also for child processes.
     let hangup = (is_ignored(SIGHUP) == Some(false)).then_some(SIGHUP);

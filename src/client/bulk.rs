@@ -1,9 +1,10 @@
 //! Lists, reads and imports many keys at once.
 //!
 //! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged
-//! write is on W nodes, as an object or as a hint. A hint only ever moves to its owner, so the scan
-//! asks for hints before objects, and cannot miss a write that moves in between. All members must
-//! answer under the same layout, because old owners drop their copies when a layout change ends.
+//! write is on W nodes, as an object or as a hint. A hint can turn into an object on its owner
+//! during the scan, but never the reverse. So the scan reads hints before objects, and cannot miss
+//! such a write. All members must answer under the same layout, because old owners drop their
+//! copies when a layout change ends.
 //!
 //! **An import** sends each object to all of its owners, which merge it. An import is therefore
 //! safe to repeat, and never undoes a later write.
@@ -79,8 +80,8 @@ impl Bulk {
         bail!("none of the nodes answers; is the cluster running, and with the same secrets?")
     }
 
-    /// The names of the members that failed to answer some page of a scan. The scan can lack a
-    /// write only if that write exists on these members alone.
+    /// Returns the names of the members that failed to answer for some page of a scan. A write that
+    /// is stored only on these members may be missing from the scan.
     pub fn missed(&self) -> &BTreeSet<String> {
         &self.missed
     }
@@ -103,12 +104,13 @@ impl Bulk {
         self.versioning.context("no member answers")
     }
 
-    /// Returns the first objects of `span`, including tombstones. For these keys, the result has
-    /// every write that was acknowledged before the call, or a later write that replaced it.
+    /// Returns the first objects of `span`, including tombstones. For these keys, the result
+    /// includes every write that was acknowledged before the call, unless a later write replaced
+    /// it.
     ///
     /// # Errors
-    /// Fails if W or more members do not answer or are refilling. If the cluster buffers writes,
-    /// one such member is enough to make the scan fail.
+    /// Fails if W or more members do not answer or are still fetching lost data. If the cluster
+    /// buffers writes, one such member is enough to make the scan fail.
     pub fn scan(&mut self, span: &Span) -> Result<Copies> {
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {
@@ -160,9 +162,9 @@ impl Bulk {
         Ok((absent.len() < holders.into()).then_some(copies))
     }
 
-    /// Merges objects into the copies of all their owners, durably. The client must have the same
-    /// secrets as the members. Pass about [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at
-    /// a time.
+    /// Merges objects into the copies of all their owners, durably. If the cluster uses secrets,
+    /// the client needs the members' secrets. Pass about
+    /// [`MAX_BYTES`](crate::wire::scan::MAX_BYTES) of values at a time.
     ///
     /// # Errors
     /// Fails if an owner refuses or does not answer. Some of the objects may already be merged.
@@ -183,8 +185,8 @@ impl Bulk {
                 shares.entry(*owner).or_default().push(entry.clone());
             }
         }
-        // A node accepts frames over 2 MiB only from an address that has imported before. So send
-        // an empty import ahead of a large one.
+        // Send an empty import before a large one. A node accepts frames over 2 MiB only from an
+        // address that has imported before.
         let nothing = shares.keys().map(|owner| (*owner, Vec::new())).collect();
         if objects.iter().map(|(_, object)| object.value_bytes()).sum::<usize>() > 1 << 19 {
             self.give(nothing)?;
@@ -222,8 +224,8 @@ impl Bulk {
         while open.keys().any(|node| !self.absent.contains(node)) && Instant::now() < deadline {
             if repeat <= Instant::now() {
                 for (node, frame) in &open {
-                    // Ignore a full queue: the previous copy of this frame is then still waiting in
-                    // it.
+                    // Ignore the error if the send queue is full. The previous copy of this frame
+                    // is still in that queue.
                     members[node].iter().for_each(|address| _ = self.caller.queue(*address, frame));
                 }
                 (repeat, patience) = (Instant::now() + patience, patience * 2);
@@ -239,7 +241,8 @@ impl Bulk {
         Ok(answers)
     }
 
-    /// Returns the members and their addresses. While data moves, this includes the next layout.
+    /// Returns the members and their addresses. During a layout change, the members of the next
+    /// layout are included once data starts to move.
     fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
         let change =
             self.membership.change().filter(|_| self.membership.view().phase != Phase::Settled);
@@ -268,8 +271,8 @@ impl Bulk {
                 (self.ring, self.membership, self.moved) = (Ring::new(its.current()), its, moved);
                 return true;
             }
-            // Report a change only for a member that was not yet known to have moved. Otherwise
-            // nodes that disagree on an address could make a scan retry forever.
+            // Report a change only the first time that a member has a new address. Otherwise a scan
+            // could retry forever if nodes disagree about that address.
             if moved.keys().any(|node| !self.moved.contains_key(node)) {
                 self.moved.extend(moved);
                 return true;

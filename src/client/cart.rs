@@ -37,14 +37,14 @@ impl Cart {
         self.contents.items()
     }
 
-    /// Adds an item. The add gets its random tag here, so every put of this cart carries the same
-    /// tag.
+    /// Adds an item. The addition gets a random tag now, so that a repeated put of this cart
+    /// contains the same addition and not a second one.
     pub fn add(&mut self, item: &str) {
         self.contents.add(self.merge, item, Tag(rand::random()));
     }
 
-    /// Removes an item. If another client has added the item and this cart has not seen that add,
-    /// the item stays.
+    /// Removes an item. The item stays if another client has added it concurrently, so that this
+    /// cart has not seen that addition.
     pub fn remove(&mut self, item: &str) {
         self.contents.remove(item);
     }
@@ -69,9 +69,9 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::put`]. After [`PutError::MaybeApplied`], put the same cart again: if both puts
-    /// take effect, they are equal siblings. Do not read a new [`Cart`] and add the item again. The
-    /// second add would get a different tag, so the first add could arrive after the item was
-    /// removed, and bring it back.
+    /// take effect, they are equal siblings. Do not read a new [`Cart`] and add the item again,
+    /// because that creates a second addition. If the item is then removed, the delayed first
+    /// addition could bring it back.
     pub fn put_cart(&mut self, cart: &Cart) -> Result<Replicas, PutError> {
         self.put(&cart.key, cart.contents.to_value(), Some(cart.context.clone()))
     }

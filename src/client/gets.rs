@@ -1,5 +1,5 @@
-//! Gets. A get has no side effects, so the client hedges: it asks another node while it still waits
-//! for the first.
+//! Implements gets. A get has no side effects, so the client may ask a second node while it still
+//! waits for the first (a hedged request).
 
 use super::watch::{Event, Watch};
 use super::{Client, ClientError, Key, Read, outcome};
@@ -11,8 +11,8 @@ use std::io;
 use std::net::SocketAddr;
 
 /// If a get has no answer after `timeout / ALONE_FOR_ONE_IN`, the client also asks the next node.
-/// It does so even if the first node answers pings, because that node's answer may be lost, or the
-/// node may be cut off from its peers.
+/// It does so even if the first node answers pings. The answer to the get may have been lost, or
+/// the node may be unable to reach its peers.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
 /// A batch of concurrent gets.
@@ -37,8 +37,8 @@ impl Gets<'_> {
 }
 
 impl Client {
-    /// Reads a key (paper §4.1). Asks one node after the other until one returns a result. A dead
-    /// node delays the get by about 30 ms.
+    /// Reads a key (paper §4.1). Asks the nodes in turn, until one returns a result. A dead node
+    /// delays the get by about 30 ms.
     ///
     /// # Errors
     /// `Refused` if no node serves the request; `Io` if the socket fails.
@@ -134,8 +134,8 @@ impl Client {
         }
     }
 
-    /// Builds a get request. All gets use the first session: nodes keep no record of gets, so one
-    /// session can have many in flight.
+    /// Builds a get request. All gets use the client's first session. They can share it because
+    /// nodes track only the puts of a session.
     fn get_request(&mut self, key: &Key) -> Request {
         self.last = self.sessions[0].next_id();
         Request {

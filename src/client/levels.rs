@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 
-/// The levels of gets and puts.
+/// The consistency levels of a client's gets and puts.
 #[derive(Debug, Default)]
 pub(super) struct Levels {
     read: Level,
@@ -20,8 +20,8 @@ impl Client {
     /// Sets the consistency level of the following gets. `Level::default()` is the cluster's R.
     ///
     /// A local level refers to the zone of the node that the client contacts. So give the client
-    /// only nodes of its own zone. With a local level the client contacts only those nodes, even if
-    /// it is partition-aware.
+    /// only nodes of its own zone. With a local level, even a partition-aware client contacts no
+    /// other nodes.
     ///
     /// ```no_run
     /// # use dynamo_client::{Client, Count};
@@ -50,9 +50,9 @@ impl Client {
         self.quorum(is_put)?.level()
     }
 
-    /// Whether the next request has a consistency level that `node` cannot handle, because it runs
-    /// a release without levels. Such a node would drop the request silently. Call this only while
-    /// no request is in flight.
+    /// Whether `node` runs an old release that cannot handle the consistency level of the next
+    /// request. Such a node would drop the request silently. Do not call this while a request is in
+    /// flight.
     pub(super) fn is_too_old(&mut self, node: SocketAddr, is_put: bool) -> io::Result<bool> {
         if self.level(is_put).is_none() || self.levels.understood_by.contains(&node) {
             return Ok(false);

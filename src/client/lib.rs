@@ -56,9 +56,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use suspects::suspects;
 
-/// The default time to wait for an answer. A coordinator needs less time than this to ask the
-/// owners and then the fallbacks. So the client receives the coordinator's answer, even a failure,
-/// before the client times out.
+/// The default time to wait for an answer. It is longer than a coordinator needs to ask the owners
+/// and then the fallbacks. Even a coordinator's failure is therefore reported before the client
+/// times out.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client of a cluster.
@@ -80,7 +80,7 @@ pub struct Client {
     current: SocketAddr,
     /// The node that the client tries first, unless the client suspects that node to be down.
     preferred: SocketAddr,
-    /// When each node last answered. A node is removed if it lets a request time out.
+    /// When each node last answered. A node's entry is removed when a request to it times out.
     heard: BTreeMap<SocketAddr, Instant>,
     /// How long the latest ping took.
     round_trip: Duration,
@@ -92,7 +92,8 @@ pub struct Client {
     /// The state for routing requests to a key's owners; `None` unless the client is
     /// partition-aware.
     routing: Option<Routing>,
-    /// One session for each put that can be in flight; never empty. Gets use the first.
+    /// The client's sessions; never empty. Each put in flight needs its own session. All gets use
+    /// the first session.
     sessions: Vec<Session>,
     timeout: Duration,
     quorum: Option<Quorum>,
@@ -105,7 +106,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client of the cluster that `nodes` belong to. Sends nothing yet.
+    /// Creates a client for the cluster that `nodes` belong to. Sends nothing yet.
     ///
     /// # Errors
     /// `NoNodes` if `nodes` is empty, `Io` if no socket can be opened.
@@ -142,8 +143,8 @@ impl Client {
         self
     }
 
-    /// Encrypts and authenticates all datagrams with `secrets`. A cluster with secrets answers only
-    /// clients that use them. A cluster without secrets does not answer such a client.
+    /// Encrypts and authenticates all datagrams with `secrets`. Use this if and only if the cluster
+    /// uses secrets. Otherwise the nodes do not answer.
     #[must_use]
     pub fn with_secrets(mut self, secrets: &Secrets) -> Client {
         self.caller = self.caller.sealed(Some(secrets));
@@ -177,7 +178,7 @@ impl Client {
         self
     }
 
-    /// How often a partition-aware client has fetched the layout; 0 for other clients.
+    /// Returns how many times a partition-aware client has fetched the layout; 0 for other clients.
     pub fn refreshes(&self) -> u64 {
         self.routing.as_ref().map_or(0, Routing::refreshes)
     }
@@ -195,7 +196,8 @@ impl Client {
         self.current = self.preferred;
     }
 
-    /// Makes later requests start at the node after the current one.
+    /// Makes later requests go first to the node that follows the current node in the client's
+    /// list.
     fn turn_away(&mut self) {
         let place = self.nodes.iter().position(|node| *node == self.current);
         self.preferred = self.nodes[place.map_or(0, |place| (place + 1) % self.nodes.len())];
@@ -275,16 +277,16 @@ impl Client {
         Ok(Some(id))
     }
 
-    /// Corrects the client's session ids using a node's clock. Session ids contain a timestamp, so
-    /// they depend on the clock. A put in flight keeps its id.
+    /// Corrects the client's time by a node's clock. This matters because session ids contain their
+    /// start time. A put in flight keeps its id.
     fn compare_clocks(&mut self, clock_ms: u64) {
         self.knows_clock = true;
         self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
     }
 
     /// Makes this client's later requests get higher ids than `id`. A reader can then tell from the
-    /// ids which of two siblings was written later. Does nothing if the timestamp in `id` is so far
-    /// in the future that nodes would refuse the new ids.
+    /// ids which of two siblings was written later. Request ids contain a timestamp. If that of
+    /// `id` is too far in the future, this does nothing, because nodes would refuse the new ids.
     pub fn continue_after(&mut self, id: RequestId) {
         self.sessions[0].pass(id.client);
     }
@@ -296,7 +298,7 @@ impl Client {
     }
 }
 
-/// `nodes` without repetitions, in the same order.
+/// Returns `nodes` without duplicates, in the same order.
 fn distinct(nodes: &[SocketAddr]) -> Vec<SocketAddr> {
     let mut seen = BTreeSet::new();
     nodes.iter().filter(|node| seen.insert(**node)).copied().collect()

@@ -29,16 +29,16 @@ pub enum Read {
     },
     /// Too few replicas answered.
     QuorumUnavailable {
-        /// Replicas that answered.
+        /// The number of replicas that answered.
         got: u8,
-        /// Replicas that were needed (R).
+        /// The number of replicas that had to answer (R).
         need: u8,
     },
     /// No node answered in time.
     TimedOut,
 }
 
-/// Why a request other than a put failed.
+/// The error of any request except a put. Puts have their own error type.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// The client was created without any node.
@@ -47,7 +47,7 @@ pub enum ClientError {
     /// The nodes refused the request.
     #[error("refused: {0}")]
     Refused(Refusal),
-    /// A node answered a get as if it were a put.
+    /// A node answered a get with the kind of answer that belongs to a put.
     #[error("a node answered a get with {0:?}; do client and node have the same version?")]
     Nonsense(Box<Answer>),
     /// The socket failed.
@@ -85,14 +85,14 @@ pub enum Doubt {
     QuorumUnavailable {
         /// The number of replicas that confirmed the put.
         got: u8,
-        /// Replicas that were needed (W).
+        /// The number of replicas that had to confirm the put (W).
         need: u8,
     },
     /// The node forwarded the put to an owner, which did not answer in time.
     #[error("its coordinator did not answer in time")]
     TimedOut,
-    /// The node no longer serves this client's session. The client switches to a new session that
-    /// the node accepts.
+    /// The node has forgotten this client's session, and refuses its puts. The client switches to a
+    /// new session.
     #[error(
         "the node has forgotten this client's session: it lost data or served many other clients, or one of \
          the two clocks is wrong"

@@ -1,5 +1,5 @@
-//! Puts. The client sends a put to a second node only after the first node has refused it, so each
-//! put has at most one coordinator.
+//! Implements puts. The client sends a put to a second node only after the first node has refused
+//! it, so each put has at most one coordinator.
 //!
 //! Each put in flight has its own session, because a node ignores a put that arrives after a later
 //! put of the same session.
@@ -18,18 +18,19 @@ use std::net::SocketAddr;
 pub struct Put {
     /// The key to write.
     pub key: Key,
-    /// `None` deletes the key.
+    /// The value to write. `None` deletes the key.
     pub value: Option<Value>,
-    /// The put replaces the versions that this context covers.
+    /// The context from an earlier get. The put replaces the versions that this get returned.
     pub context: Option<Context>,
-    /// The put gets a higher id than all of these requests, as with [`Client::continue_after`].
+    /// The client gives the put a higher request id than all of these, as
+    /// [`Client::continue_after`] does.
     pub after: Vec<RequestId>,
 }
 
 /// The id and the result of a put.
 type Outcome = (RequestId, Result<Replicas, PutError>);
 
-/// Whether the put was not applied, and another node may accept it.
+/// Whether the put was certainly not applied, and may be sent to another node.
 fn can_move(outcome: &Outcome) -> bool {
     use Refusal::{Busy, DiskFull, NoLevels, NotAMember};
     matches!(
@@ -49,9 +50,9 @@ fn copy(error: &io::Error) -> io::Error {
 }
 
 impl Client {
-    /// Writes a key (paper §4.1), and returns the replicas that hold it. Pass the context from an
-    /// earlier get to replace the versions that this get returned. Without a context, the put
-    /// replaces nothing and becomes a sibling of the existing versions.
+    /// Writes a key (paper §4.1), and returns the replicas that stored the value. Pass the context
+    /// from an earlier get to replace the versions that this get returned. Without a context, the
+    /// put replaces nothing and becomes a sibling of the existing versions.
     ///
     /// # Errors
     /// [`PutError`] says whether the put was certainly not applied.
@@ -178,9 +179,8 @@ impl Client {
         Ok(())
     }
 
-    /// Waits for the current node to answer the `open` puts. If the client knows other nodes
-    /// (`has_choice`), it stops waiting early, when the node has not answered pings for half of the
-    /// timeout.
+    /// Waits for the current node to answer the `open` puts. If the client has other nodes
+    /// (`has_choice`), it gives up once the node has ignored pings for half of the timeout.
     fn await_puts(
         &mut self,
         has_choice: bool,

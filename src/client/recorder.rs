@@ -26,7 +26,7 @@ pub struct Recorder {
     is_final: bool,
 }
 
-/// A line of the file.
+/// One line of the history file: a request or an answer.
 #[derive(Default, Serialize)]
 struct Line<'a> {
     /// Microseconds since 1970.
@@ -74,15 +74,16 @@ impl Recorder {
         Ok(Recorder { file, client: String::new(), is_final: false })
     }
 
-    /// A recorder for the client with this name. Each client of a file needs a name of its own.
+    /// Returns a recorder that writes to the same file for the client called `client`. Each client
+    /// must have a different name.
     #[must_use]
     pub fn of(&self, client: &str) -> Recorder {
         Recorder { client: client.into(), ..self.clone() }
     }
 
-    /// Marks the following gets as final reads. The history checker reports an acknowledged write
-    /// as lost if a final read misses it. So call this only when all faults and writes have ended
-    /// and the replicas have converged.
+    /// Marks all further gets as final reads. The history checker reports an acknowledged write as
+    /// lost if a final read does not return it. Call this only after all faults and writes have
+    /// stopped and the replicas have converged.
     #[must_use]
     pub fn of_final_reads(self) -> Recorder {
         Recorder { is_final: true, ..self }
@@ -130,7 +131,8 @@ impl Recorder {
                 found(deletes.iter().map(|request| version(request, None)).collect(), context)
             }
             Some(Answer::Refused(_)) => self.line("fail", open),
-            // A failed get has no effect, so the client continues in the same session.
+            // Record a failed get as `fail`, not as unknown (`info`), because a get has no effect.
+            // The client's session can then continue.
             Some(_) if is_get => self.line("fail", open),
             _ => self.line("info", open),
         })

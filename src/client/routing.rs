@@ -19,10 +19,10 @@ use std::time::{Duration, Instant};
 /// Interval between requests for the layout (§6.4).
 pub const POLL_EVERY: Duration = Duration::from_secs(10);
 
-/// Interval after a request for the layout that was not answered.
+/// The time before the client asks for the layout again, if its last request got no answer.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// For this long, a node that did not answer is asked only after all others.
+/// If a node does not answer, the client tries all other nodes first for this long.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
 /// The layout that a client knows, and the nodes that did not answer.
@@ -48,9 +48,8 @@ struct Known {
     /// The ring that gets are routed by. During a layout change, the phase of the change decides
     /// whether this is the old or the new ring.
     gets: Ring,
-    /// The ring that puts are routed by. During a layout change, a put needs a quorum in both
-    /// layouts. The client routes by the new layout, because the owners in that layout keep their
-    /// keys after the change.
+    /// The ring by which puts are routed. During a layout change this is the new ring, because its
+    /// owners keep their keys after the change. A put still needs a quorum in both layouts.
     puts: Ring,
     addresses: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
 }
@@ -65,8 +64,8 @@ impl Known {
         Known { view, gets: Ring::new(read), puts: Ring::new(next), addresses, membership }
     }
 
-    /// Whether `membership` should replace the one that the client knows. It should, unless it
-    /// belongs to the same cluster and is older.
+    /// Whether `membership` should replace the membership that the client knows. It should if it
+    /// belongs to a different cluster, or is at least as new.
     fn gives_way_to(&self, membership: &Membership) -> bool {
         self.membership.cluster() != membership.cluster()
             || !membership.view().is_before(&self.view)
@@ -79,8 +78,8 @@ impl Routing {
         Routing { known: None, due: now, ahead: None, silent: BTreeMap::new(), refreshes: 0 }
     }
 
-    /// The nodes to ask for `key`: its preference list, then `others`. Nodes that did not answer
-    /// lately come last.
+    /// Returns the nodes to ask for `key`: its preference list, then `others`. Nodes that recently
+    /// failed to answer come last.
     pub(super) fn order(
         &self,
         key: &Key,
@@ -113,10 +112,11 @@ impl Routing {
         self.silent.remove(&node);
     }
 
-    /// Handles the `view` (the layouts in use) that `node` reported in an answer. If that view is
-    /// newer than the client's, the client immediately asks `node` for the layout, because other
-    /// nodes may not have it yet. If the view is only the next stage of a change that the client
-    /// knows, the client computes the layout itself.
+    /// Handles the `view` (the layouts in use) that `node` reported in an answer.
+    ///
+    /// If that view is the next phase of a layout change that the client knows, the client computes
+    /// the layout itself. For any other newer view, the client immediately asks `node` for the
+    /// layout, because other nodes may not have it yet.
     pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
         // If the view differs and is not older, then it is newer or it belongs to another cluster.
@@ -280,7 +280,7 @@ mod tests {
         routing.polled(Some(Arc::new(newer.clone())), now);
         assert_eq!((routing.view(), routing.refreshes()), (Some(newer.view()), 2));
         assert_eq!(routing.next_poll(&[], now, |_| 0), None);
-        // The regular poll picks a node that still has the old layout.
+        // The periodic request for the layout goes to a node that still has the old layout.
         assert!(routing.next_poll(&[], now + POLL_EVERY, |count| count - 1).is_some());
         routing.polled(Some(Arc::new(old)), now + POLL_EVERY);
         assert_eq!(routing.view(), Some(newer.view()), "nothing older takes its place");

@@ -1,8 +1,8 @@
 //! Request ids that are never reused.
 //!
-//! A node ignores a put if its session has already reached the put's sequence number, so that a
-//! repeated message is not coordinated twice. If a client reused an id, the node would therefore
-//! drop the new put silently.
+//! To detect duplicates, a node remembers the highest sequence number of each session. It ignores a
+//! put whose number is not higher. If a client reused an id, the node would therefore drop the new
+//! put silently.
 //!
 //! A session's id is the time at which the session began, followed by random bits. A node that has
 //! lost its session records refuses all sessions that began before the loss.
@@ -31,8 +31,8 @@ const MAX_DIFFERENCE_MS: u64 = 1000;
 /// applied their puts.
 const MAX_AGE_MS: u64 = 10_000;
 
-/// A client session. A session that starts later has a higher id. The requests of a session are
-/// numbered from 1.
+/// A client session, which is a sequence of requests numbered from 1. A session that starts later
+/// has a higher id.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Session {
     id: RequestId,
@@ -67,7 +67,7 @@ impl Session {
         self.id
     }
 
-    /// Continues as a new session with a higher id.
+    /// Replaces this session with a new one that has a higher id.
     pub(super) fn renew(&mut self) {
         let fresh = beginning_at(self.now_ms());
         // The fresh id may be lower than the current id, if both are from the same millisecond or
@@ -85,8 +85,9 @@ impl Session {
         }
     }
 
-    /// Switches to a session id that is at least `other`. Does nothing if that id would be so far
-    /// in the future that nodes refuse it.
+    /// Makes sure that the session id is at least `other`, by starting a new session if needed.
+    /// Session ids contain a start time. Does nothing if that time would be so far in the future
+    /// that nodes refuse the session.
     pub(super) fn pass(&mut self, other: ClientId) {
         let begins = self.now_ms().max(session_started_ms(other) + 1);
         if self.id.client < other && begins < self.now_ms() + 2 * SPREAD_MS {
@@ -119,8 +120,8 @@ impl Session {
 }
 
 /// Returns a new id for a session that starts at `ms` (milliseconds since 1970). A process can
-/// start hundreds of sessions in one millisecond, so random low bits would collide. Instead, the
-/// low bits come from a counter with a random start and a random odd step.
+/// start hundreds of sessions in one millisecond, so ids with random low bits could collide. The
+/// low bits therefore come from a counter with a random start and a random odd step.
 fn beginning_at(ms: u64) -> ClientId {
     static COUNTER: LazyLock<(AtomicU64, u64)> =
         LazyLock::new(|| (AtomicU64::new(rand::random()), rand::random::<u64>() | 1));

@@ -1,8 +1,8 @@
-//! The nodes that have lately left a ping unanswered. All clients of a process share the list, so
-//! only one of them waits for a dead node.
+//! The list of suspects: nodes that recently failed to answer a ping. All clients of a process
+//! share the list, so that only the first client has to wait for a dead node.
 //!
-//! Suspicion only changes the order in which a client tries nodes. A wrong entry therefore fails no
-//! request.
+//! Suspicion only changes the order in which a client tries nodes. A request still succeeds if a
+//! healthy node is suspected.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

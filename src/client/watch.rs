@@ -1,8 +1,8 @@
-//! The client's failure detector: tells a dead node from a slow request.
+//! The client's failure detector. It distinguishes a dead node from a slow request.
 //!
 //! While a client waits for a node, it pings the node. A node that leaves a ping unanswered for
-//! tens of milliseconds becomes a suspect. A node that answers pings is alive, and its request may
-//! only be large.
+//! tens of milliseconds becomes a suspect. A node that answers pings is alive, and may be slow just
+//! because the request is large.
 
 use super::Client;
 use super::suspects::suspects;
@@ -15,8 +15,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 /// The client pings a node when a request has waited for this time plus twice the average latency.
-/// Without the added latency, pings and repeated gets would add load to a busy cluster. The
-/// interval doubles after each ping.
+/// The interval doubles after each ping. The latency is added so that a busy cluster does not get
+/// extra pings and repeated gets.
 const PING_AFTER: Duration = Duration::from_millis(10);
 
 /// The longest interval between pings to a node that a request waits for.
@@ -30,8 +30,8 @@ const MAX_USUAL: Duration = Duration::from_millis(100);
 /// pings or requests.
 const SUSPECT_AFTER: Duration = Duration::from_millis(20);
 
-/// A put is sent only to a node that has answered within this time. If a put went to a dead node,
-/// its outcome would stay unknown forever.
+/// The client sends a put only to a node that has answered within this time. If the put went to a
+/// dead node, the client could never learn whether it was applied.
 const FRESH_FOR: Duration = Duration::from_millis(50);
 
 /// A node that the client waits for.
@@ -66,14 +66,14 @@ impl Watch {
 }
 
 impl Client {
-    /// Watches a node that has just been sent requests.
+    /// Starts to monitor `node`, to which the client has just sent requests.
     pub(super) fn watch(&self, node: SocketAddr) -> Watch {
         Watch::new(node, PING_AFTER + 2 * self.usual)
     }
 
-    /// Waits for one event from the watched nodes, until `until` at the latest. Meanwhile sends the
-    /// pings that are due, and suspects nodes that do not answer them. Drops replies for which
-    /// `awaited` returns false.
+    /// Waits for one event from the nodes that have pending requests. `until` is the deadline.
+    /// Meanwhile sends the pings that are due, and suspects nodes that do not answer them. Drops
+    /// replies for which `awaited` returns false.
     pub(super) fn listen(
         &mut self,
         watches: &mut [Watch],
@@ -112,12 +112,12 @@ impl Client {
         let event = match frame {
             Frame::Pong { nonce, clock_ms, .. } if nonce == watch.nonce => {
                 if let Some(since) = watch.silent_since {
-                    // Limit the growth of the estimate: pings may have been lost, or the node may
-                    // have paused.
+                    // Limit how fast the round-trip estimate grows. This sample may be too long,
+                    // because pings were lost or the node was paused.
                     self.round_trip = (now - since).min(2 * self.round_trip + PING_AFTER);
                 }
-                // Use the node's time only from the first pong or from a prompt one. The time in a
-                // late pong is out of date.
+                // Use the node's time if the client has none yet, or if the reply came quickly. The
+                // time in a late reply is out of date.
                 if !self.knows_clock || now < watch.began + PING_TIMEOUT {
                     self.compare_clocks(clock_ms);
                 }
@@ -135,8 +135,8 @@ impl Client {
         Ok(event)
     }
 
-    /// Returns the time at which to stop waiting for the watched node. If the client has not heard
-    /// from that node, it waits only for the ping timeout instead of the full request timeout.
+    /// Returns when to stop waiting for the watched node. Normally that is after the request
+    /// timeout. If the node has not answered yet, the shorter ping timeout applies.
     pub(super) fn deadline(&self, watch: &Watch) -> Instant {
         let round_trips = if self.is_sealed { 2 } else { 1 };
         match self.heard.contains_key(&watch.node) {
@@ -145,9 +145,9 @@ impl Client {
         }
     }
 
-    /// Finds a live node, removes it from `nodes` and returns it. Pings the first node, and also
-    /// pings the next one each time a pinged node becomes a suspect. If no node answers, `nodes` is
-    /// left empty.
+    /// Finds a live node, removes it from `nodes` and returns it. Pings the nodes in order, and
+    /// adds the next node whenever a pinged node is too slow to answer. If no node answers, `nodes`
+    /// is empty afterwards.
     pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
         let mut watches: Vec<Watch> = Vec::new();
         loop {
@@ -192,7 +192,7 @@ impl Client {
     }
 }
 
-/// The event that has ended the wait of [`Client::listen`].
+/// The reason why [`Client::listen`] returned.
 pub(super) enum Event {
     Reply(RequestId, Answer),
     /// The caller's deadline has passed, and no frame is waiting.

@@ -24,18 +24,18 @@ const MAX_CONNECTIONS: usize = 128;
 /// connection after the response.
 const MAX_TIME: Duration = Duration::from_secs(10);
 
-/// The timeout of each read and write on a connection. It is also how long the server's shutdown
-/// waits for an idle connection.
+/// The timeout of each read and write on a connection. An idle connection can delay the server's
+/// shutdown by this long.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// A complete request.
 pub struct Request {
-    /// Such as `GET`. A `HEAD` request arrives as `GET`.
+    /// The HTTP method, such as `GET`. A `HEAD` request is passed on as `GET`.
     pub method: String,
     /// The path with its query.
     pub path: String,
     headers: Vec<(String, Vec<u8>)>,
-    /// The body, at most as long as [`serve`] allows.
+    /// The body. Its length is within the limit that was passed to [`serve`].
     pub body: Vec<u8>,
 }
 
@@ -56,12 +56,12 @@ impl Response {
         Response { status, content_type, body: text.into() }
     }
 
-    /// Plain text.
+    /// Creates a plain-text response.
     pub fn plain(status: u16, text: &str) -> Response {
         Response::text(status, "text/plain", text.into())
     }
 
-    /// HTML with status 200.
+    /// Creates an HTML response with status 200.
     pub fn html(text: String) -> Response {
         Response::text(200, "text/html", text)
     }
@@ -78,8 +78,10 @@ impl Request {
         found.map(|(_, value)| &value[..])
     }
 
-    /// Returns a 403 response unless `Host`, and `Origin` if present, name `port` on the loopback
-    /// interface. A page from another site can make a browser send requests here, even under that
+    /// Returns a 403 response if the request may come from another web site. `Host`, and `Origin`
+    /// if present, must be a loopback address with `port`.
+    ///
+    /// A page from another site can make a browser send requests to this server, even under that
     /// site's own host name (DNS rebinding).
     pub fn refuse_other_sites(&self, port: u16) -> Option<Response> {
         let is_own = |host: &str| {

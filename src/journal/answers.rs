@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A record, or its absence. It is shared, because a record with many siblings is expensive to
-/// copy.
+/// The content of a record, or `None` if it is absent. The `Arc` avoids copying records with many
+/// siblings.
 pub type Content = Option<Arc<Record>>;
 
 pub(crate) struct RecordedStore(RefCell<Tape>);
@@ -40,8 +40,8 @@ pub(crate) struct Tape {
     pub(crate) buffered: Vec<RecordKey>,
     /// Whether a write of the current iteration must survive a crash.
     pub(crate) is_durable: bool,
-    /// The first mismatch between the replay and the journal. After a mismatch, the results of this
-    /// store's reads are meaningless.
+    /// The first mismatch between the replay and the journal. All later reads return meaningless
+    /// results.
     pub(crate) trouble: Option<Mismatch>,
 }
 
@@ -84,9 +84,8 @@ impl Tape {
         (self.turn, self.at, self.is_durable) = (turn, at, false);
     }
 
-    /// Returns the last known content of a record. The current step must not have written the
-    /// record. If the cache lacks the record, looks in the step's reads, because large records are
-    /// not cached.
+    /// Returns the last known content of a record that the current step has not written. Looks in
+    /// the cache first. Large records are not cached, so it then looks in the step's reads.
     fn latest(&self, name: &RecordKey) -> Option<&Content> {
         let read = || self.reads.iter().find(|read| read.0 == *name).map(|read| &read.1);
         self.known.get(name).or_else(read)
@@ -105,7 +104,7 @@ impl Tape {
         self.decode()
     }
 
-    /// Ends a replayed step. Compares the step's effects and writes with the recorded ones, and
+    /// Finishes a replayed step. Compares its effects and writes with those in the journal, and
     /// returns the mismatch, if any.
     pub(crate) fn end(&mut self, effects: &Effects) -> Option<Mismatch> {
         if self.trouble.is_some() {
@@ -161,8 +160,8 @@ impl Tape {
         }
     }
 
-    /// Returns `answer` unchanged. If it is `None`, also records a mismatch, because the replayed
-    /// node has made a store read that the recorded node did not make.
+    /// Returns `answer` unchanged, and records a mismatch if it is `None`. `None` means that the
+    /// replayed node read something that the recorded node did not read.
     fn or_note<T>(&mut self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && self.trouble.is_none() {
             self.trouble = Some(Mismatch::Questions);

@@ -1,5 +1,5 @@
-//! Hashes the core's sources. A journal records the hash, so that an audit knows whether it has the
-//! same core as the node.
+//! Hashes the source code of the protocol core. A journal records this hash, so that an audit can
+//! tell whether it runs the same code as the node did.
 
 fn main() -> std::io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");

@@ -1,9 +1,9 @@
 //! Writes a node's journal as files of limited size, called segments, in one folder. The oldest
 //! segments are deleted to make room.
 //!
-//! If a node that serves gets made one system call for each event-loop iteration, these calls would
-//! take a quarter of its CPU time. So iterations that accept no put and change nothing on disk are
-//! buffered and written together. `kill -9` can lose only these buffered iterations.
+//! Read-only event-loop iterations are buffered and written together. These are the iterations that
+//! accept no put and change nothing on disk. Writing each one separately would take a quarter of
+//! the CPU time of a node that serves gets. `kill -9` can lose only these buffered iterations.
 
 use crate::format::{Checkpoint, FRAME_BYTES, Header, MAGIC};
 use std::fs::{self, File};
@@ -28,9 +28,9 @@ const MAX_WAITING_US: u64 = 100_000;
 pub struct Files {
     folder: PathBuf,
     header: Header,
-    /// The size of all segments together, in bytes.
+    /// The limit on the total size of the journal's files, in bytes.
     limit: u64,
-    /// The current segment.
+    /// The journal file that is being written.
     file: Option<File>,
     /// Frames that are not written yet.
     waiting: Vec<u8>,
@@ -106,7 +106,7 @@ impl Files {
         self.flush()
     }
 
-    /// Whether the current segment is full, so that the next iteration needs a new one.
+    /// Whether the current journal file is full, so that the next iteration needs a new file.
     pub(crate) fn is_full(&self) -> bool {
         self.written > self.limit / SEGMENTS
     }

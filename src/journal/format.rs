@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The first bytes of a file, with the number of this format.
+/// The first bytes of a journal file. They include the format's version number.
 pub const MAGIC: &[u8] = b"dynamo journal 1\n";
 
 /// The hash of the protocol core's source code in this build.
@@ -38,7 +38,7 @@ pub(crate) const FRAME_BYTES: usize = 12;
 /// The size of an iteration's header (time, commit number and memory hash), in bytes.
 pub(crate) const TURN_BYTES: usize = 24;
 
-/// The tag that ends the store's answers for one input.
+/// The tag that marks the end of the recorded store reads for one input.
 pub(crate) const END: u8 = 0;
 /// The tag of a store read that found the record unchanged since it was last read or written.
 pub(crate) const SAME: u8 = 1;
@@ -58,7 +58,7 @@ pub(crate) const FULL: u8 = 6;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Header {
-    /// The [`CORE`] of the program that wrote the segment.
+    /// The source hash ([`CORE`]) of the program that wrote this journal file.
     pub core: String,
     /// The node's id.
     pub node: NodeId,
@@ -66,13 +66,13 @@ pub struct Header {
     pub name: String,
     /// A random id of this run of the node's process.
     pub run: u64,
-    /// The number of this segment among all that the node has written.
+    /// The sequence number of this file among all journal files that the node has written.
     pub segment: u64,
     /// The number of inputs that the node's process handled before this segment began.
     pub inputs: u64,
     /// The table `[cluster]` of the node.
     pub settings: Settings,
-    /// The layout on which the cluster was founded.
+    /// The cluster's initial layout.
     pub founding: Layout,
     /// The `name` of the cluster. Replay needs it, because the name is part of the cluster's
     /// identity, and that identity appears in the node's records and messages.
@@ -80,26 +80,27 @@ pub struct Header {
     pub cluster: Option<String>,
     /// Whether the node gossips.
     pub gossip: bool,
-    /// The node's policy: the switches that can re-create known bugs. Maps the name of each switch
-    /// to the name of its selected choice.
+    /// The protocol variants that the node runs, as a map from each switch to its value. Tests use
+    /// these switches to re-create known bugs.
     pub policy: BTreeMap<String, String>,
 }
 
-/// The state of the node at the beginning of a segment.
+/// The node's state at the beginning of a journal file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Checkpoint {
     /// The node's in-memory state, as encoded by [`dynamo_protocol::node::Node::memory`].
     #[serde(with = "serde_bytes")]
     pub memory: Vec<u8>,
-    /// The record of the membership, which a node reads before its first input.
+    /// The stored membership. It is included because a node reads it before its first input.
     pub membership: Option<Record>,
     /// The number of the store's last commit.
     pub commit: u64,
 }
 
 impl Header {
-    /// The header of a node's first segment; `None` if its cluster was not founded on a layout. A
-    /// [`Config`] does not keep the name of its cluster, so the caller sets [`Header::cluster`].
+    /// Creates the header of a node's first journal file. Returns `None` if `config` has no initial
+    /// layout. The caller must set [`Header::cluster`], because a [`Config`] does not store the
+    /// cluster's name.
     pub fn new(config: &Config, node: NodeId, name: &str, run: u64) -> Option<Header> {
         let text = |(decision, choice): (&str, &str)| (decision.into(), choice.into());
         Some(Header {
@@ -132,7 +133,7 @@ impl Header {
     }
 }
 
-/// Appends `value` in postcard.
+/// Appends `value` to `to`, serialised with postcard.
 pub(crate) fn encode<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
     dynamo_protocol::encoding::append(value, to);
 }

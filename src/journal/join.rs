@@ -1,9 +1,9 @@
 //! Joins the runs of several nodes into one sequence of steps, in which every message is sent
 //! before it is received.
 //!
-//! The clocks of the nodes need not agree. A step that receives a message waits until the
-//! re-execution of the sender has sent it. Of the steps that are ready, the one with the earliest
-//! local timestamp comes first.
+//! The clocks of the nodes need not agree. A step that receives a message is placed after the step
+//! that sent that message. Of the steps that are ready, the one with the earliest local timestamp
+//! comes first.
 
 use crate::format::encode;
 use crate::known::{LEAST, RecordCache};
@@ -15,13 +15,13 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The number of recently sent messages that the join remembers at least, so that it can match them
-/// with their receipts.
+/// The minimum number of recently sent messages to remember. They are needed to match each received
+/// message with the step that sent it.
 const MESSAGES: usize = 1 << 18;
 
-/// How long the join waits for the send of a received message to appear in the sender's journal, in
-/// microseconds of journal time. After that, the join treats the send as missing. The value must
-/// exceed the longest message delay.
+/// How far to search the sender's journal for the step that sent a received message, in
+/// microseconds of journal time. After that, the step counts as missing. The value must exceed the
+/// longest message delay.
 const PATIENCE_US: u64 = 10_000_000;
 
 /// An iterator that merges the replayed runs of several nodes into one sequence. Each item is an
@@ -41,8 +41,8 @@ struct Node<R> {
 }
 
 impl<R: Iterator<Item = Event>> Joined<R> {
-    /// Joins the replayed `runs` of several nodes. If a node has no run here, the messages from
-    /// that node are accepted without a matching send.
+    /// Joins the replayed `runs` of several nodes. If the run of a message's sender is not among
+    /// them, the message is accepted although no step has sent it.
     pub fn new(runs: impl IntoIterator<Item = (NodeId, R)>) -> Joined<R> {
         let nodes = runs.into_iter().map(|(id, run)| {
             let mut node = Node { id, run, head: None, awaits: None };
@@ -52,13 +52,13 @@ impl<R: Iterator<Item = Event>> Joined<R> {
         Joined { nodes: nodes.collect(), sent: RecordCache::new(MESSAGES * LEAST) }
     }
 
-    /// Whether the next step of `node` must wait, because it receives a message whose send has not
-    /// been replayed yet and may still come.
+    /// Whether the next step of `node` must wait. It must wait if it receives a message that the
+    /// sender's replay has not sent yet, but may still send.
     fn waits(&self, node: &Node<R>) -> bool {
         let Some((hash, from)) = node.awaits else { return false };
         let may_send = |sender: &Node<R>| {
-            // If the sender's next event is a restart, do not wait. `kill -9` may have lost the end
-            // of its journal, and the missing send would then never appear.
+            // Do not wait if the sender's next event is a restart. `kill -9` may have lost the end
+            // of the sender's journal, including the step that sent this message.
             let patience = if sender.starts_again() { 0 } else { PATIENCE_US };
             sender.id == from
                 && sender.head.is_some()
@@ -110,8 +110,8 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
 
     fn next(&mut self) -> Option<(usize, Event)> {
         let left = self.nodes.iter().enumerate().filter(|(_, node)| node.head.is_some());
-        // Prefer a node that does not wait for a send. If all nodes wait, a send is missing from
-        // the journals, so pick the earliest timestamp.
+        // Prefer a node whose next step can run now. If every node waits for a message, the
+        // journals lack the step that sent one. Then pick the earliest timestamp.
         let (at, _) = left.min_by_key(|(_, node)| (self.waits(node), node.time_us()))?;
         let event = self.nodes[at].advance()?;
         if let Event::Step(step) = &event {

@@ -15,7 +15,7 @@ pub(crate) struct RecordCache<K, V> {
     limit: usize,
 }
 
-/// The minimum weight of a record, in bytes.
+/// Every record counts as at least this many bytes towards the cache's size limit.
 pub(crate) const LEAST: usize = 64;
 
 /// Returns the approximate size of a record in bytes, for the cache's size limit. The result need

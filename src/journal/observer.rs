@@ -10,20 +10,21 @@ use dynamo_protocol::store::{Record, RecordKey};
 /// A step that matches the journal, with the state around it.
 pub struct Replayed<'a> {
     pub config: &'a Config,
-    /// The node after the step. Do not read its store: a read consumes the journal.
+    /// The node after the step. Do not read from its store, because each read consumes an entry of
+    /// the journal.
     pub node: &'a Node,
     pub step: &'a Step,
-    /// Returns the content of a record before the step. A record that has not appeared in the
-    /// journal recently is reported as absent. That is safe: the step did not read the record, so
-    /// it would behave the same without it.
+    /// Returns the content of a record before the step. A record that the replay has not cached is
+    /// reported as absent. That is safe, because the step did not read such a record, and does not
+    /// depend on it.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
-    /// The records that the step has written without durability, so that a crash can undo the
+    /// The records that the step has written without requiring a sync. A crash can undo these
     /// writes.
     pub buffered: &'a [RecordKey],
 }
 
 pub trait Observer {
-    /// The node is about to handle `input`.
+    /// Called before the node handles `input`.
     fn before(&mut self, _node: &Node, _input: &Input) {}
 
     /// Called after the node has handled an input, if the result matches the journal.

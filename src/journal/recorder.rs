@@ -2,9 +2,10 @@
 //!
 //! A [`Recorder`] sits between a node and its store. It records each input, the answers of the
 //! store, and a hash of all writes and effects. [`end_turn`] writes the records of one event-loop
-//! iteration to the journal. Call it after the commit and before anything is sent: then the journal
-//! has every write that others may have seen, and nothing that a crash can undo. An iteration
-//! without a put and without a write is buffered for a short time ([`crate::files`]).
+//! iteration to the journal. Call it after the commit and before anything is sent: the journal then
+//! contains every write that other nodes may have seen, and nothing that a crash can undo. If an
+//! iteration has neither a put nor a write, its record is buffered for a short time
+//! ([`crate::files`]).
 
 use crate::files::Files;
 use crate::format::{
@@ -24,15 +25,17 @@ use std::io;
 use std::ops::{Deref, DerefMut};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The size of each generation of the recorder's cache, measured in bytes of the records. The cache
-/// itself stores only their hashes. The replay's cache is four times as large, so it holds every
-/// record that the recorder has left out of the journal as "unchanged".
+/// The size limit for each half of the recorder's cache, as the total bytes of the cached records.
+/// The cache stores just their hashes.
+///
+/// The journal omits the content of a cached record. The replay's cache is four times as large, so
+/// that it still has every omitted record.
 pub(crate) const KNOWN_BYTES: usize = 4 << 20;
 
 /// Records larger than this many bytes are not cached.
 pub(crate) const MAX_KNOWN_RECORD: usize = KNOWN_BYTES / 4;
 
-/// The number of inputs after which the journal again records a hash of the node's memory.
+/// The journal records a hash of the node's in-memory state once every this many inputs.
 const HASH_EVERY: u64 = 4096;
 
 /// A wrapper around a store that records its reads and writes while a journal is open.
@@ -53,9 +56,9 @@ struct Tape {
     outcome: Vec<u8>,
     /// Maps the hash of each record's name to the hash of the record's latest content.
     known: RecordCache<u64, u64>,
-    /// Whether this iteration must be written to the journal file without buffering. That is the
-    /// case if the iteration writes a record, or starts a put that other nodes may store before
-    /// this node.
+    /// Whether this iteration must be written to the journal file without buffering. This is true
+    /// if the iteration writes a record. It is also true if it starts a put, because other nodes
+    /// may store the put first.
     is_urgent: bool,
     inputs: u64,
     /// When the count of inputs reaches this number, the journal records the next hash of the
@@ -261,8 +264,8 @@ impl<S: Store> Store for Recorder<S> {
     }
 
     fn root(&self, range: RangeId) -> Hash {
-        // While recording, compute the root hash by reading the tree's records, so that the reads
-        // appear in the journal. A replay has no other source for the root.
+        // While recording, compute the root hash by reading the Merkle tree's records, so that the
+        // journal contains them. A replay can compute the root only from the journal.
         if self.tape.is_some() { merkle::root(self, range) } else { self.store.root(range) }
     }
 

@@ -1,5 +1,5 @@
-//! Re-executes a node from its journal, step by step. The memory that this takes does not grow with
-//! the length of the journal.
+//! Re-executes a node from its journal, step by step. Memory use does not grow with the length of
+//! the journal.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -28,7 +28,7 @@ pub struct Step {
     pub time_us: u64,
     /// The input that the node handled.
     pub input: Input,
-    /// The effects that the core returns for it.
+    /// The effects that the core returns for the input.
     pub effects: Effects,
     /// The records written, in order.
     pub writes: Vec<(RecordKey, Content)>,
@@ -65,7 +65,8 @@ pub enum Mismatch {
     },
     /// After this step, the recorded node and the re-executed core have different in-memory state.
     Memory,
-    /// The node restarted on a store that lacks a durable commit, and did not notice.
+    /// The node restarted with a store that had lost a synced commit, and the node did not detect
+    /// the loss.
     OldStore {
         /// The last durable commit before the restart.
         durable: u64,
@@ -85,11 +86,11 @@ pub struct Replay {
     memory: u64,
     /// The store's last commit.
     commit: u64,
-    /// The last commit that no crash can undo.
+    /// The number of the last commit that is known to be synced to disk.
     durable: u64,
-    /// Set if the node restarted on a store that lacks a durable commit. The replay reports this
-    /// mismatch when it reaches the node's start, unless that start shows that the node noticed the
-    /// data loss.
+    /// Set if the node restarted with a store that had lost a synced commit. When the replay
+    /// reaches the node's start, it reports this mismatch, unless the node detected the loss
+    /// itself.
     lost: Option<Mismatch>,
 }
 
@@ -106,9 +107,9 @@ impl Replay {
         Ok(Replay { run: header.run, config, node, inputs, time_us, memory, commit, durable, lost })
     }
 
-    /// Continues with the next segment of the same node. Returns `Ok(Some(reason))` if the replay
-    /// can continue but has a gap: either some inputs before the segment are missing, or a
-    /// comparison was skipped.
+    /// Continues with the node's next journal file. Returns `Ok(Some(reason))` if the replay can
+    /// continue but has skipped something: either inputs that are missing before this file, or a
+    /// comparison.
     pub fn enter(
         &mut self,
         header: &Header,
@@ -146,7 +147,7 @@ impl Replay {
     /// Re-executes the next input of the loaded iteration. Returns `None` if no input is left.
     ///
     /// # Errors
-    /// The step does not fit the journal. The steps after it mean nothing.
+    /// The step does not match the journal. Later steps cannot be checked.
     pub fn step(&mut self) -> Result<Option<Step>, Box<Difference>> {
         self.observed_step(&mut ())
     }
@@ -199,9 +200,9 @@ impl Replay {
         Err(Box::new(Difference { what, step, pending, reads }))
     }
 
-    /// Handles a start of the node's process. After a normal restart, the store must still have its
-    /// earlier content, so this returns any loss that was found. After any other kind of start, the
-    /// replay forgets what it knew about the store.
+    /// Handles a start of the node's process. After a normal restart, the store must be intact, so
+    /// any lost commit is returned as a mismatch. After any other kind of start, the replay
+    /// discards its cached records.
     fn starts(&mut self, start: Start) -> Option<Mismatch> {
         if matches!(start, Start::Restart { .. }) {
             return self.lost.take();

@@ -1,4 +1,4 @@
-//! Re-executes a node from all segments of its journal, one after the other.
+//! Re-executes a node from all files of its journal, oldest first.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -36,7 +36,7 @@ pub struct Skipped {
 /// each journal file, oldest first.
 pub struct Run<I, R> {
     segments: I,
-    /// The segment that is being read, with its name.
+    /// The journal file that is being read, with its name.
     present: Option<(String, Segment<R>)>,
     replay: Option<Replay>,
     is_over: bool,

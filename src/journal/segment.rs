@@ -1,4 +1,4 @@
-//! Reads one segment of a journal.
+//! Reads one file (*segment*) of a node's journal.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -25,11 +25,12 @@ pub enum SkipReason {
     /// The operating system cannot read the file.
     #[error("cannot be read: {0}")]
     Io(#[from] io::Error),
-    /// This many inputs are missing before the segment: none of the given files contains them.
+    /// This many of the node's inputs are missing before this journal file. None of the given files
+    /// contains them.
     #[error("begins after {0} inputs of the same run that no given file has")]
     Missing(u64),
-    /// The node restarted from a different store commit than the last one in its journal. The
-    /// store's content before and after the restart is therefore not compared.
+    /// The node restarted with a store whose last commit is not the last commit in the journal. The
+    /// replay therefore does not compare the store's content before and after the restart.
     #[error(
         "begins with another commit than the last one before it: the node ended between a commit and its journal, or \
          ran without one, so what its store held is not compared"
@@ -45,8 +46,8 @@ pub enum SkipReason {
 }
 
 impl SkipReason {
-    /// Whether this reason leaves some inputs unchecked. If false, only the comparison of the store
-    /// across a restart was skipped.
+    /// Whether the replay skipped some inputs for this reason. If false, it skipped just the
+    /// comparison of the store before and after a restart.
     pub fn is_loss(&self) -> bool {
         !matches!(self, SkipReason::OtherCommit)
     }
@@ -76,7 +77,7 @@ pub struct Turn {
 }
 
 impl<R: Read> Segment<R> {
-    /// Reads the header and the checkpoint.
+    /// Opens a journal file: reads its header, and the node's state at its start.
     pub fn open(mut from: R) -> Result<Segment<R>, SkipReason> {
         let mut magic = Vec::new();
         from.by_ref().take(MAGIC.len() as u64).read_to_end(&mut magic)?;

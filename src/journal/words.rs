@@ -29,7 +29,8 @@ pub fn of_input(input: &Input) -> String {
     }
 }
 
-/// Describes an effect; `None` for effects that only concern logs and timers.
+/// Describes an effect in words. Returns `None` for effects that only set or cancel a timer, or
+/// report an event for logs and counters.
 pub fn of_effect(effect: &Effect) -> Option<String> {
     match effect {
         Effect::Send { to, message, .. } => Some(format!("sends {to} {message}")),

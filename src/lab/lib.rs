@@ -1,5 +1,4 @@
-//! Experiments on Dynamo: they run the checker, the simulator and real nodes, and compare what
-//! these do.
+//! Experiments that run the checker, the simulator and real nodes, and compare their behaviour.
 //!
 //! All modules are parts of the command `dynamo`, not a library API.
 //!

@@ -37,7 +37,7 @@ pub struct Options {
     /// Acknowledgements that a put waits for
     #[arg(long, default_value_t = 1)]
     pub w: u8,
-    /// Times between the acknowledgement of the put and the get, in milliseconds
+    /// Delays from a put's acknowledgement to the following get, in milliseconds
     #[arg(long, value_name = "MS", num_args = 1.., allow_negative_numbers = true,
         default_values_t = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0])]
     pub t: Vec<f64>,
@@ -78,16 +78,16 @@ pub struct Report {
     pub interrupted: bool,
 }
 
-/// The results of all gets that were sent with the same delay after their put.
+/// The results of all gets that were sent the same time after their put.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Probe {
     /// Number of answered gets.
     pub gets: u64,
     /// Number of gets that returned the value of the preceding put.
     pub fresh: u64,
-    /// The sum of the actual delays, in milliseconds. A delay runs from the put's acknowledgement
-    /// at its coordinator to the get's arrival at its coordinator. It is estimated as the client's
-    /// waiting time plus the round-trip time of a ping.
+    /// The sum of the actual delays between puts and their gets, in milliseconds. A delay starts
+    /// when the put's coordinator acknowledges it, and ends when the get reaches its coordinator.
+    /// It is estimated as the client's waiting time plus a ping's round trip.
     pub after_ms: f64,
 }
 
@@ -154,7 +154,7 @@ fn start(binary: &Path, latency: Latency, options: &Options, folder: &Path) -> R
     Processes::start(binary, folder, &plan, Box::new(adjust), &AtomicBool::new(false))
 }
 
-/// A client with one connection for each node.
+/// Creates one `Client` for each node.
 fn connect(nodes: &[SocketAddr]) -> Result<Vec<Client>> {
     let connect = |node: &SocketAddr| -> Result<Client> {
         let mut client = Client::connect(&[*node])?;
@@ -201,7 +201,7 @@ fn sample(clients: &mut [Client], put: u64, after_ms: f64) -> Option<Sample> {
     Some(Sample { put, waited, get, ping, is_fresh })
 }
 
-/// The connection to a random owner.
+/// Returns the client of a random node. Every node owns every key.
 fn owner(clients: &mut [Client]) -> &mut Client {
     let node = rand::random_range(0..clients.len());
     &mut clients[node]

@@ -1,5 +1,5 @@
-//! The nodes of a cluster on this machine: processes that can be killed, paused and started again
-//! one by one.
+//! Controls the node processes of a cluster on this machine. Each can be killed, paused and
+//! restarted.
 
 use anyhow::{Context, Result, bail, ensure};
 use dynamo_node::config::NodeConfig;
@@ -21,7 +21,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 const TRIES: usize = 5;
 
-/// Changes the configuration of a node just before each of its starts.
+/// A callback that changes a node's configuration before each start of the node.
 pub type Adjust = Box<dyn Fn(&mut NodeConfig) + Send>;
 
 /// The node processes of a local cluster, including stopped ones. Dropping this value kills all
@@ -139,8 +139,8 @@ impl Processes {
         self.begin(node, false)
     }
 
-    /// Starts a node that is not a member yet, and returns its number. An operator must let it
-    /// join.
+    /// Starts a node that is not a member yet, and returns its number. The caller must still add it
+    /// to the cluster with `dynamo admin`.
     pub fn add(&mut self) -> Result<usize> {
         let node = self.nodes.len();
         let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).context("there is no free port")?;
@@ -201,8 +201,8 @@ impl Processes {
         (self.adjust)(&mut node.config);
         let file = local::write_config(&self.folder, &node.config)?;
         let flags: &[&str] = if bootstrap { &["--bootstrap"] } else { &[] };
-        // Release the address as late as possible: another process could take it before the child
-        // binds it.
+        // Close the socket that reserves the node's port as late as possible. Another process could
+        // take the port before the child binds it.
         node.socket = None;
         node.process = Some(NodeProcess::start(&self.binary, &file, flags, log)?);
         Ok(())

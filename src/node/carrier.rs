@@ -1,4 +1,4 @@
-//! Injected latency: a thread holds datagrams to other members back and sends each when it is due.
+//! Injects latency. A thread delays the datagrams to other members, and sends each when it is due.
 //!
 //! The event loop cannot do this itself: `epoll` wakes up at whole milliseconds only. This thread
 //! waits on a channel, which wakes it within tens of microseconds. Datagrams that are still held
@@ -70,7 +70,7 @@ mod tests {
     use dynamo_shell::latency::{Delay, Draws, stream};
     use std::time::Duration;
 
-    /// Sends `count` datagrams, one each `gap`, and returns how late each arrived.
+    /// Sends `count` datagrams at intervals of `gap`, and returns how late each arrived.
     fn lateness(count: u64, gap: Duration) -> Vec<Duration> {
         let [from, to] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
         let address = to.local_addr().unwrap();
@@ -86,7 +86,7 @@ mod tests {
                 due
             };
             let dues: Vec<Instant> = (0..count).map(due).collect();
-            // Keep the carrier alive until the last datagram has left.
+            // Keep the sending thread alive until it has sent the last datagram.
             std::thread::sleep(Duration::from_millis(100));
             dues
         });

@@ -1,8 +1,8 @@
 //! The configuration file of a node (`dynamo node --config FILE`).
 //!
-//! `[cluster]` and `[[nodes]]` describe the cluster as it was founded. They must be the same in the
-//! files of all nodes, and must stay that way. Later membership changes do not appear in them: the
-//! nodes store those on their disks.
+//! `[cluster]` and `[[nodes]]` describe the cluster at its first start. They must be the same in
+//! the files of all nodes, and must never change. Later membership changes do not appear in them:
+//! the nodes store those on their disks.
 
 use super::faults::FaultConfig;
 use super::hosts::{self, UNRESOLVED};
@@ -62,7 +62,7 @@ pub struct NodeConfig {
     /// The address at which `dynamo node` serves `/metrics`, `/livez` and `/readyz`.
     #[serde(default, deserialize_with = "optional_address")]
     pub metrics: Option<SocketAddr>,
-    /// Whether to allow an address that other machines can reach although there are no secrets.
+    /// Whether the node may use an address that other machines can reach, even without secrets.
     #[serde(default)]
     pub allow_remote: bool,
     /// See [`Lengths::request_timeout_ms`].
@@ -83,7 +83,7 @@ pub struct NodeConfig {
     /// See [`Lengths::reap_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.reap_ms }>")]
     pub reap_ms: u64,
-    /// The longest time until a buffered write is on disk.
+    /// The longest time that a buffered write may stay unsynced, in milliseconds.
     #[serde(default = "is::<DEFAULT_FLUSH_MS>")]
     pub flush_ms: u64,
     /// How many MiB to keep free on the disk. With less, the node refuses puts but serves gets.
@@ -98,7 +98,7 @@ pub struct NodeConfig {
     /// See [`Lengths::gossip_ms`].
     #[serde(default = "is::<{ Lengths::DEFAULT.gossip_ms }>")]
     pub gossip_ms: u64,
-    /// The pace of gossip.
+    /// Whether the gossip interval is fixed, or shrinks while the membership changes.
     #[serde(default)]
     pub gossip: Pace,
     /// See [`Lengths::settle_ms`].
@@ -112,13 +112,15 @@ pub struct NodeConfig {
     pub hosts: BTreeMap<String, String>,
     /// The table `[cluster]`: the settings that all nodes share.
     pub cluster: ClusterTable,
-    /// This node, if it is not one of the `[[nodes]]`: a node that joins the cluster later.
+    /// Describes this node if it joins the cluster later, and is therefore not listed in
+    /// `[[nodes]]`.
     pub joiner: Option<JoinerConfig>,
-    /// The founders of the cluster. Do not change them when nodes join or leave.
+    /// The cluster's initial members (*founders*). Do not change this list when nodes join or
+    /// leave.
     pub nodes: Vec<MemberConfig>,
 }
 
-/// An entry of `[[nodes]]`: a founder.
+/// An entry of `[[nodes]]`: one of the cluster's initial members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct MemberConfig<Id = u64> {
@@ -133,12 +135,12 @@ pub struct MemberConfig<Id = u64> {
     /// The node's capacity relative to the other nodes.
     #[serde(default = "one")]
     pub weight: u32,
-    /// The rack or data centre whose nodes fail together.
+    /// The node's rack or data centre. Nodes in the same zone may fail together.
     pub zone: Option<String>,
 }
 
-/// The table `[joiner]`: a node that joins the cluster after its founding. Without an id, it draws
-/// one at its first start and keeps it on its disk.
+/// The `[joiner]` table, which describes a node that joins an existing cluster. If the table has no
+/// id, the node picks a random id at its first start, and stores it on disk.
 pub type JoinerConfig = MemberConfig<Option<u64>>;
 
 impl<Id> MemberConfig<Id> {
@@ -310,7 +312,7 @@ impl NodeConfig {
                 "{host:?} in [hosts] is not an address; write {name} = \"HOST:PORT\""
             );
         }
-        // A name that does not resolve is not an error in the file: it may resolve at the next
+        // Do not reject the file because a host name does not resolve. It may resolve at the next
         // start.
         let listen = self.listen.unwrap_or(self.me()?.address);
         ensure!(

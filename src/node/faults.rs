@@ -30,7 +30,7 @@ pub const MAX_REORDER_MS: u64 = 1_000;
 /// (`wire/transfers.rs`).
 pub const MAX_LATENCY_MS: f64 = 2_000.0;
 
-/// How far the clock of a node may be wrong, in milliseconds: a year.
+/// The largest clock error that can be injected, in milliseconds: one year.
 pub const MAX_CLOCK_ERROR_MS: u64 = 365 * 86_400_000;
 
 /// The maximum number of datagrams held back at a time. Further ones pass without delay.
@@ -49,8 +49,9 @@ pub struct FaultConfig {
     /// The longest time for which a datagram is held back, in milliseconds.
     #[serde(default = "default_reorder_ms")]
     pub reorder_ms: u64,
-    /// Size of the socket's receive buffer in bytes, as Linux counts them. The default of Linux,
-    /// 212992, holds about 90 full datagrams. Left out, the node asks for 4 MiB.
+    /// The size of the socket's receive buffer in bytes, including the kernel's overhead. Linux's
+    /// default, 212992, is enough for about 90 full datagrams. If this is not set, the node asks
+    /// for 4 MiB.
     pub receive_buffer: Option<usize>,
     /// Extra latency of messages to other members, written as in a file of `dynamo simulate`. Paths
     /// are relative to the working directory.
@@ -62,7 +63,8 @@ pub struct FaultConfig {
     pub clock_ahead_ms: i64,
     /// Seed of the random faults. Each node derives its own sequence from it.
     pub seed: u64,
-    /// When the faults end, in milliseconds after the node's start. Left out, they do not end.
+    /// When the faults stop, in milliseconds after the node's start. If this is not set, they never
+    /// stop.
     pub until_ms: Option<u64>,
     /// A bug to inject into the disk, so that tests can check that it is detected.
     #[cfg(feature = "museum")]
@@ -78,7 +80,7 @@ pub struct Partition {
     pub from_ms: u64,
     /// When the partition ends, in milliseconds after the node's start.
     pub until_ms: u64,
-    /// The nodes on the other side.
+    /// The nodes on the other side of the partition. This node drops their datagrams.
     pub others: Vec<SocketAddr>,
 }
 
@@ -141,7 +143,8 @@ impl Faults {
         self.until.is_none_or(|until| now < until)
     }
 
-    /// Decides the fate of a received datagram. Returns whether to handle it now.
+    /// Applies the injected faults to a received datagram. Returns whether the node should handle
+    /// it now.
     pub(super) fn let_in(
         &mut self,
         from: SocketAddr,
@@ -313,7 +316,8 @@ mod tests {
             let of_leg = dues.iter().filter(|(_, i)| i % 4 == leg);
             of_leg.map(|(due, _)| (*due - start).as_secs_f64()).sum::<f64>() * 1000.0 / 2_000.0
         };
-        // Within five standard deviations of the mean.
+        // The mean of the drawn delays must be within five standard deviations of the expected
+        // mean.
         for (leg, ms) in (0..).zip([10.0, 1.0, 1.0, 1.0]) {
             assert!((mean(leg) / ms - 1.0).abs() < 5.0 / 2_000f64.sqrt(), "{leg}: {}", mean(leg));
         }

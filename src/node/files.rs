@@ -20,7 +20,7 @@ const PRIVATE: u32 = 0o700;
 pub(super) struct LogFiles {
     folder: PathBuf,
     open: BTreeMap<u64, File>,
-    /// The length of the last file, reserved room included.
+    /// The length of the last file, including its preallocated zeros.
     reserved: u64,
 }
 
@@ -33,7 +33,7 @@ fn number(path: &Path) -> Option<u64> {
 }
 
 impl LogFiles {
-    /// Opens all files in `folder`, or creates it.
+    /// Opens all log files in `folder`. Creates the folder if it does not exist.
     pub(super) fn open(folder: &Path) -> Result<LogFiles> {
         if !folder.exists() {
             fs::DirBuilder::new().mode(PRIVATE).create(folder)?;
@@ -50,14 +50,14 @@ impl LogFiles {
         Ok(LogFiles { folder: folder.into(), open, reserved: 0 })
     }
 
-    /// Rewrites the last log file. This is needed after a failed sync, because the page cache may
-    /// still hold data that is not on disk, and treat it as synced.
+    /// Rewrites the last log file. This is needed after a failed sync: the kernel may then treat
+    /// cached pages as written although they are not on disk.
     pub(super) fn renew_last(&mut self) -> Result<()> {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(()) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
         let (bytes, _) = self.read_what_is_readable(last, file.metadata()?.len() as usize);
         if fs::write(&new, &bytes).is_err() {
-            // Without room for a second file, write the same bytes over the first one.
+            // There is no room for a second file, so rewrite the original file in place.
             let _ = fs::remove_file(new);
             return file.write_all_at(&bytes, 0).and_then(|()| file.sync_all());
         }
@@ -73,8 +73,8 @@ impl LogFiles {
     }
 }
 
-/// Creates a folder that only this user can enter. Its parents get the usual mode, and an existing
-/// folder keeps its own.
+/// Creates a folder that only this user can enter. Parent folders get the default permissions. An
+/// existing folder keeps its permissions.
 pub(super) fn create_private(folder: &Path) -> Result<()> {
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(folder)

@@ -44,7 +44,7 @@ pub(super) fn check(folder: &Path) -> Result<bool, DiskError> {
     }
 }
 
-/// The number in the file; `None` if the file is damaged.
+/// Parses the format number from the file's content; `None` if the file is damaged.
 fn number(bytes: &[u8]) -> Option<u32> {
     let number = str::from_utf8(bytes).ok()?.split(' ').next()?.parse().ok()?;
     (bytes == text(number).as_bytes()).then_some(number)

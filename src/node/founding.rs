@@ -1,4 +1,4 @@
-//! The settings that a cluster was founded on, in the file `founding.toml` of each node's data
+//! Saves a cluster's initial (*founding*) settings in the file `founding.toml` of each node's data
 //! folder.
 //!
 //! The file exists only to improve one error message. The core refuses a disk whose founding
@@ -32,19 +32,20 @@ const FIXED: [&str; 11] = [
 
 type Settings = BTreeMap<String, String>;
 
-/// Writes the file if it is missing, or if the node is new.
+/// Writes the cluster's initial settings to `founding.toml`, if that file is missing or the node is
+/// new.
 pub(super) fn keep(config: &NodeConfig, is_born: bool) {
     let file = config.data.join(FILE);
     if is_born || !file.exists() {
-        // If writing fails, a later refusal cannot name the changes. Nothing else depends on the
-        // file.
+        // Ignore a write error. The file is used only to say which settings have changed when the
+        // node refuses to start.
         let text = toml::to_string(&settings(config)).unwrap_or_default();
         let _ = fs::write(file, HEAD.to_owned() + &text);
     }
 }
 
-/// Describes how `config` differs from the founding settings, as in "`partitions` was 1024, and is
-/// 512 now". Returns an empty list if `founding.toml` cannot be read.
+/// Describes how `config` differs from the cluster's initial settings, as in "`partitions` was
+/// 1024, and is 512 now". Returns an empty list if `founding.toml` cannot be read.
 pub(super) fn changes(config: &NodeConfig) -> Vec<String> {
     let founded = fs::read_to_string(config.data.join(FILE)).ok();
     let founded = founded.and_then(|text| toml::from_str::<Settings>(&text).ok());

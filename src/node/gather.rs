@@ -1,5 +1,5 @@
-//! Yields the processor before a commit, so that other processes can send datagrams that join the
-//! same commit (group commit).
+//! Yields the CPU before a commit, so that other processes can send datagrams that join the same
+//! commit (group commit).
 //!
 //! A client on the same machine sends its next put right after it gets an answer. If the node is
 //! already syncing by then, that put waits for two syncs. Yielding first avoids this. But a yield
@@ -9,15 +9,16 @@
 
 use std::time::{Duration, Instant};
 
-/// A yield that takes longer than this went to an unrelated process, not to a client or a node.
+/// If yielding the CPU takes longer than this, the node assumes that an unrelated process ran, not
+/// a client or another node.
 const SLOW: Duration = Duration::from_millis(1);
 
-/// Slow yields may take at most 1/`PARTS` of the node's time.
+/// The node spends at most 1/`PARTS` of its time in slow yields of the CPU.
 const PARTS: u32 = 32;
 
 #[derive(Debug)]
 pub(super) struct Gather {
-    /// When the node may yield again.
+    /// The earliest time at which the node may yield the CPU again.
     next: Instant,
 }
 
@@ -35,8 +36,8 @@ impl Gather {
     }
 }
 
-/// Returns how long after a yield's start the node may yield again. `took` is the duration of that
-/// yield.
+/// Returns the minimum time from the start of one CPU yield to the next. `took` is how long the
+/// first yield lasted.
 fn rest_after(took: Duration) -> Duration {
     if took > SLOW { took * PARTS } else { Duration::ZERO }
 }

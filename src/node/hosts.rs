@@ -4,10 +4,10 @@
 //! **The founding layout.** Until the first layout change, each node builds the layout from its
 //! configuration file. The layout's hash covers the addresses, and nodes serve each other only if
 //! their hashes are equal. But host names may resolve differently for a node than they did for the
-//! running founders. So before it starts, a node asks the founders for their layouts, and adopts
-//! the addresses of the majority. It uses its own lookups only to send datagrams. Nodes that start
-//! together cannot answer each other yet. So a node also asks later, and restarts its core if the
-//! majority has a different layout.
+//! running founders. So before it starts, a node asks the other initial members (*founders*) for
+//! their layouts, and adopts the addresses of the majority. Its own lookups decide where it sends
+//! datagrams, but do not change its layout. Nodes that start together cannot answer each other yet.
+//! So a node also asks later, and restarts its core if the majority has a different layout.
 
 use super::config::{JoinerConfig, NodeConfig};
 use super::recording::RecordedDisk;
@@ -27,11 +27,12 @@ use std::time::Duration;
 /// The address of a member whose host name does not resolve. The kernel sends nothing to port 0.
 pub(super) const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
-/// The interval between two lookups of a host name, and between two polls of the founders for their
-/// founding layout.
+/// The interval between two lookups of a host name. At the same interval, the node asks the
+/// cluster's initial members for their initial layout.
 const EVERY: Duration = Duration::from_secs(3);
 
-/// Maps the id of each founder that has a host name to its address in the founding layout.
+/// The addresses in the cluster's initial layout, by node id. Only members with a host name are
+/// listed.
 pub(super) type Founding = BTreeMap<u64, SocketAddr>;
 
 pub(super) fn has_port(host: &str) -> bool {
@@ -58,10 +59,10 @@ struct Shared {
     /// The latest resolved address of each member, by member name. A failed lookup keeps the old
     /// address.
     addresses: BTreeMap<String, SocketAddr>,
-    /// The founding layout that most founders reported in the last poll.
+    /// The initial layout that most initial members reported when they were last asked.
     winner: Option<Founding>,
-    /// Whether the layout has changed since the founding. If so, the layout is stored on disk, and
-    /// the configuration file no longer determines it.
+    /// Whether the cluster's layout has ever changed. If so, the layout is stored on disk, and the
+    /// configuration file no longer determines it.
     has_changed: bool,
     has_news: bool,
 }
@@ -69,7 +70,8 @@ struct Shared {
 #[derive(Debug)]
 pub(super) struct Hosts {
     shared: Arc<Mutex<Shared>>,
-    /// The configuration with the addresses of the node's founding layout.
+    /// The node's configuration, with the members' addresses replaced by those of the initial
+    /// layout that the node uses.
     pub(super) config: NodeConfig,
     /// This node's own entry, with its real address, which may differ from the one in `config`.
     pub(super) me: JoinerConfig,
@@ -81,7 +83,8 @@ fn locked(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 }
 
 impl Hosts {
-    /// Asks the running founders for their founding layout, if the configuration has host names.
+    /// Prepares the resolution of host names, if the configuration has any. First asks the running
+    /// initial members which initial layout they use.
     pub(super) fn new(config: &NodeConfig, secrets: Option<Secrets>) -> anyhow::Result<Hosts> {
         let named = config.nodes.iter().filter(|node| config.hosts.contains_key(&node.name));
         let resolved = named.filter(|node| node.address != UNRESOLVED);
@@ -102,7 +105,7 @@ impl Hosts {
         }
     }
 
-    /// Starts the threads. They wake the event loop when they have news.
+    /// Starts the lookup threads. They wake the event loop when they have a new result.
     pub(super) fn watch(&self, waker: &Arc<Waker>) -> std::io::Result<()> {
         let others = self.config.hosts.iter().filter(|(name, _)| *name != self.config.name());
         for (name, host) in others {
@@ -169,7 +172,7 @@ fn repeat(
         while let Some(shared) = shared.upgrade() {
             work(&shared);
             locked(&shared).has_news = true;
-            // If this fails, the loop notices at its next datagram or timer.
+            // Ignore a failure. The event loop then sees the result at its next datagram or timer.
             let _ = waker.wake();
             drop(shared);
             thread::sleep(EVERY);
@@ -178,23 +181,24 @@ fn repeat(
     thread::Builder::new().spawn(run).map(drop)
 }
 
-/// Chooses one of a name's addresses. Keeps the known one while the name still has it, because name
-/// servers rotate their answers.
+/// Chooses one of the addresses that a host name resolves to. Prefers the `known` address if it is
+/// still among them, because name servers change the order of their answers.
 fn choose(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {
     let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
     known.filter(|known| found.contains(known)).or(first.copied())
 }
 
-/// Returns the addresses that `config` gives to the founders that have host names. Empty for a
-/// joiner, which adopts the layout of the first member that it hears from.
+/// Returns the addresses that `config` has for the initial members with host names. The result is
+/// empty for a node that joins later: such a node gets its layout from the first member that
+/// contacts it.
 fn founding_of(config: &NodeConfig) -> Founding {
     let founders = config.nodes.iter().filter(|_| config.joiner.is_none());
     let named = founders.filter(|node| config.hosts.contains_key(&node.name));
     named.map(|node| (node.id, node.address)).collect()
 }
 
-/// Asks the other founders for their founding layouts. Returns one layout for each founder that
-/// answers.
+/// Asks the cluster's other initial members for their initial layouts. Returns one layout for each
+/// member that answers.
 fn votes(
     config: &NodeConfig,
     addresses: &BTreeMap<String, SocketAddr>,
@@ -222,8 +226,8 @@ fn votes(
     })
 }
 
-/// Returns the founding layout that occurs most often in `votes`. All nodes break a tie in the same
-/// way, in favour of the layout with more resolved host names.
+/// Returns the layout that occurs most often in `votes`. In a tie, the layout with more resolved
+/// host names wins, so that all nodes choose the same one.
 fn winner(votes: Vec<Founding>) -> Option<Founding> {
     let count = |one: &Founding| votes.iter().filter(|other| *other == one).count();
     let resolved = |one: &Founding| one.values().filter(|address| **address != UNRESOLVED).count();

@@ -1,8 +1,8 @@
 //! The production node: the protocol core behind a UDP socket, with its records in a log on disk.
 //!
-//! The node itself is [`dynamo_shell::Shell`]. One thread here carries its datagrams, commits all
-//! writes of an iteration together, and only then sends. If a commit or a read fails, the process
-//! exits and sends nothing.
+//! The node's logic is in [`dynamo_shell::Shell`]. One thread in this crate receives datagrams,
+//! commits all writes of an event-loop iteration together, and then sends the answers. If a commit
+//! or a read fails, the process exits and sends nothing.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -72,7 +72,8 @@ pub enum NodeError {
     /// The data folder cannot be used.
     #[error(transparent)]
     Disk(#[from] disk::DiskError),
-    /// The configuration contradicts itself or the data folder. The text says what to change.
+    /// The configuration is inconsistent, or does not match the data folder. The message says what
+    /// to change.
     #[error(transparent)]
     Refused(#[from] anyhow::Error),
 }

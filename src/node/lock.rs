@@ -1,4 +1,4 @@
-//! A file that one process at a time holds locked.
+//! An exclusive lock on a file, held by one process at a time.
 
 use std::fs::{File, TryLockError};
 use std::io;

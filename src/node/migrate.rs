@@ -65,8 +65,8 @@ fn copy(folder: &Path, store: &Path, watermark: Watermark) -> Result<(), Failure
     let database = Database::builder(store).worker_threads(1).open()?;
     let old = database.keyspace("records", KeyspaceCreateOptions::default)?;
     let last = old.get(COMMIT)?.and_then(|bytes| numbers(&bytes));
-    // If acknowledged commits are missing, give the log a different generation, so that the node
-    // detects the loss.
+    // If acknowledged commits are missing, give the new log a generation number that differs from
+    // the one in the watermark file. The node then detects the loss when it starts.
     let life =
         last.filter(|_| !watermark.exceeds(last)).map_or(Generation::default(), |last| last.life);
     let records = old.iter().filter_map(|entry| match entry.into_inner() {
@@ -76,7 +76,7 @@ fn copy(folder: &Path, store: &Path, watermark: Watermark) -> Result<(), Failure
     build(folder, life, last.map_or(0, |last| last.number), records)
 }
 
-/// Reads a record; `None` if a log does not need it.
+/// Decodes a record of the old database. Returns `None` for a record that the log does not need.
 fn read(name: &[u8], content: &[u8]) -> Result<Option<(RecordKey, Record)>, Failure> {
     if name == COMMIT {
         return Ok(None);

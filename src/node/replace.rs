@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 const PART: &str = "store.part";
 const WHOLE: &str = "store.whole";
-/// The folder to which an earlier version's store is moved before it is removed.
+/// A store in an earlier format is moved to this folder before it is deleted.
 const OLD: &str = "store.old";
 
 /// Builds a new log from `records`, whose commit numbers continue after `number`. [`finish`] then
@@ -35,7 +35,7 @@ pub(super) fn build<E: From<io::Error>>(
         log.take_over(number, records)
     };
     copy().inspect_err(|_| {
-        // Remove the partial log: it may fill the disk.
+        // Remove the incomplete log, because it may have filled the disk.
         let _ = remove(&part);
     })?;
     fs::rename(part, folder.join(WHOLE))?;

@@ -2,9 +2,9 @@
 //! `reserve-mib` (1024 by default) the node refuses puts and ignores objects sent by other nodes,
 //! but still answers gets. Meanwhile it compacts its log, which may free space.
 //!
-//! **Deletes** may use the reserve, because otherwise an operator could not free space. The core
-//! then sees a disk that has room for that one input, and is full again for the next. The model
-//! covers this: its disks can fill and empty between any two steps.
+//! **Deletes** may use the reserve, because otherwise an operator could not free space. While the
+//! core handles a delete, the disk reports that it has room. The checked model includes this case,
+//! because its disks can become full or free between any two steps.
 
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, Operation};
@@ -15,17 +15,17 @@ use std::time::{Duration, Instant};
 /// small compared with the reserve.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// The part of the disk reserve, in MiB, that even deletes must leave free, because compaction
-/// needs room for one log file. It is capped at half of the reserve.
+/// Deletes may use the disk reserve, except for this many MiB, because compaction needs room for
+/// one log file. If this value exceeds half of the reserve, half of the reserve is used instead.
 const KEPT_FROM_DELETES_MIB: u64 = 128;
 
 #[derive(Debug, Default)]
 pub(super) struct Room {
     reserved_mib: u64,
-    /// The part of the reserve that deletes do not use.
+    /// The part of the disk reserve that even deletes may not use, in MiB.
     kept_mib: u64,
     looked: Option<Instant>,
-    /// Whether less than the reserve was free at the last check.
+    /// Whether the free disk space was below the reserve at the last check.
     pub(super) is_full: bool,
     has_room_for_deletes: bool,
     /// Whether the core is handling a delete that may use the reserve.
@@ -33,12 +33,13 @@ pub(super) struct Room {
 }
 
 impl Room {
-    /// Sets the reserve. The next check is due at once.
+    /// Sets how many MiB of the disk must stay free. The next check of the free space is due
+    /// immediately.
     pub(super) fn reserve(&mut self, mib: u64) {
         (self.reserved_mib, self.kept_mib, self.looked) = (mib, mib, None);
     }
 
-    /// Sets the reserve, and lets deletes use most of it.
+    /// Sets how many MiB of the disk must stay free. Deletes may still use most of that space.
     pub(super) fn reserve_for_deletes(&mut self, mib: u64) {
         self.reserve(mib);
         self.kept_mib = KEPT_FROM_DELETES_MIB.min(mib.div_ceil(2));
@@ -56,7 +57,7 @@ impl Room {
         self.is_full && !self.is_deleting
     }
 
-    /// When the next check of a full disk is due.
+    /// Returns when to check the free space again while the disk is full.
     pub(super) fn next_look(&self) -> Option<Instant> {
         self.looked.filter(|_| self.is_full).map(|looked| looked + LOOK_EVERY)
     }
@@ -67,8 +68,8 @@ impl Room {
             return;
         }
         self.looked = Some(Instant::now());
-        // If the file system does not report its free space, a full disk shows only when a write
-        // fails.
+        // If the file system does not report its free space, the node notices a full disk only when
+        // a write fails.
         if let Some(free_mib) = free_mib(folder) {
             self.notice(free_mib, folder);
         }
@@ -105,7 +106,8 @@ fn only_deletes(input: &Input) -> bool {
     }
 }
 
-/// The free space of the file system that holds `folder`, in MiB; `None` if it does not say.
+/// Returns the free space of the file system that contains `folder`, in MiB; `None` if it is
+/// unknown.
 pub(super) fn free_mib(folder: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(folder).ok()?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize) >> 20)

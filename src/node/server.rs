@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 /// often.
 const MAX_BATCH_DATAGRAMS: usize = 256;
 
-/// At this batch size the node commits, even if more frames are waiting.
+/// The node commits once this many bytes of writes are pending, even if more frames are waiting.
 const MAX_BATCH_BYTES: usize = 16 << 20;
 
 const SOCKET: Token = Token(0);
@@ -49,16 +49,16 @@ pub struct Server {
     stopper: Stopper,
     probe: Probe,
     gather: Gather,
-    /// `None` if the configuration has no host names.
+    /// Resolves the members' host names. `None` if the configuration has no host names.
     hosts: Option<Hosts>,
     /// Whether the socket may hold datagrams that were not read yet.
     readable: bool,
     flush_every: Duration,
-    /// When buffered writes must be on disk; `None` if there are none.
+    /// The deadline for syncing the buffered writes to disk; `None` if there are none.
     next_flush: Option<Duration>,
 }
 
-/// The clocks of this machine, as the node sees them.
+/// The machine's clocks, plus any injected clock error.
 struct Clock {
     started: Instant,
     /// How far the node's clock is ahead of the machine's, in milliseconds: an injected fault.
@@ -77,8 +77,8 @@ impl Clock {
     }
 }
 
-/// A started core: its configuration, the node with its first effects, and the input that makes it
-/// check whether its disk was rolled back.
+/// A protocol core that has just started, in three parts: its configuration; the node and its first
+/// effects; and the input that makes the node check for a rolled-back disk.
 type Core = (Arc<Config>, (Node<RecordedDisk>, Effects), Input);
 
 fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
@@ -126,8 +126,8 @@ impl Server {
         self.hosts.as_mut().is_some_and(|hosts| hosts.tell(&mut self.shell))
     }
 
-    /// Restarts the core with the founding layout that the other founders use (`hosts.rs`). To the
-    /// protocol this is a crash and a restart.
+    /// Restarts the core with the initial layout that most other initial members use (`hosts.rs`).
+    /// For the protocol, this is a crash followed by a restart.
     fn restart(mut self) -> Result<Server, NodeError> {
         let Some(Hosts { config, secrets, me, .. }) = &self.hosts else { return Ok(self) };
         tracing::warn!(
@@ -248,8 +248,8 @@ impl Server {
             Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error.into()),
             _ => {}
         }
-        // Treat the socket as readable after any event, even a request to stop, because the socket
-        // may still hold client requests.
+        // Treat the socket as readable after any event. Even if the event is a request to stop, the
+        // socket may still contain client requests.
         let is_held_due = self.socket.next_held().is_some_and(|due| due <= Instant::now());
         self.readable |= !events.is_empty() || is_held_due;
         Ok(())
@@ -284,8 +284,9 @@ impl Server {
         Ok(())
     }
 
-    /// If the coming commit will sync the disk, first handles the datagrams that arrived during
-    /// this iteration. Otherwise they would wait for two syncs.
+    /// Handles the datagrams that arrived during this iteration, so that they join the coming
+    /// commit. Otherwise they would wait for two disk syncs. Does nothing if that commit will not
+    /// sync.
     fn gather(&mut self) -> Result<(), NodeError> {
         if self.readable || !self.shell.node().store().will_sync() {
             return Ok(());
@@ -300,7 +301,8 @@ impl Server {
     fn compact(&mut self) -> Result<(), NodeError> {
         let before = self.shell.node().store().last_commit();
         self.shell.node_mut().store_mut().compact()?;
-        // If compaction has committed, the journal must record that commit.
+        // If compaction has made a commit, run `commit_and_send`, which records that commit in the
+        // journal.
         if self.shell.node().store().last_commit() == before {
             Ok(())
         } else {

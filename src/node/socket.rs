@@ -25,7 +25,7 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// The socket of a node.
+    /// Opens the socket of a node, as `config` describes it.
     pub(super) fn listen(config: &NodeConfig) -> std::result::Result<Socket, NodeError> {
         let listen = config.listen()?;
         let plain =
@@ -60,7 +60,7 @@ impl Socket {
         self.faults.as_ref().is_some_and(|faults| faults.are_on(Instant::now()))
     }
 
-    /// When the next datagram that an injected fault holds back is due.
+    /// Returns when the next datagram that fault injection has delayed must be handled.
     pub(super) fn next_held(&self) -> Option<Instant> {
         self.faults.as_ref().and_then(|faults| faults.held.next_due())
     }
@@ -84,7 +84,7 @@ impl Socket {
         Ok(if is_let_in { Received::From(from, length) } else { Received::Nothing })
     }
 
-    /// Sends a datagram. If the kernel does not take it, it is lost, as any datagram may be.
+    /// Sends a datagram. If the kernel refuses it, it counts as lost in the network.
     pub(super) fn send(&mut self, datagram: Datagram, is_to_member: bool, counters: &mut Counters) {
         let Datagram { to, leg, bytes } = datagram;
         let to = self.plain.destination(to);

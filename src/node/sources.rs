@@ -17,18 +17,18 @@ use std::io::{ErrorKind, IoSlice, IoSliceMut, Result};
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd as _;
 
-/// The number of senders in one generation of `Sources::reached`. When the current generation is
-/// full, the previous one is forgotten.
+/// The maximum number of senders in each of the two maps of `Sources::reached`. When the newer map
+/// is full, the older map is dropped.
 const MAX_SENDERS: usize = 1 << 15;
 
 /// Remembers which local address each sender used. All addresses are in the socket's address
 /// family, so an IPv6 socket has IPv4 addresses in mapped form.
 #[derive(Debug)]
 pub(super) struct Sources {
-    /// The address at which the members know this node.
+    /// This node's address as the other members know it.
     own: IpAddr,
-    /// The local address that each sender last used. Index 0 holds recent senders; when it is full,
-    /// it replaces index 1.
+    /// For each sender, the local address to which it last sent. The first map has the recent
+    /// senders. When that map is full, it replaces the second map.
     reached: [HashMap<SocketAddr, IpAddr>; 2],
     control: Vec<u8>,
 }

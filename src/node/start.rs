@@ -33,15 +33,15 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::trees::WithTrees;
 use std::sync::Arc;
 
-/// How many bits of a random node id are always 0. This makes the id fit into a JSON number (53
-/// bits), and short enough to type.
+/// The number of bits of a random node id that are always 0. The id then fits into a JSON number
+/// (53 bits), and is short enough to type.
 const UNUSED_ID_BITS: u32 = 16;
 
 /// Opens the disk and starts the core on it. `bootstrap` says that the node is new. The returned
 /// effects are committed but not performed yet.
 ///
-/// `incarnation` is used if the disk is empty or rolled back. No two starts may share it.
-/// `latest` is the highest id of a client session that can have begun by now.
+/// `incarnation` is used if the disk is empty or rolled back. No two starts may share it. `latest`
+/// is the highest session id that any client can have created so far.
 ///
 /// A damaged record is noticed only when it is read, so the start may take two attempts. A failed
 /// first attempt leaves the file `suspect`, and the second attempt repairs the store before it
@@ -83,8 +83,8 @@ fn attempt(
     // Without this check, a store that cannot be read would look empty, and the node would start as
     // a new one.
     disk.check()?;
-    // Refuse an old store if tombstones are removed, because deleted values could come back. Only
-    // an operator can know whether a newer copy exists.
+    // Refuse a store that was rolled back if the cluster removes tombstones, because deleted values
+    // could come back. An operator must decide, because a newer copy may exist.
     if protocol.settings().reap && disk.is_older && !is_empty {
         return Err(with_old_data(&format!("the store in {folder}")));
     }
@@ -96,8 +96,8 @@ fn attempt(
              one that `dynamo admin status` shows, or start with --bootstrap if the node is new"
         ),
     };
-    // Refuse `--bootstrap` even for an empty store if the watermark file `promised` shows that a
-    // node has acknowledged commits here.
+    // An empty store is not enough for `--bootstrap`. The watermark file `promised` may show that a
+    // node has already acknowledged writes from this folder.
     ensure!(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"

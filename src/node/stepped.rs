@@ -1,5 +1,5 @@
-//! A node that takes one step at a time, for replaying traces. It has the same socket, disk and
-//! core as any node, but does nothing unless the caller asks.
+//! A node that runs one step at a time, for replaying traces. It has the same socket, disk and core
+//! as any node, but does nothing unless the caller asks.
 //!
 //! Only the node's own process can enable stepped mode. No datagram can switch it on.
 
@@ -35,7 +35,7 @@ pub enum Step {
     /// Receive the next message from the socket, and pass it to the core with this timestamp and
     /// epoch.
     Receive(Ambient),
-    /// Handle an input that no datagram brings: a timer or an operator's command.
+    /// Handle an input that does not come from the network: a timer or an operator's command.
     Handle(Input),
     Flush,
     /// Keep this many MiB of the disk free from now on.
@@ -45,10 +45,12 @@ pub enum Step {
 pub struct Stepped(Server);
 
 impl Stepped {
-    /// Starts a node on its data folder. `protocol` is used instead of the protocol settings in
-    /// `config`, because a scenario can have settings that no file can express. The folder's
-    /// content decides which kind of [`Start`] happens. `start` supplies the incarnation and the
-    /// latest session id, and says whether the node is new.
+    /// Starts a node on its data folder. The folder's content decides which kind of [`Start`]
+    /// happens.
+    ///
+    /// `protocol` replaces the protocol settings in `config`, because a scenario can have settings
+    /// that no file can express. `start` supplies the incarnation and the latest session id, and
+    /// says whether the node is new.
     pub fn open(config: &NodeConfig, protocol: Arc<Config>, start: Start) -> Result<Stepped> {
         let socket = Socket::listen(config)?;
         let is_first = matches!(start, Start::Bootstrap { .. });
@@ -67,7 +69,7 @@ impl Stepped {
         Ok(self.0.socket.plain.udp.local_addr()?)
     }
 
-    /// Takes one step, with the same commit and the same messages as an iteration of the event
+    /// Runs one step. The node commits and sends exactly as in an iteration of its normal event
     /// loop.
     pub fn take(&mut self, step: Step) -> Result<()> {
         match step {
@@ -100,7 +102,8 @@ impl Stepped {
                 Ok(())
             })?,
         }
-        // Send the rest of large messages. Their receivers have to acknowledge the pieces.
+        // Finish sending large messages. This requires receiving the acknowledgements of their
+        // datagrams.
         while self.0.shell.is_sending() {
             self.receive()?;
         }

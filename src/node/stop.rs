@@ -15,7 +15,8 @@ impl Stopper {
     /// Stops the server after its current iteration.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::SeqCst);
-        // If this fails, the loop notices at its next datagram or timer.
+        // Ignore a failure. The event loop then sees the stop request at its next datagram or
+        // timer.
         let _ = self.waker.wake();
     }
 

@@ -23,13 +23,15 @@ use std::path::Path;
 
 const FILE: &str = "promised";
 
-/// The content of the file `promised`.
+/// The commit watermark: the last commit that the node has acknowledged, as read from the file
+/// `promised`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Watermark {
     /// The file does not exist or is empty: the folder is new, its first start was interrupted, or
     /// an operator deleted the file.
     Nothing,
-    /// The file is damaged, so the store may be older than what the node acknowledged.
+    /// The watermark file is damaged. The store may therefore lack commits that the node has
+    /// acknowledged.
     Unknown,
     /// The node has acknowledged this commit and all before it.
     Until { life: Generation, number: u64 },
@@ -77,7 +79,7 @@ impl Watermark {
 #[derive(Debug)]
 pub(super) struct WatermarkFile {
     file: File,
-    /// The generation that the file on disk names.
+    /// The log generation that is currently written in the file.
     life: Option<Generation>,
 }
 
@@ -89,10 +91,10 @@ impl WatermarkFile {
         Ok(WatermarkFile { file, life })
     }
 
-    /// Whether the file, and probably the whole data folder, was deleted.
+    /// Whether the watermark file was deleted. If so, the whole data folder was probably deleted.
     pub(super) fn is_deleted(&self) -> io::Result<bool> {
-        // Request only the link count. Once a file's timestamps have been read, Linux rewrites its
-        // inode at the next change, which costs an extra write.
+        // Ask for the link count, but not for the timestamps. If they are read, Linux rewrites the
+        // inode at the file's next change, which costs an extra write.
         #[cfg(target_os = "linux")]
         {
             use rustix::fs::{AtFlags, StatxFlags, statx};
@@ -110,8 +112,8 @@ impl WatermarkFile {
         let mut bytes = [life.0, number, 0, 0, 0, 0].map(u64::to_le_bytes).concat();
         bytes.extend(checksum(&bytes));
         self.file.write_all_at(&bytes, 0)?;
-        // Sync when the generation changes. If a power cut left an earlier generation in the file,
-        // the store would look like a restored backup.
+        // Sync the file when the log's generation changes. Otherwise a power cut could leave the
+        // old generation in the file, and the store would look like a restored backup.
         match self.life.replace(life) == Some(life) {
             true => Ok(()),
             false => self.sync(),
@@ -123,7 +125,7 @@ impl WatermarkFile {
     }
 }
 
-/// Forgets what the node has acknowledged. Its next start then treats the store as rolled back.
+/// Deletes the watermark file. At its next start, the node then treats the store as rolled back.
 pub(super) fn forget(folder: &Path) -> io::Result<()> {
     fs::remove_file(folder.join(FILE))
 }

@@ -22,7 +22,7 @@ pub type Area<'a> = DrawingArea<SVGBackend<'a>, Shift>;
 /// The result of drawing on an [`Area`].
 pub type Drawn<'a> = Result<(), Box<dyn std::error::Error + 'a>>;
 
-/// Lets `draw` draw on a white area of `size` pixels, and returns the SVG.
+/// Calls `draw` with a white area of `size` pixels, and returns the drawing as SVG.
 pub fn svg(
     size: (u32, u32),
     draw: impl for<'a> Fn(&Area<'a>) -> Drawn<'a>,

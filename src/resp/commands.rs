@@ -1,5 +1,5 @@
-//! The Redis commands, and the state of a connection. An error is represented by its message, which
-//! begins with the Redis error code.
+//! The Redis commands, and the state of a connection. Errors are plain strings that begin with a
+//! Redis error code.
 
 use crate::Gateway;
 use crate::line::Line;
@@ -48,8 +48,8 @@ pub(crate) struct Connection<'a> {
     pub(crate) version: usize,
     pub(crate) is_logged_in: bool,
     pub(crate) has_quit: bool,
-    /// Whether the client has sent `MULTI`, and so expects a transaction. Its commands must then
-    /// not be applied one by one.
+    /// Whether the client has sent `MULTI` to start a transaction. If so, the gateway must not
+    /// execute its commands, because it cannot execute them atomically.
     is_after_multi: bool,
     line: Line,
     store: Option<Store<'a>>,
@@ -144,9 +144,10 @@ impl<'a> Connection<'a> {
     }
 
     /// Handles a command after `MULTI`. Transactions are not supported, so each command is answered
-    /// with `QUEUED` and dropped, and `EXEC` fails. The error must wait for `EXEC`: after an
-    /// earlier error, many clients would never send `EXEC`, and the connection would stay in the
-    /// transaction.
+    /// with `QUEUED` and dropped, and `EXEC` fails.
+    ///
+    /// Do not return the error earlier. Many clients would then never send `EXEC`, and the
+    /// connection would stay in the transaction.
     fn after_multi(&mut self, name: &str) -> Outcome {
         self.is_after_multi = !matches!(name, "exec" | "discard");
         match name {
@@ -157,8 +158,8 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Returns this connection's client of the cluster. It is created on first use, so that an
-    /// unauthenticated connection costs no extra socket.
+    /// Returns the Dynamo client that serves this connection. It is created on first use, so that
+    /// an unauthenticated connection needs no extra socket.
     fn store(&mut self) -> Outcome<&mut Store<'a>> {
         match &mut self.store {
             Some(store) => Ok(store),

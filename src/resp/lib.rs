@@ -1,5 +1,5 @@
-//! A gateway that speaks RESP 2 and 3, the protocol of Redis, and is an ordinary client of a
-//! cluster (`docs/clients.md`).
+//! A gateway that lets Redis clients use a cluster. It speaks RESP 2 and 3, the protocol of Redis,
+//! and sends requests to the cluster as an ordinary client (`docs/clients.md`).
 //!
 //! The gateway is a separate process, so its connections survive any node's restart, and cannot use
 //! up a node's file descriptors or memory. Each connection has one thread, and runs one batch of
@@ -58,7 +58,7 @@ pub struct Settings {
     pub max_connections: usize,
     /// The password that clients must give with `AUTH`.
     pub password: Option<String>,
-    /// The certificate chain and its private key, in PEM.
+    /// The PEM files with the TLS certificate chain and its private key.
     pub tls: Option<(PathBuf, PathBuf)>,
 }
 
@@ -79,13 +79,14 @@ struct Counts {
     connected: AtomicUsize,
     accepted: AtomicUsize,
     rejected: AtomicUsize,
-    /// Connections that were too slow, or did not speak RESP.
+    /// The number of connections that the gateway closed because they were too slow or did not
+    /// speak RESP.
     dropped: AtomicUsize,
     wrong_passwords: AtomicUsize,
     commands: AtomicUsize,
 }
 
-/// One slot of the connection limit. Dropping it decrements the count of connections.
+/// Counts one open connection towards the connection limit, until this value is dropped.
 struct Place(Arc<Gateway>);
 
 impl Drop for Place {

@@ -25,13 +25,13 @@ pub(crate) trait Stream: Read + Write {}
 
 impl<T: Read + Write> Stream for T {}
 
-/// How long writing a reply may block before the gateway reads the client's further commands into
-/// the backlog.
+/// If writing a reply blocks for this long, the gateway starts to read and buffer the client's
+/// further commands.
 const BLOCKED: Duration = Duration::from_millis(5);
 
-/// The limit on bytes of commands that are read ahead, mostly while a reply is blocked. Many
-/// clients send a whole pipeline before they read. Without reading ahead, both ends would wait for
-/// each other.
+/// The limit on the buffer for commands that are read early, in bytes. Many clients send a whole
+/// pipeline before they read any reply. If the gateway stopped reading while its reply is blocked,
+/// both ends would wait for each other.
 const MAX_BACKLOG: usize = 64 << 20;
 
 /// The state of the client's end of a connection.
@@ -99,9 +99,9 @@ impl Line {
         self.0.waits_since.set(Instant::now());
     }
 
-    /// Call this when a reply is ready. If the reply was slow, it checks whether the client has
-    /// given up and closed the connection. The check cannot wait, because during the next command
-    /// the close would look like a half-close by a client that still reads replies.
+    /// Call this when a reply is ready. If the reply was slow, checks whether the client has given
+    /// up and closed the connection. During the next command it would be too late: the close would
+    /// then look like a half-close by a client that still reads replies.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
             self.peer();
@@ -117,8 +117,8 @@ impl Line {
         self.read_ahead().map_or(Peer::GaveUp, |()| self.0.peer.get())
     }
 
-    /// Reads all available input into the backlog without blocking. A close by the client becomes
-    /// visible only after all its commands have been read.
+    /// Reads all available input into a buffer, without blocking. This is needed to detect a closed
+    /// connection, because the end of input comes after all the client's commands.
     fn read_ahead(&self) -> Result<()> {
         let Shared { socket, backlog, peer, pauses, .. } = &*self.0;
         let (mut backlog, mut buffer) = (backlog.borrow_mut(), [0; 8192]);
@@ -169,8 +169,8 @@ impl Write for Line {
                 written => return written,
             }
             if self.0.is_logged_in.get() {
-                // The client has unread replies, so it is not waiting for the gateway. Restart its
-                // wait time.
+                // The client has not read its earlier replies, so the gateway is not the cause of
+                // this delay. Reset the time since which the client counts as waiting.
                 self.begin_wait();
                 self.read_ahead()?;
             }

@@ -1,5 +1,5 @@
-//! Detects that the gateway's process was paused. After a pause, a command may have been in its
-//! socket for so long that its client has given up.
+//! Detects that the gateway's process was paused. A command that arrived during the pause may be so
+//! old that its client has given up.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -10,8 +10,8 @@ const BEAT: Duration = Duration::from_millis(100);
 /// A gap longer than this between two clock readings counts as a pause.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// A pause counts as recent for this long. The gateway is assumed to have read all waiting
-/// connections by then.
+/// After the process was paused, the pause counts as recent for this long. By then the gateway
+/// should have read all commands that arrived during the pause.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
@@ -19,7 +19,7 @@ pub(crate) struct Pauses(Arc<Mutex<Beats>>);
 
 struct Beats {
     last: Instant,
-    /// The end of the last pause.
+    /// When the process resumed after its last pause.
     resumed: Option<Instant>,
 }
 
@@ -38,7 +38,7 @@ impl Pauses {
         Ok(Pauses(beats))
     }
 
-    /// Whether a pause has just ended.
+    /// Whether the process has just resumed after a pause.
     pub(crate) fn is_recent(&self) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).beat(Instant::now())
     }

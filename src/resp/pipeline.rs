@@ -18,7 +18,7 @@ const FIRST_WIDTH: usize = 8;
 /// in the nodes' queues.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// The most bytes of values in the reply to `MGET`.
+/// The maximum total size of the values in a reply to `MGET`, in bytes.
 const MAX_REPLY_BYTES: usize = 16 << 20;
 
 /// How many commands may run concurrently. It adapts to the size of the values that the connection
@@ -32,8 +32,8 @@ impl Default for Width {
 }
 
 impl Width {
-    /// Adapts the width after a batch whose largest object had `bytes` bytes. The width at most
-    /// doubles.
+    /// Adapts the number of concurrent commands after a batch whose largest object had `bytes`
+    /// bytes. The number grows by at most a factor of two.
     pub(crate) fn adjust(&mut self, bytes: usize) {
         self.0 = (BATCH_BYTES / bytes.max(1)).clamp(1, MAX_WIDTH).min(2 * self.0);
     }
@@ -69,8 +69,8 @@ impl Store<'_> {
     }
 
     /// Runs `action` on each key of a multi-key command, and returns the replies. Stops after the
-    /// first batch that has an error. A "maybe applied" error takes priority, because the other
-    /// errors tell the client that nothing was applied.
+    /// first batch that has an error. If that batch has a "maybe applied" error, this error is
+    /// returned. Any other error would wrongly tell the client that nothing was applied.
     pub(crate) fn each(&mut self, mut keys: &[&[u8]], action: Action<'_>) -> Outcome<Vec<Reply>> {
         let (mut replies, mut bytes) = (Vec::new(), 0);
         while !keys.is_empty() {

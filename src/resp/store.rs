@@ -1,4 +1,4 @@
-//! Gets and puts for clients that know neither contexts nor siblings.
+//! Implements reads and writes for Redis clients, which have no notion of contexts or siblings.
 //!
 //! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
 //! the versions that this `GET` read. Without a remembered context, `SET` replaces all current
@@ -64,7 +64,7 @@ impl<'a> Access<'a> {
 /// The siblings of a key, tombstones included, and their context.
 type Versions = (Vec<Written>, Context);
 
-/// A `SET` or `DEL` that has read its key, and whose put is still to be done.
+/// A `SET` or `DEL` that has read its key, but has not finished its put yet.
 struct Write {
     /// The index of this write's command in the batch.
     place: usize,
@@ -79,13 +79,13 @@ pub(crate) struct Store<'a> {
     line: Line,
     writes: &'a Writes,
     pub(crate) width: Width,
-    /// How long to keep retrying a request.
+    /// How long the gateway keeps retrying a request.
     persistence: Duration,
     contexts: BTreeMap<Key, Context>,
     older_contexts: BTreeMap<Key, Context>,
 }
 
-/// Returns the value that `GET` shows: that of the sibling with the highest request id.
+/// Returns the value that `GET` shows, which is the sibling with the highest request id.
 pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Value> {
     siblings.into_iter().max_by_key(|written| written.by)?.value.as_ref()
 }
@@ -117,8 +117,9 @@ impl Store<'_> {
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
         if writing.is_some() {
-            // Check now whether the client has closed its sending half. If the gateway first saw
-            // that after a slow read, it would conclude that the client has given up.
+            // Check before the read whether the client has closed its sending half of the
+            // connection. If the gateway noticed that only after a slow read, it would assume that
+            // the client gave up.
             self.line.peer();
         }
         let may_write =
@@ -142,8 +143,8 @@ impl Store<'_> {
         outcomes
     }
 
-    /// Decides what a command does, given the `versions` read for its key. Returns the reply, and
-    /// the write, if any, that must succeed before the reply is sent.
+    /// Decides what a command does, given the `versions` that were read for its key. Returns the
+    /// reply, and possibly a write. The reply may be sent only after that write succeeds.
     fn prepare(
         &mut self,
         place: usize,
@@ -187,8 +188,9 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
-            // Drop the writes whose client has given up, even if the key had no value. Such a write
-            // could hide a later write of the key, or replace it under last-writer-wins.
+            // Drop each write whose client has given up, even if the key had no value. The client
+            // may have written the key again. The old write could then hide the new value, or
+            // replace it under last-writer-wins.
             let peer = self.line.peer();
             let is_abandoned = |write: &mut Write| match peer {
                 Peer::Open => false,
@@ -223,8 +225,8 @@ impl Store<'_> {
     /// retry.
     fn can_repeat(&mut self, write: &mut Write, error: &PutError) -> bool {
         match error {
-            // The key is at its size or sibling limit. Its clients never merge siblings, so they
-            // intend to overwrite. Retry with a context that replaces all current versions.
+            // The key has reached its size or sibling limit. Redis clients never merge siblings,
+            // and intend to overwrite. So retry with a context that replaces all current versions.
             PutError::Refused(Refusal::TooManySiblings | Refusal::ObjectTooLarge) => self
                 .read(&write.put.key)
                 .map(|(_, present)| write.put.context = Some(present))

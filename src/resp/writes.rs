@@ -12,8 +12,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// A write counts as slow once it has run this long, and later writes of its key then wait for it.
-/// If they also waited for younger writes, a hot key could take only one write at a time.
+/// A write counts as slow once it has run this long. Later writes of the same key wait for a slow
+/// write. They do not wait for a fast one, so that a hot key can have many writes in progress.
 pub(crate) const SLOW: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
@@ -40,8 +40,9 @@ pub(crate) struct Writing<'a> {
     writes: &'a Writes,
     keys: Vec<&'a Key>,
     batch: Arc<Batch>,
-    /// The batches to wait for: those that share a key with this batch and were already slow when
-    /// it began. They are all older, so two batches never wait for each other.
+    /// The batches of writes that this batch must wait for. They share a key with this batch, and
+    /// were already slow when it began. A batch waits only for older batches, so there is no
+    /// deadlock.
     earlier: Vec<Arc<Batch>>,
 }
 
@@ -78,13 +79,14 @@ impl Writes {
 }
 
 impl Writing<'_> {
-    /// Whether a later write of the key has begun, and does not wait for this one.
+    /// Whether a later write of `key` has begun without waiting for this write.
     pub(crate) fn is_overtaken(&self, key: &Key) -> bool {
         let is_it = |it: &Open| it.is_overtaken && Arc::ptr_eq(&it.batch, &self.batch);
         lock(&self.writes.open).get(key).is_some_and(|all| all.iter().any(is_it))
     }
 
-    /// Waits for earlier slow writes of these keys. Returns whether they have ended by `deadline`.
+    /// Waits for earlier slow writes of the same keys. Returns whether they all finished by
+    /// `deadline`.
     pub(crate) fn wait(&self, deadline: Instant) -> bool {
         // Wait for the newest batch first. It usually finishes last, so this thread wakes only
         // once.

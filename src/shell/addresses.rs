@@ -11,13 +11,13 @@
 //! sent from either, they go to both, because an operator may have moved the member without
 //! updating its host name.
 //!
-//! A node that is no member may write from any address; the answer goes back there. The core
-//! ignores such messages, except that it sends the current layout to a node that was removed
-//! without knowing it.
+//! A non-member may send from any address, and the answer goes to that address. The core ignores
+//! such messages, except that it sends the current layout to a node that was removed without
+//! knowing it.
 //!
-//! A node that is not a member itself accepts gossip from any address, because it does not know the
-//! members yet. But it accepts a layout only from a founder named in its configuration, or from an
-//! address that this very layout lists for the sender.
+//! Until this node has joined, it accepts gossip from any address, because it does not know the
+//! members yet. It accepts a layout from two kinds of sender: an initial member named in its
+//! configuration, or a node that the received layout lists with the sender's address.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership};
@@ -34,10 +34,10 @@ const MAX_STRANGERS: usize = 64;
 #[derive(Debug)]
 pub(crate) struct AddressBook {
     me: NodeId,
-    /// The addresses of the cluster's founding members, from the configuration.
+    /// The addresses of the cluster's initial members, from the configuration file.
     seeds: BTreeMap<NodeId, SocketAddr>,
-    /// The members of the current and of the next layout. A member has two addresses while it
-    /// moves.
+    /// The addresses of the members of the current and of the next layout. A member has two
+    /// addresses while its address is being changed.
     members: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
     /// The members' addresses as the layouts list them. Unlike `members`, this ignores the
     /// addresses that host names resolve to.
@@ -49,7 +49,7 @@ pub(crate) struct AddressBook {
     digest: Option<LayoutHash>,
 }
 
-/// The address of a node's host name.
+/// The address that a node's host name resolves to.
 #[derive(Clone, Copy, Debug)]
 struct Resolved {
     address: SocketAddr,
@@ -98,16 +98,16 @@ impl AddressBook {
         self.members.clone_from(&self.listed);
         for (node, mine) in &self.resolved {
             let Some(known) = self.members.get_mut(node) else { continue };
-            // Drop a listed address if a host name now resolves to it: one container may have taken
-            // over the address of another.
+            // Drop an address from the layout if a host name now resolves to that address. One
+            // container may have taken over the address of another.
             known.retain(|listed| self.resolved.values().all(|other| other.address != *listed));
             known.insert(mine.address);
         }
     }
 
-    /// Returns the members that have moved, with their new addresses. A member has moved if its
-    /// last message came from the address of its host name. It is left out if the layouts already
-    /// list that address and no other.
+    /// Returns the members that have a new address, with that address. A member has a new address
+    /// if its last message came from the address that its host name resolves to. A member is left
+    /// out if that is already its only address in the layouts.
     pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
         let used = self.resolved.iter().filter(|(_, it)| it.is_used == Some(true));
         used.map(|(node, it)| (*node, it.address)).filter(|(node, address)| {
@@ -115,7 +115,7 @@ impl AddressBook {
         })
     }
 
-    /// Whether a layout gives `node` this address.
+    /// Whether a known layout lists `address` for `node`.
     pub(crate) fn lists(&self, node: NodeId, address: SocketAddr) -> bool {
         self.listed.get(&node).is_some_and(|listed| listed.contains(&address))
     }
@@ -145,20 +145,21 @@ impl AddressBook {
         all
     }
 
-    /// The addresses of all members and founders. Only these may send large frames.
+    /// Returns the addresses of all current and initial members. Other addresses may not send large
+    /// frames.
     pub(crate) fn trusted(&self) -> BTreeSet<SocketAddr> {
         self.members.values().flatten().chain(self.seeds.values()).copied().collect()
     }
 
-    /// Returns the address of every member and founder, paired with the node's id.
+    /// Returns the address and id of every current or initial member.
     pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, NodeId)> {
         let members =
             self.members.iter().flat_map(|(node, all)| all.iter().map(move |at| (node, at)));
         members.chain(&self.seeds).map(|(node, at)| (*at, *node)).collect()
     }
 
-    /// Whether to pass a message to the core that claims to be from `node`. Remembers the address
-    /// of a non-member, so that it can be answered.
+    /// Whether to accept a message that claims to be from `node`, and pass it to the core. If
+    /// `node` is not a member, its address is remembered for the answer.
     pub(crate) fn believes(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> bool {
         let known = self.members.get(&node);
         if known.is_some_and(|known| known.contains(&address)) {

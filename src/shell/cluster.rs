@@ -1,4 +1,4 @@
-//! The table `[cluster]` in the files of nodes and simulations.
+//! The `[cluster]` table in the configuration files of nodes and simulations.
 
 use dynamo_protocol::config::Config;
 use dynamo_protocol::names::Problem;
@@ -8,9 +8,11 @@ use serde::{Deserialize, Serialize};
 use std::fmt::Debug;
 use std::ops::{Deref, DerefMut};
 
-/// The `[cluster]` table of a configuration file. It holds the cluster's settings, and dereferences
-/// to them. It also accepts the keys with which a scenario describes its nodes, so that users can
-/// copy the table from a scenario. Those keys must match the file's nodes.
+/// The `[cluster]` table of a configuration file. It contains the cluster's settings, and
+/// dereferences to them.
+///
+/// The table also accepts the keys that describe the nodes of a model-checking scenario, so that
+/// users can copy it from a scenario. Those keys must match the nodes that the file lists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterTable {
     #[serde(flatten)]
@@ -30,7 +32,7 @@ pub struct ClusterTable {
 }
 
 impl ClusterTable {
-    /// Checks the table against the nodes of the file.
+    /// Checks that the table agrees with `members`, the nodes that the file lists.
     pub fn check(&self, members: &[Member]) -> Result<(), BadSetting> {
         let count = members.len() as u32;
         is_true("nodes", &self.nodes.unwrap_or(count), &count)?;
@@ -45,7 +47,7 @@ impl ClusterTable {
         self.settings.check(Some(count))
     }
 
-    /// The configuration of a cluster founded by these members.
+    /// Returns the core's configuration for a cluster whose initial members are `members`.
     pub fn config(&self, members: Vec<Member>) -> anyhow::Result<Config> {
         self.check(&members)?;
         let layout = self.settings.layout(members)?;

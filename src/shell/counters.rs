@@ -1,5 +1,5 @@
-//! Named counters of events: datagrams, commits, refused messages, and the core's notes.
-//! `dynamo status` and the end of a node's log show them.
+//! Named counters of events: datagrams, commits, refused messages, and events that the protocol
+//! core reports. `dynamo status` shows the counters, and a node logs them when it stops.
 
 use crate::wire::codec::Refused;
 use dynamo_protocol::door::{Ignored, Note};

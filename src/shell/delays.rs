@@ -1,5 +1,5 @@
-//! How long the core's timers run. The core names a [`Delay`]; this file turns it into a duration,
-//! with backoff and jitter.
+//! Computes the duration of each timer. The core specifies only a kind of [`Delay`], and this
+//! module turns it into a duration, with backoff and jitter.
 
 use super::timers::Timers;
 use dynamo_protocol::door::{Delay, Timer};
@@ -17,9 +17,9 @@ pub const MAX_HANDOFF: Duration = Duration::from_secs(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Lengths {
-    /// How long a coordinator waits for the nodes that it asked. A node that forwarded a put waits
-    /// 2.5 times as long. The default is less than half of a client's timeout, so that a sloppy
-    /// quorum can ask fallbacks and still answer in time.
+    /// How long a coordinator waits for the replicas to answer. A node that forwarded a put waits
+    /// 2.5 times as long. The default is less than half of a client's timeout, so that a
+    /// coordinator can also ask fallbacks before the client gives up.
     pub request_timeout_ms: u64,
     /// How long read repair waits for the remaining replicas after the client has its answer.
     pub straggler_timeout_ms: u64,
@@ -31,8 +31,8 @@ pub struct Lengths {
     /// The average interval between two anti-entropy exchanges with the same node. Each interval is
     /// drawn at random between 50 % and 150 % of this value.
     pub exchange_ms: u64,
-    /// How long a node waits between the rounds that remove a tombstone. No message may stay in
-    /// flight for longer than this.
+    /// The time between two rounds of the protocol that removes a tombstone. That protocol is safe
+    /// only if every message arrives or is lost within this time.
     pub reap_ms: u64,
     /// How often a node gossips while the membership does not change (paper §4.8).
     pub gossip_ms: u64,
@@ -73,12 +73,12 @@ impl Default for Lengths {
     }
 }
 
-/// The delays of one node, with the state of their backoff.
+/// Computes the durations of one node's timers, and keeps the state of their backoff.
 #[derive(Debug)]
 pub struct Delays {
     lengths: Lengths,
-    /// For each owner of hints: how many times the handoff timer was set since that owner last sent
-    /// a message.
+    /// The backoff of hinted handoff. For each node, counts how often the handoff timer was set
+    /// since that node last sent a message.
     offers: BTreeMap<NodeId, u32>,
 }
 
@@ -87,7 +87,7 @@ impl Delays {
         Delays { lengths, offers: BTreeMap::new() }
     }
 
-    /// How long `timer` runs. `chance` draws a number from [0, 1).
+    /// Returns the duration of `timer`. `chance` must return a random number from [0, 1).
     pub fn of(
         &mut self,
         node: &Node,
@@ -101,8 +101,9 @@ impl Delays {
             Timer::Request(id) if node.is_forwarded(id) => {
                 ms(self.lengths.request_timeout_ms) * 5 / 2
             }
-            // Retry soon if a page of the refill is lost. A page takes many datagrams, and reads
-            // wait for a refilling node.
+            // Retry sooner while the node fetches its missing data (refills). A page of that data
+            // is easily lost, because it needs many datagrams, and reads wait until the node has
+            // finished.
             Timer::Exchange(_) if node.is_refilling() => ms(self.lengths.exchange_ms) / 8,
             _ => self.usual(timer, delay, chance()),
         }
@@ -122,7 +123,8 @@ impl Delays {
             (Delay::Straggler, _) => ms(lengths.straggler_timeout_ms),
             (Delay::Handoff, _) => ms(lengths.handoff_ms),
             (Delay::Retry, _) => ms(lengths.retry_ms),
-            // Jitter, so that nodes that were started together do not all exchange at once.
+            // Add jitter, so that nodes that started together do not all run anti-entropy at the
+            // same time.
             (Delay::Exchange, _) => ms(lengths.exchange_ms).mul_f64(0.5 + chance),
             (Delay::Reap, _) => ms(lengths.reap_ms),
             // There is no separate timer for each peer: one gossip clock serves all (`gossip.rs`).

@@ -43,7 +43,7 @@ pub trait Driver {
         Ok(())
     }
 
-    /// Whether no datagram is left to be received. See [`Shell::tick`].
+    /// Whether all datagrams that have arrived were read. See [`Shell::tick`].
     fn is_drained(&self) -> bool {
         true
     }
@@ -74,7 +74,7 @@ pub trait Driver {
         self.commit_and_send()
     }
 
-    /// Ends a batch: commits its writes, then sends the datagrams that depend on those writes.
+    /// Commits the pending writes, then sends the datagrams that depend on those writes.
     fn commit_and_send(&mut self) -> Result<(), Self::Error> {
         self.check()?;
         send_ready(self);

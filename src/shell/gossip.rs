@@ -1,8 +1,8 @@
 //! Decides when a node gossips, and with which peer (paper §4.8: each second with a random one).
 //!
-//! The core asks for gossip with every member. One clock ticks for all of them, and each tick picks
-//! one peer at random. With the adaptive pace, the interval halves at each tick while the
-//! membership changes, down to [`FASTEST`], and doubles again afterwards.
+//! The core sets a gossip timer for every member. The shell replaces these timers with one clock,
+//! and picks one random peer at each tick. With the adaptive pace, the interval halves at each tick
+//! while the membership changes, down to [`FASTEST`], and doubles again afterwards.
 
 use dynamo_protocol::ids::NodeId;
 use serde::{Deserialize, Serialize};
@@ -25,7 +25,7 @@ pub enum Pace {
 #[derive(Debug)]
 pub struct GossipClock<T> {
     pace: Pace,
-    /// The interval while nothing changes.
+    /// The interval between gossip messages while the membership does not change.
     slow: Duration,
     interval: Duration,
     next: T,
@@ -36,7 +36,8 @@ pub struct GossipClock<T> {
 }
 
 impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
-    /// A clock with the interval `slow` that ticks first at `first`.
+    /// Creates a gossip clock that ticks first at `first`. `slow` is its interval while the
+    /// membership does not change.
     pub fn new(pace: Pace, slow: Duration, first: T) -> GossipClock<T> {
         let (interval, candidates) = (slow, Vec::new());
         GossipClock { pace, slow, interval, next: first, candidates, is_stirred: false }
@@ -68,8 +69,8 @@ impl<T: Copy + Ord + Add<Duration, Output = T>> GossipClock<T> {
         }
     }
 
-    /// Returns the peer to gossip with if the clock ticks now. `draw` picks a number below its
-    /// argument. `is_changing` says whether a change of the layout is in progress.
+    /// Returns the peer to gossip with, or `None` if no gossip is due. `draw(n)` must return a
+    /// random number below `n`. `is_changing` says whether a layout change is in progress.
     pub fn tick(
         &mut self,
         now: T,
@@ -103,8 +104,8 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// The times between ticks in ms. `changing` says for each tick whether a change is in
-    /// progress.
+    /// Returns the times between gossip ticks, in ms. `changing` says for each tick whether a
+    /// layout change is in progress.
     fn waits(clock: &mut GossipClock<Duration>, start: Duration, changing: &[bool]) -> Vec<u128> {
         let mut now = start;
         let wait = |&is_changing: &bool| {

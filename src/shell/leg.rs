@@ -3,7 +3,8 @@
 
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 
-/// A leg of WARS. Messages that are neither part of a put nor of a get count as acknowledgements.
+/// The kind of a message in the WARS latency model: write, acknowledgement, read or response. A
+/// message that belongs to no put or get counts as an acknowledgement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Leg {
     /// W: a write on its way to a replica.

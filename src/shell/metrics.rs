@@ -1,4 +1,4 @@
-//! The latencies of a node's answers, and all its figures in the text format of Prometheus.
+//! Records the latencies of a node's answers, and formats all its metrics for Prometheus.
 
 use crate::counters::Counters;
 use crate::log::Usage;
@@ -51,7 +51,8 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Adds the figures of the disk, which only the driver knows.
+    /// Adds the disk's metrics. The driver supplies them, because the shell has no access to the
+    /// disk.
     #[must_use]
     pub fn with_disk(mut self, usage: Usage, free_bytes: Option<u64>) -> Metrics {
         self.gauges.extend([

@@ -1,4 +1,4 @@
-//! Replaces node ids by names in texts for people.
+//! Replaces node ids with node names in messages for users.
 
 use dynamo_protocol::membership::Membership;
 use std::fmt::Debug;

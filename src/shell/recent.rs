@@ -1,4 +1,5 @@
-//! Counts the bytes of the latest period, as a measure of what a link or a node can carry.
+//! Counts the bytes handled in the most recent period, to estimate the capacity of a link or a
+//! node.
 
 use crate::moment::Moment;
 use std::time::Duration;

@@ -31,7 +31,8 @@ impl<T: Copy + Ord> Timers<T> {
         deadline.is_some_and(|deadline| self.queue.remove(&(deadline, timer)))
     }
 
-    /// Lets `timer` fire at `deadline` if it runs and would fire later.
+    /// Moves `timer` forward to `deadline`. Does nothing if the timer is not set, or is due
+    /// earlier.
     pub fn bring_forward(&mut self, timer: Timer, deadline: T) {
         if self.deadlines.get(&timer).is_some_and(|set| *set > deadline) {
             self.set(timer, deadline);

@@ -15,12 +15,13 @@ use std::ops::{Deref, DerefMut};
 pub struct WithTrees<S> {
     store: S,
     trees: Trees,
-    /// A cache of the first tree record, cleared when that record may change. The record is read
-    /// often: a search for hints reaches it if there are no hints, and a node that is leaving the
-    /// cluster searches after each input.
+    /// Caches the first Merkle tree record. The cache is cleared when that record may change.
+    ///
+    /// This record is read often, because a search for hints ends at it if there are no hints. A
+    /// node that is leaving the cluster searches for hints after each input.
     first: OnceCell<Option<(RangeId, Path, TreeNode)>>,
-    /// Whether the core knows that the trees were lost: it has begun to rebuild them, or has
-    /// rewritten the identity record.
+    /// Whether the core has noticed that the Merkle trees were lost at the restart. It has noticed
+    /// once it begins to rebuild them, or rewrites the identity record.
     is_told: bool,
 }
 
@@ -36,8 +37,8 @@ impl<S> WithTrees<S> {
         self.first.get_or_init(|| self.trees.first()).clone().map(record)
     }
 
-    /// Returns the trees for changing the tree of `range`. Clears the cached first record if the
-    /// change may affect it.
+    /// Returns the Merkle trees, so that the caller can change the tree of `range`. Clears the
+    /// cached first record if the change may affect that record.
     fn change(&mut self, range: RangeId) -> &mut Trees {
         if !matches!(self.first.get(), Some(Some((first, ..))) if *first < range) {
             self.first.take();

@@ -2,9 +2,10 @@
 //! identify the code that wrote them.
 //!
 //! Each crate hashes its own folder and passes the result to the build scripts of the crates that
-//! depend on it. So no script looks into another crate's folder, and a published package has the
-//! same hash as a clone. To take part, a crate `dynamo-NAME` has `links = "dynamo-NAME"` in its
-//! manifest and calls [`announce`] in its build script.
+//! depend on it. No build script reads another crate's folder, which a published package would not
+//! contain. A published package therefore has the same hash as a clone of the repository. To take
+//! part, a crate `dynamo-NAME` has `links = "dynamo-NAME"` in its manifest and calls [`announce`]
+//! in its build script.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
@@ -20,7 +21,8 @@ pub fn announce() -> io::Result<()> {
     Ok(())
 }
 
-/// The hash of the direct dependency `dynamo-NAME`. It is an error if that crate announces none.
+/// Returns the source hash of the direct dependency `dynamo-NAME`. Fails if that crate's build
+/// script did not call `announce`.
 pub fn announced(name: &str) -> io::Result<String> {
     env::var(format!("DEP_DYNAMO_{}_SOURCES", name.to_uppercase()))
         .map_err(|_| io::Error::other(format!("dynamo-{name} announces no hash of its sources")))

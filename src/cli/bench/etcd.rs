@@ -5,7 +5,7 @@ use super::PREFIX;
 use super::stores::{Protocol, Request};
 use anyhow::{Result, ensure};
 
-/// The largest value. A request must fit one frame of HTTP/2.
+/// The maximum size of a value, in bytes. A whole request must fit into one HTTP/2 frame.
 pub const MAX_VALUE_BYTES: u32 = 16_000;
 
 /// The HTTP/2 flow-control window: how many bytes etcd may send before it must wait for a window

@@ -31,7 +31,8 @@ const MAX_SCAN: usize = 100;
 
 const WARM_UP_READS: usize = 16;
 
-/// The minimum extra time in which an open loop may finish operations that are behind schedule.
+/// With a fixed request rate, operations can fall behind schedule. After the benchmark's planned
+/// end, they get at least this much time to finish.
 const MIN_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args, Serialize)]
@@ -52,11 +53,11 @@ pub struct Load {
     /// Number of clients. Each sends one request at a time
     #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=4096))]
     pub clients: u16,
-    /// Operations per second, in an open loop [default: a closed loop, as fast as the store
-    /// answers]
+    /// Send this many operations per second, on a fixed schedule (an open loop) [default: as fast
+    /// as the store answers]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     pub rate: Option<u32>,
-    /// How long to measure
+    /// How long to measure, in seconds
     #[arg(long, default_value_t = 10.0)]
     pub seconds: f64,
     /// Random seed. The same seed gives the same operations on the same keys
@@ -80,8 +81,8 @@ impl Default for Tally {
 pub struct Outcome {
     pub seconds: f64,
     pub tallies: BTreeMap<Operation, Tally>,
-    /// The number of scheduled operations that were never sent, because the open loop fell too far
-    /// behind its schedule.
+    /// The number of operations that were never sent, because the clients fell too far behind the
+    /// fixed request rate.
     pub unsent: u64,
 }
 
@@ -200,8 +201,8 @@ impl Keys<'_> {
         if operation == Operation::Insert {
             return key(self.first_new + self.inserted.fetch_add(1, Relaxed));
         }
-        // In workload D the newest keys are the most popular, so the inserted keys get the first
-        // ranks. A read may pick a key whose insert is still in flight.
+        // In workload D the newest keys are the most popular, so put the inserted keys first in the
+        // order of popularity. A read may pick a key whose insert is still in flight.
         let new = if self.load.workload == Workload::D { self.inserted.load(Relaxed) } else { 0 };
         let rank = self.ranks.draw(random);
         key(if rank < new { self.first_new + new - 1 - rank } else { rank - new })

@@ -18,8 +18,8 @@ pub trait Store: Send {
     ) -> Result<()>;
 }
 
-/// The client of this project's store. It performs an update as a get followed by a put, because a
-/// put replaces only the values that were read.
+/// The benchmark's client for Dynamo. An update is a get followed by a put, because a put replaces
+/// only the values that were read.
 pub struct Dynamo {
     pub client: Client,
     pub bulk: Option<Bulk>,

@@ -58,7 +58,7 @@ impl Workload {
 #[serde(rename_all = "kebab-case")]
 pub enum Distribution {
     Uniform,
-    /// 80 % of the requests for 20 % of the keys
+    /// 80 % of the requests go to 20 % of the keys
     Hotspot,
     /// Zipf's law with exponent 0.99
     Zipfian,

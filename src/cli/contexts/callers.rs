@@ -38,9 +38,9 @@ pub(super) fn callers() -> Vec<Process> {
     callers
 }
 
-/// Returns the nearest ancestors in `callers` that belong to one script or shell. These are the
-/// leading entries whose command line equals that of `callers[0]`, because a subshell has the same
-/// command line as its shell.
+/// Returns the processes at the start of `callers` that belong to the calling script or shell,
+/// including its subshells. A subshell is recognised because it has the same command line as its
+/// shell.
 pub(super) fn script(callers: &[Process]) -> &[Process] {
     let program = |process: &Process| fs::read(format!("/proc/{}/cmdline", process.id)).ok();
     let nearest = callers.first().and_then(program);
@@ -48,8 +48,8 @@ pub(super) fn script(callers: &[Process]) -> &[Process] {
     &callers[..same]
 }
 
-/// Returns the current process. It can own a saved context just as its ancestors can, because a
-/// shell or script may have replaced itself with this command (`exec`).
+/// Returns the current process. A saved context may belong to this process, because the shell or
+/// script that read the key may have replaced itself with this command (`exec`).
 pub(super) fn myself() -> Process {
     let id = std::process::id();
     Process { id, started: Stat::of(id).map_or(0, |stat| stat.started) }
@@ -77,8 +77,9 @@ impl Process {
         format!("{}-{}", self.id, self.started)
     }
 
-    /// Parses a [`Process::name`]. `None` if the text is not such a name, or if there is no way to
-    /// find out whether the process runs.
+    /// Parses a [`Process::name`]. Returns `None` if the text is not such a name. Also returns
+    /// `None` if the start time is 0, because it is then impossible to tell whether the process
+    /// still runs.
     pub(super) fn named(name: &str) -> Option<Process> {
         let (id, started) = name.split_once('-')?;
         let process = Process { id: id.parse().ok()?, started: started.parse().ok()? };

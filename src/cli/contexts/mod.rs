@@ -1,4 +1,4 @@
-//! Keeps the context of a key from `dynamo get` to the next `dynamo put`.
+//! Saves the context that `dynamo get` returns, for the next `dynamo put` of the same key.
 //!
 //! A put may replace only the values that its own shell or script has read. A context therefore
 //! belongs to the program that ran the get. When that program exits, its parent inherits the
@@ -102,8 +102,8 @@ impl Contexts {
         self.file.is_some()
     }
 
-    /// Whether the contexts belong to the calling shell or script, and not to a file that the user
-    /// named.
+    /// Whether contexts are saved for the calling shell or script. False if the user specified a
+    /// context file.
     pub fn are_of_callers(&self) -> bool {
         !self.callers.is_empty()
     }
@@ -146,15 +146,16 @@ impl Contexts {
         [&[myself()], script(&self.callers)].concat()
     }
 
-    /// Returns every folder that may hold this terminal's contexts: one for each ancestor process.
-    /// A get names its folder after the oldest ancestor that it can see, and an earlier get may
-    /// have seen more or fewer ancestors than this command.
+    /// Returns every folder that may contain this terminal's saved contexts: one for each ancestor
+    /// process. A get names its folder after the oldest ancestor that it can see. That ancestor may
+    /// not be the oldest one that this command can see.
     fn folders(&self) -> Vec<PathBuf> {
         let callers = [&[myself()], &self.callers[..]].concat();
         callers.iter().filter_map(|terminal| self.folder(*terminal)).collect()
     }
 
-    /// The folder of the key's contexts in the terminal whose first process is `terminal`.
+    /// Returns the folder in which a terminal saves this key's contexts. `terminal` is the first
+    /// process of that terminal.
     fn folder(&self, terminal: Process) -> Option<PathBuf> {
         let key = blake3::hash(format!("{}\n{}", self.nodes, self.key).as_bytes()).to_hex();
         let terminal = format!("{}-{}", machine(), terminal.name());
@@ -249,7 +250,7 @@ impl ContextFile {
     }
 }
 
-/// The contexts in a folder, the latest first.
+/// Reads the saved contexts in `folder`, newest first.
 fn readings(folder: &Path) -> Vec<(PathBuf, ContextFile)> {
     let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let read = |file: PathBuf| {

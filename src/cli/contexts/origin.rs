@@ -1,8 +1,8 @@
-//! The cluster that a context was read from.
+//! Identifies the cluster from which a saved context was read.
 //!
-//! A cluster that is created again from the same configuration files has the same founding hash,
-//! and its version counters restart at 1. An old context could then replace values that the user
-//! has never read. To detect this, a saved context also records the random id that each node's
+//! A cluster that is created again from the same configuration files has the same configuration
+//! hash, and its version counters restart at 1. An old context could then replace values that the
+//! user has never read. To detect this, a saved context also records the random id that each node's
 //! store got when it was created.
 
 use dynamo_node::wire::status::Status;
@@ -38,15 +38,15 @@ impl Origin {
         self.cluster == other.cluster && (has_no_stores || self.kept_stores(other).any(|is| is))
     }
 
-    /// Returns whether `self` and `other` are known to be different clusters: their hashes differ,
-    /// or all comparable store ids differ. One matching store id is enough to show the same
-    /// cluster, because the other nodes may have lost their disks.
+    /// Returns whether `self` and `other` are known to be different clusters. They are if their
+    /// hashes differ, or if every node that both list has a different store id. One different store
+    /// id proves nothing, because that node may have lost its disk.
     pub(crate) fn is_other(&self, other: &Origin) -> bool {
         let is_compared = self.cluster != other.cluster || self.kept_stores(other).next().is_some();
         self.is_known() && other.is_known() && is_compared && !self.is_same(other)
     }
 
-    /// For each node in both origins, whether its store id is the same.
+    /// For each node that both `self` and `other` list, returns whether its store id is the same.
     fn kept_stores(&self, other: &Origin) -> impl Iterator<Item = bool> {
         self.stores.iter().filter_map(|(node, id)| Some(other.stores.get(node)? == id))
     }

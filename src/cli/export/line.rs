@@ -60,7 +60,7 @@ pub(super) struct Entry {
     context: Option<Vec<u8>>,
 }
 
-/// The fields of all kinds of lines.
+/// The JSON fields that any line of an export can have.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Fields {
@@ -165,9 +165,9 @@ impl Entry {
         Ok(Some(object))
     }
 
-    /// Builds an object for a line without a `context`. Each value becomes a blind put by an actor
-    /// whose id is a hash of the key and the value. Importing the line again therefore creates the
-    /// same versions, and adds no siblings.
+    /// Builds an object for a line without a `context`. Each value gets a new version that replaces
+    /// nothing. The version's id is derived from a hash of the key and the value. Importing the
+    /// line again therefore creates the same versions, and adds no siblings.
     fn with_new_versions(&self, versioning: Versioning) -> Result<Object> {
         let (count, empty) = (self.values.len(), versioning.empty_object());
         let most = if versioning == Versioning::LastWriterWins { 1 } else { MAX_SIBLINGS };

@@ -63,8 +63,8 @@ impl Export {
             }
             length += text.length as u64;
         }
-        // Check that the cluster holds the last exported object. The cluster's name is not enough:
-        // a cluster that is created again from the same files has the same name.
+        // Check that the cluster still stores the last exported object, to make sure that it is the
+        // same cluster. A cluster that is re-created from the same files would have the same name.
         if let Some((key, object)) = last {
             let now = cluster.scan(&Span { count: 1, ..Span::of(key.clone()) })?;
             let is_held = now.objects.get(&key).is_some_and(|now| now.includes(&object));

@@ -7,7 +7,8 @@ use dynamo_node::wire::codec::MAX_PEER_FRAME_BYTES;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use std::io::{BufRead, Read as _};
 
-/// The longest line: the largest object that nodes can send, with room for escapes.
+/// The maximum length of a line, in bytes. It is enough for the largest object that nodes can send,
+/// even with JSON escapes.
 const MAX_LINE_BYTES: usize = 256 << 20;
 
 /// The number of bytes read at a time. A line shorter than this skips the size checks.
@@ -19,7 +20,8 @@ const MAX_STRING: usize = 2 * MAX_VALUE_BYTES;
 /// The maximum number of characters in all strings of one line together.
 const MAX_STRINGS: usize = MAX_PEER_FRAME_BYTES / 2 * 3;
 
-/// The limit on the bytes outside of strings, not counting white space.
+/// The maximum number of bytes of a line that are outside of JSON strings. White space does not
+/// count.
 const MAX_STRUCTURE: usize = 1 << 20;
 
 /// A line that is not parsed yet.
@@ -71,7 +73,8 @@ impl Text {
     }
 }
 
-/// The sizes of the parts of a JSON text. An escape counts as one character.
+/// The sizes of the strings and of the other parts of a JSON text. An escape sequence counts as one
+/// character.
 #[derive(Default)]
 struct Size {
     /// The length of the current string so far; `None` outside of a string.

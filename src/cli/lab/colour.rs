@@ -1,4 +1,5 @@
-//! Colours verdicts, faults and changed copies on a terminal. `NO_COLOR` turns colours off.
+//! Prints verdicts, faults and changed replicas in colour on a terminal. `NO_COLOR` turns colours
+//! off.
 
 use super::say;
 use anstream::{AutoStream, ColorChoice};

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 
 const SOFTWARE_FAILURE: u8 = 101;
 
-/// Interval between polls of the server thread and of Ctrl-C.
+/// How often the command checks whether the server thread has exited or Ctrl-C was pressed.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// Walk through the states of a scenario in a web browser.
@@ -37,8 +37,8 @@ Examples:
   dynamo explore hint-handoff-off --property converges --port 0
   dynamo explore --n 3 --r 1 --w 1")]
 pub(crate) struct ExploreArgs {
-    /// What to explore: the name of a scenario in the default suite, a scenario file, a trace file
-    /// (.json), or the id of a museum bug
+    /// The run or scenario to explore: the name of a built-in scenario, a scenario file, a trace
+    /// file (.json), or the id of a museum bug
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     scenario: Option<PathBuf>,
 
@@ -49,7 +49,8 @@ pub(crate) struct ExploreArgs {
     search: Search,
 
     /// Time limit for the check. Properties that are undecided by then are inconclusive. A second
-    /// search, for example runs of the scenario's mechanisms, has the same limit
+    /// search, which looks for examples of the scenario's required protocol events, has the same
+    /// limit
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20s")]
     timeout: Duration,
 
@@ -154,7 +155,7 @@ impl Results {
 /// because `listener` queues requests that arrive before the server runs.
 fn serve<M: Encodes>(explorer: Explorer<M>, listener: TcpListener) -> anyhow::Result<ExitCode> {
     let print = std::panic::take_hook();
-    // A panic in one of the checker's threads ends the command, too.
+    // Exit the whole program if one of the checker's threads panics.
     std::panic::set_hook(Box::new(move |info| {
         print(info);
         eprintln!("error: the Explorer has stopped: see the panic above");

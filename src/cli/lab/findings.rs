@@ -1,5 +1,5 @@
-//! Runs long work in pieces. Each result is printed as soon as it is known, and saved for
-//! `--resume`.
+//! Runs a long job as a series of tasks. Each task's result is printed as soon as it is known, and
+//! saved for `--resume`.
 
 use super::check::progress::Meters;
 use super::{is_interrupted, say};

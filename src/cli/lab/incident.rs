@@ -20,11 +20,12 @@ const MAX_TIME: Duration = Duration::from_secs(120);
 /// The maximum number of faults of one kind in a searched scenario.
 const MAX_FAULTS: u64 = 8;
 
-/// The state limit of each scenario. At the limit, the search moves to the next scenario.
+/// The maximum number of states to explore in one scenario. After that, the search tries the next
+/// scenario.
 const MAX_STATES: u64 = 300_000;
 
-/// Shrinks a real cluster of `nodes` nodes to a model cluster. The model keeps only the nodes that
-/// may store a single key.
+/// Returns a small model of a real cluster of `nodes` nodes. The model has one key, and omits the
+/// nodes that can never store that key.
 pub(super) fn small(nodes: u32, settings: Settings) -> Cluster {
     let nodes = nodes.min(MAX_NODES.into()) as u8;
     without_bystanders(Cluster { nodes, settings, policy: Policy::default() })

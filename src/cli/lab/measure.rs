@@ -13,7 +13,7 @@ use indicatif::ProgressBar;
 use serde_json::{Value, json};
 use std::process::ExitCode;
 
-/// Number of PBS trials.
+/// The number of random trials for the predicted staleness (PBS).
 const SAMPLES: u64 = 1_000_000;
 
 /// A statistic of a latency histogram, with its name.
@@ -92,7 +92,8 @@ fn measured<'a>(
     all.filter(|(_, probe, _)| probe.gets > 0)
 }
 
-/// The measured latencies, each with the estimate of PBS if there is one.
+/// Returns the measured latencies of puts, gets and pings. Puts and gets are paired with the
+/// latencies that the PBS model predicts.
 fn latencies<'a>(
     report: &'a Report,
     expected: &'a Outcome,

@@ -5,8 +5,8 @@ use dynamo_node::config::NodeConfig;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::Member;
 
-/// Returns the members in `config`: the founding nodes, followed by the joining node if there is
-/// one.
+/// Returns the members in `config`: the cluster's initial nodes, followed by the joining node if
+/// there is one.
 pub(super) fn of(config: &NodeConfig) -> Vec<Member> {
     let mut members: Vec<Member> = config.nodes.iter().map(|it| it.member(NodeId(it.id))).collect();
     if let Some(joiner) = &config.joiner {

@@ -107,7 +107,8 @@ fn judged(is_wrong: bool, is_whole: bool) -> ExitCode {
     }
 }
 
-/// Returns search limits that stop the search at Ctrl-C or at the default memory limit.
+/// Returns limits that stop a search when the user presses Ctrl-C, or when it reaches the default
+/// memory limit.
 fn interruptible() -> Limits {
     let process = ProcessMemory::by_default();
     Limits { stop: Some(&INTERRUPTED), process, ..Limits::default() }

@@ -16,14 +16,14 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// In a clone of the repository, exhibits are read from this folder. Elsewhere the built-in copies
-/// are used.
+/// In a clone of the repository, the museum's bug scenarios are read from this folder. Elsewhere
+/// the built-in copies are used.
 const FOLDER: &str = "models/museum";
 
 /// Show known bugs of stores like Dynamo, and that this protocol does not have them.
 ///
-/// Each exhibit is a small scenario with one wrong design decision. The check shows that a property
-/// is violated with that decision, and holds without it.
+/// Each bug is shown in a small scenario with one wrong design decision. The check shows that a
+/// property is violated with that decision, and holds without it.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every bug shows and the protocol does not have it, 1 one differs, 2 inconclusive (a limit \
@@ -43,7 +43,7 @@ pub(crate) struct MuseumArgs {
     /// Print the scenario of one bug as a file, and check nothing
     #[arg(long, conflicts_with_all = ["json", "markdown", "resume", "trace"])]
     print: bool,
-    /// Stop the search of an exhibit after this time, as in 30s, 5m or 1h
+    /// Stop the search for one bug after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
     #[command(flatten)]
@@ -104,8 +104,8 @@ fn story(record: &Record) -> String {
     format!("{}\n  {why}\n", record.title)
 }
 
-/// Returns the result of each museum exhibit in `asked`. A result comes from the file `resume` if
-/// it is saved there, and otherwise from a search. Calls `each` as soon as a result is known.
+/// Returns the result of each museum bug in `asked`. A result comes from the file `resume` if it is
+/// saved there, and otherwise from a search. Calls `each` as soon as a result is known.
 pub(super) fn gather(
     asked: &Museum,
     limits: Limits,
@@ -138,7 +138,7 @@ fn place(bug: &str) -> Option<usize> {
     CATALOGUE.iter().position(|(id, _)| *id == bug)
 }
 
-/// The exhibits of these bugs; all exhibits if `bugs` is empty.
+/// Returns the museum's entries for `bugs`, or all entries if `bugs` is empty.
 pub(super) fn asked(bugs: &[String]) -> anyhow::Result<Museum> {
     let mut museum = match Path::new(FOLDER).is_dir() {
         true => Museum::load(FOLDER)?,

@@ -31,10 +31,10 @@ pub(crate) struct ProveArgs {
     /// The solver [default: the first one that is installed]
     #[arg(long)]
     solver: Option<SolverName>,
-    /// Give up on one obligation after this time, as in 30s or 5m
+    /// Give up on one proof obligation (a query to the solver) after this time, as in 30s or 5m
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "1m")]
     timeout: Duration,
-    /// Write each obligation to an SMT-LIB file in this folder, and prove nothing
+    /// Write each proof obligation to an SMT-LIB file in this folder, and do not run the solver
     #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "json"])]
     emit: Option<PathBuf>,
     /// Print the built-in model, and prove nothing

@@ -51,11 +51,11 @@ pub(crate) struct ReportArgs {
 enum PartName {
     /// Known bugs of stores like Dynamo
     Museum,
-    /// Verdicts on the scenarios
+    /// The verdicts of all scenarios
     Suite,
-    /// How often the suite takes each kind of action
+    /// How often each kind of action occurs in the scenarios
     Coverage,
-    /// The scenarios as Stateright actors, compared with the cluster model
+    /// A comparison of Stateright's actor model with this project's cluster model
     Actors,
     /// The figures of earlier papers and reports, reproduced by simulation
     Seeds,
@@ -78,7 +78,7 @@ pub(crate) fn run(args: ReportArgs) -> anyhow::Result<ExitCode> {
 }
 
 /// Runs the report parts that need the model checker, and writes their files, unless Ctrl-C comes
-/// first. Returns false if a limit stopped a search of the suite or the museum.
+/// first. Returns false if a limit stopped the search of a scenario or of a museum bug.
 fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     let started = Instant::now();
     let limits = Limits { states: args.max_states, time: args.timeout, ..interruptible() };

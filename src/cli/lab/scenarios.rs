@@ -1,5 +1,5 @@
-//! Finds the scenarios that the command line names. The default suite is part of the program; in a
-//! clone of the repository, the files on disk are used instead.
+//! Finds the scenarios that the command line names. The default scenarios are built into the
+//! program. In a clone of the repository, they are read from disk instead.
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dynamo_lab::report::suite::FOLDER;
@@ -9,8 +9,8 @@ use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};
 
 /// Resolves `name` to scenario files, which [`load`] can read. `name` is a file, a folder, or the
-/// name of a scenario or topic in the default suite. If a scenario and a topic have the same name,
-/// the topic wins, and `TOPIC/NAME` selects the scenario.
+/// name of a default scenario or topic (a folder of scenarios). A name that fits both selects the
+/// topic. Use `TOPIC/NAME` to select the scenario.
 pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let files = match name.exists() {
         true => Scenario::files(name)?,
@@ -20,8 +20,8 @@ pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Resolves `name` to exactly one scenario file. Unlike in [`files`], a scenario wins over a topic
-/// with the same name.
+/// Resolves `name` to exactly one scenario file. A name that fits both a scenario and a folder of
+/// scenarios selects the scenario, unlike in [`files`].
 pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     let files = files(name)?;
     let is_named = |file: &&PathBuf| name.as_os_str().eq_ignore_ascii_case(Scenario::name_of(file));
@@ -39,7 +39,7 @@ pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// The topics of the suite with their scenarios and their titles.
+/// Formats a list of the default scenarios with their titles, grouped by topic.
 pub(super) fn list() -> anyhow::Result<String> {
     let suite = in_suite(Path::new(FOLDER))?;
     let mut text = String::new();
@@ -78,7 +78,7 @@ fn in_suite(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
         return Ok(vec![file.clone()]);
     }
     let called = name.display();
-    // Only a plain word can be the name of a scenario or topic.
+    // The name of a built-in scenario or topic contains no `/` and no `.`.
     let word = name.to_str().filter(|name| !name.contains(['/', '.']));
     let word = word.with_context(|| format!("there is no file {called}"))?;
     let word = word.to_lowercase();

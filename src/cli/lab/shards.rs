@@ -1,5 +1,5 @@
-//! Splits work for an array job: `--shard` selects a share of the scenarios or configurations, and
-//! `dynamo merge` combines the results.
+//! Splits work among several machines: `--shard` selects a share of the scenarios or
+//! configurations, and `dynamo merge` combines the results.
 //!
 //! With `--shard`, each output line of `dynamo check --json` and `dynamo promises --json` records
 //! its position in the whole job. `dynamo merge` can therefore report missing results, and reject
@@ -47,8 +47,10 @@ pub(super) struct Part {
 }
 
 /// Returns the items that belong to `shard` (every n-th item), each with its position in the whole
-/// job. Without a shard, returns all items without positions. The text that `name` returns must
-/// include everything that an item's result depends on, because it identifies the job.
+/// job. Without a shard, returns all items without positions.
+///
+/// The job is identified by the texts that `name` returns. Each text must include everything that
+/// the item's result depends on.
 pub(super) fn share<T>(
     all: Vec<T>,
     shard: Option<Shard>,

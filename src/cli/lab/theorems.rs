@@ -28,21 +28,23 @@ Examples:
   dynamo theorems 322-strict-off 322-sloppy-off --resume theorems.jsonl
   dynamo theorems 322-sloppy-off --trace regular")]
 pub(crate) struct TheoremsArgs {
-    /// Configurations, as in 322-sloppy-async [default: the lecture's five (N,R,W), strict and
-    /// sloppy, with each kind of read repair]
+    /// The configurations to check, such as 322-sloppy-async (N=3, R=2, W=2, the kind of quorum,
+    /// the kind of read repair) [default: the lecture's five (N,R,W), strict and sloppy, with each
+    /// kind of read repair]
     #[arg(value_name = "NRW-QUORUM-REPAIR")]
     configurations: Vec<Configuration>,
     /// The maximum number of faults in one run, counting all kinds together
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
-    /// Stop one search after this time, as in 30s, 5m or 1h; results with fewer faults are kept
+    /// Stop one search after this time, as in 30s, 5m or 1h. The results already found for fewer
+    /// faults are kept
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
-    /// Number of gets in a scenario. With 3 the search takes ten times as long, but finds every
-    /// minimal set of faults that breaks a read with sloppy quorums
+    /// Number of gets in each scenario. With 3, the search takes ten times as long. It then also
+    /// finds every minimal set of faults that breaks a read under sloppy quorums
     #[arg(long, value_name = "2|3", default_value_t = Gets::Two)]
     gets: Gets,
-    /// Search an abstraction of each large scenario. `off` takes longer, but always finds the
+    /// Search a simplified model of each large scenario. `off` takes longer, but always finds the
     /// shortest counterexamples
     #[arg(long, value_name = "on|off", default_value_t = Switch::On)]
     reductions: Switch,

@@ -164,7 +164,8 @@ fn incident_of(options: &Options, report: &Report) -> Incident {
     let operations = Op::ALL.iter().map(|op| (*op, true)).collect::<Vec<_>>();
     let outages = options.outages();
     let count = |kind| outages.iter().filter(|outage| outage.kind == kind).count() as u64;
-    // Message faults are not counted, so treat any fault with a probability above 0 as unlimited.
+    // The run does not count lost and duplicated messages. If such a fault can happen at all, allow
+    // any number of them.
     let often = |chance: f64| if chance > 0.0 { u64::MAX } else { 0 };
     let faults = [
         (Fault::Crash, count(Kind::Kill)),

@@ -1,5 +1,5 @@
-//! `dynamo trace`: the shortest counterexample of a property, or the shortest run to a mechanism,
-//! in the format of your choice.
+//! `dynamo trace`: prints the shortest counterexample to a property, or the shortest run that
+//! reaches a given protocol event (*mechanism*).
 
 use super::check::Encoding;
 use super::check::progress::Meters;
@@ -23,9 +23,9 @@ use std::process::ExitCode;
 /// and which property becomes false. In a large scenario a shorter run may exist, and the command
 /// says so.
 ///
-/// If no property is refuted, the command says so, and shows a run that succeeds: the shortest run
-/// that uses the mechanisms in the scenario's `reaches` list. With --property it shows
-/// counterexamples only.
+/// A mechanism is a protocol event, such as the delivery of a hint. If no property is refuted, the
+/// command shows the shortest run that uses the mechanisms in the scenario's `reaches` list. With
+/// --property it shows nothing but counterexamples.
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the property holds, or no run \
@@ -38,7 +38,7 @@ Examples:
   dynamo trace hint --save hint.json            # a run that succeeds, for `dynamo replay hint.json`
   dynamo trace hint.json --from 3 --faults 1    # what can still go wrong there?")]
 pub(crate) struct TraceArgs {
-    /// A scenario of the default suite by its name, a scenario file, or a trace file
+    /// The name of a built-in scenario, a scenario file, or a trace file
     #[arg(value_name = "SCENARIO")]
     scenario: PathBuf,
     /// Replay the trace file up to this step, and show the shortest continuation that violates a
@@ -52,17 +52,17 @@ pub(crate) struct TraceArgs {
     /// or else the first that the search refutes]
     #[arg(long, value_name = "PROPERTY")]
     property: Option<Property>,
-    /// Show the shortest run that reaches these mechanisms, such as hint-delivered, and look for no
-    /// counterexample
+    /// Show the shortest run that reaches these protocol events, such as hint-delivered, instead of
+    /// a counterexample
     #[arg(long, value_name = "MECHANISM,...", value_delimiter = ',', conflicts_with_all = ["property", "from"])]
     reaches: Vec<Mechanism>,
-    /// The encoding of the model. The actor encoding is searched by Stateright's checker
+    /// How the cluster is modelled. The actor model is searched by Stateright's checker
     #[arg(long, value_enum, default_value_t, conflicts_with = "from")]
     encoding: Encoding,
     /// The output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
-    /// Save the run as a file for `dynamo replay`, too
+    /// Also save the run in this file, for `dynamo replay`
     #[arg(long, value_name = "FILE")]
     save: Option<PathBuf>,
     /// Write to this file instead of standard output
@@ -130,8 +130,9 @@ impl TraceArgs {
         })?)
     }
 
-    /// Searches for the shortest run that reaches all of the scenario's required mechanisms. If it
-    /// finds none, tries each mechanism alone, and returns the first run that it finds.
+    /// Searches for the shortest run that reaches all protocol events (mechanisms) that the
+    /// scenario requires. If there is none, tries each event alone, and returns the first run that
+    /// it finds.
     fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
         let all = listed(&scenario.reaches);
         eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");
@@ -142,8 +143,8 @@ impl TraceArgs {
             }
             eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
             match self.example(scenario, &[mechanism])? {
-                // No run reaches this mechanism. Do not overwrite `found`, so that an earlier
-                // inconclusive result stays inconclusive.
+                // No run reaches this protocol event. Keep the value of `found`, because an earlier
+                // search may have been inconclusive.
                 Found::Holds => {}
                 other => found = other,
             }

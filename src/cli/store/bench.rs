@@ -44,7 +44,7 @@ pub(crate) struct BenchArgs {
     /// Measure the Redis server or `dynamo resp` gateway at this address
     #[arg(long, value_name = "ADDR", value_parser = resolve, conflicts_with = "etcd")]
     redis: Option<SocketAddr>,
-    /// Replicas of Redis that each write waits for
+    /// Number of Redis replicas that each write waits for
     #[arg(long, value_name = "COUNT", default_value_t = 0, requires = "redis")]
     wait: u8,
     /// Measure the etcd at these addresses

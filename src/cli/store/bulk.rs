@@ -27,7 +27,7 @@ Examples:
   dynamo keys
   dynamo keys --prefix cart: | wc -l")]
 pub(crate) struct KeysArgs {
-    /// Only keys that begin with this
+    /// List only the keys that begin with this prefix
     #[arg(long, default_value = "", hide_default_value = true)]
     prefix: String,
     /// Print one JSON object for each key
@@ -55,7 +55,7 @@ Examples:
 pub(crate) struct ExportArgs {
     /// A new file; `-` is standard output
     file: PathBuf,
-    /// Only keys that begin with this
+    /// Export only the keys that begin with this prefix
     #[arg(long, default_value = "", hide_default_value = true)]
     prefix: String,
     /// Continue an interrupted export in the same file

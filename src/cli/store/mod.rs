@@ -1,5 +1,5 @@
-//! The subcommands that every build has, including production builds. They run nodes and send
-//! requests to them.
+//! The subcommands that run nodes or send requests to them. Every build has these, including
+//! production builds.
 
 pub(super) mod admin;
 pub(super) mod bench;
@@ -26,9 +26,9 @@ fn percent(share: f64) -> String {
     format!("{:.2} %", 100.0 * share)
 }
 
-/// Describes the cluster's guarantees, and names the command that explains them. `founding` holds
-/// the settings in the configuration `file`. `now` holds the current N, R and W, which override
-/// them.
+/// Describes the cluster's guarantees, and names the command that explains them. `founding`
+/// contains the settings from the configuration `file`. `now` contains the current N, R and W,
+/// which override those settings.
 fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) -> String {
     let flags = match now == Replication::of(founding) {
         true => String::new(),

@@ -1,4 +1,5 @@
-//! The difference between two layouts: members that change, and ranges that move. No I/O.
+//! Computes the difference between two layouts: the members that change, and the ranges that move.
+//! Does no I/O.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, Position, PreferenceList, Ring};

@@ -20,10 +20,10 @@ use std::process::ExitCode;
 
 /// Write a key.
 ///
-/// The value is stored byte for byte. A put replaces only values that were read before it: by
-/// --replace, or by an earlier `dynamo get` in this shell or script. A concurrent write stays as a
-/// sibling. Without a read the put is blind: it replaces nothing, and its value becomes a sibling
-/// of the current ones.
+/// The value is stored byte for byte. A put replaces the values that were read before it, and no
+/// others. That read is done by --replace, or by an earlier `dynamo get` in this shell or script. A
+/// concurrent write stays as a sibling. Without a read the put is blind: it replaces nothing, and
+/// its value becomes a sibling of the current ones.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
@@ -52,9 +52,9 @@ pub(crate) struct PutArgs {
 
 /// Delete a key.
 ///
-/// A delete removes only values that were read before it: by --replace, or by an earlier
-/// `dynamo get` in this shell or script. Without a read the delete is blind: it removes nothing,
-/// prints a warning, and exits with 0.
+/// A delete removes the values that were read before it, and no others. That read is done by
+/// --replace, or by an earlier `dynamo get` in this shell or script. Without a read the delete is
+/// blind: it removes nothing, prints a warning, and exits with 0.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
@@ -115,8 +115,9 @@ fn write(
     };
     match (&written, &loaded) {
         (Ok(_), Some(used)) => contexts.clear(used),
-        // After `--replace`, delete any context that an earlier get saved. Its values are already
-        // replaced, and keeping it would suppress the warning for the next blind write.
+        // After `--replace`, delete any context that an earlier get saved, because its values are
+        // replaced now. If it stayed, the next put would use it, and would not warn that it
+        // replaces nothing.
         (Ok(_), None) if replace => contexts.forget(),
         _ => {}
     }
@@ -133,8 +134,8 @@ fn write(
 fn load(connect: &ConnectArgs, contexts: &Contexts, key: &str) -> Result<Option<Loaded>> {
     Ok(contexts.load()?.filter(|loaded| {
         let read = loaded.origin();
-        // Keep the context unless the nodes show that it is from a different cluster. If no node
-        // answers, the put itself reports that.
+        // Use the saved context unless the nodes' answers show that it comes from a different
+        // cluster. If no node answers, the put will fail and report that.
         let is_same =
             !read.is_known() || !read.is_other(&connect.origin(|here| read.is_same(here)));
         if !is_same {
@@ -146,7 +147,7 @@ fn load(connect: &ConnectArgs, contexts: &Contexts, key: &str) -> Result<Option<
     }))
 }
 
-/// Reads the key, and returns the context that covers all its siblings.
+/// Reads the key, and returns a context with which a put replaces all current siblings.
 fn read_context(client: &mut Client, key: &Key) -> Result<versions::Context> {
     match client.get(key)? {
         client::Read::Found { context, .. } | client::Read::NotFound { context, .. } => Ok(context),

@@ -1,4 +1,4 @@
-//! The replicas that answered a request, as text and as JSON.
+//! Formats the list of replicas that answered a request, as text and as JSON.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Replicas;

@@ -54,7 +54,8 @@ pub(crate) fn run(args: SecretsArgs) -> Result<ExitCode> {
         Ok(live.iter().map(Secret::line).collect::<String>())
     };
     let of_clients = lines(Role::Client)?;
-    // Write the members' file last: until it is written, the command can safely be repeated.
+    // Write the members' file last. If the command is interrupted before that, it can safely be run
+    // again.
     for (file, text) in [(&client, &of_clients), (&member, &(lines(Role::Member)? + &of_clients))] {
         replace(&args.folder, file, text)
             .with_context(|| format!("cannot write {}", file.display()))?;

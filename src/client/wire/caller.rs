@@ -39,7 +39,7 @@ impl Caller {
         Ok(Caller { can_open: true, ..Caller::bind((local_for(node), 0).into())? })
     }
 
-    /// Opens a socket with this address; port 0 stands for any free one.
+    /// Opens a socket that is bound to `address`. Port 0 selects any free port.
     pub fn bind(address: SocketAddr) -> Result<Caller> {
         let mut caller = Caller {
             endpoint: Endpoint::new(rand::random(), QUEUE_BYTES),
@@ -87,7 +87,8 @@ impl Caller {
         self.sockets[0].1.udp.local_addr()
     }
 
-    /// Sends a request. Returns the answer and the node's view, or `None` if none arrives in time.
+    /// Sends a request. Returns the answer and the layouts that the node uses, or `None` on
+    /// timeout.
     pub fn ask(
         &mut self,
         node: SocketAddr,
@@ -159,8 +160,8 @@ impl Caller {
         Ok(())
     }
 
-    /// Queues a frame. The next time [`Caller::receive`] has to wait, it sends all queued frames
-    /// for a node in one batch. This lets one caller serve many sessions.
+    /// Queues a frame. The queued frames are sent together when [`Caller::receive`] next has to
+    /// wait. One `Caller` can thus send the requests of many sessions at the same time.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         match self.endpoint.queue(node, frame, self.started.elapsed()) {
             None => Ok(()),
@@ -169,7 +170,7 @@ impl Caller {
         }
     }
 
-    /// Waits for a frame from `node` that `wanted` accepts.
+    /// Waits until `node` sends a frame that the callback `wanted` accepts.
     fn wait<T>(
         &mut self,
         node: SocketAddr,
@@ -185,8 +186,8 @@ impl Caller {
                         return Ok(Some(found));
                     }
                 }
-                // Part of the time was spent on the encryption handshake, so extend the deadline
-                // once.
+                // The encryption handshake used up part of the timeout, so extend the deadline one
+                // time.
                 None if !was_open && is_open(self) => {
                     (deadline, was_open) = (deadline + timeout, true)
                 }
@@ -208,8 +209,8 @@ impl Caller {
                 let datagram = &self.sockets[place].1.buffer[..length];
                 let frames = self.endpoint.receive(from, datagram, now);
                 self.frames.extend(frames.into_iter().map(|frame| (from, frame)));
-                // Send acknowledgements now. The program may exit as soon as it has this frame, and
-                // the sender would then never get them.
+                // Acknowledge the frame before returning it. The program may exit right after it
+                // has the frame, and the sender would then never get the acknowledgement.
                 if !self.frames.is_empty() && self.endpoint.owes_acknowledgements() {
                     self.flush();
                 }

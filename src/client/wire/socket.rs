@@ -10,8 +10,8 @@ use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr};
 
-/// The socket buffer size to request from the kernel. It holds a few of the largest objects,
-/// because an object's datagrams arrive in a burst.
+/// The socket buffer size to request from the kernel. It is enough for a few of the largest
+/// objects, because an object's datagrams arrive in a burst.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct Socket {
 }
 
 pub enum Received {
-    /// The sender, and the length of the datagram in [`Socket::buffer`].
+    /// A datagram has arrived. The fields are its sender, and its length in [`Socket::buffer`].
     From(SocketAddr, usize),
     /// There is nothing to handle. Either fault injection has held the datagram back, or the kernel
     /// reported that an earlier outgoing datagram was rejected.

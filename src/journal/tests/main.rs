@@ -43,7 +43,7 @@ impl Store for Disk {
     }
 }
 
-/// A recorded node, alone in its cluster, with the effects of all inputs.
+/// A one-node cluster that writes a journal. It also collects the effects of all inputs.
 struct Host {
     node: Node<Recorder<Disk>>,
     effects: Vec<Effects>,
@@ -116,7 +116,8 @@ fn events(folder: &Path) -> Vec<Event> {
     Run::new(files.iter().map(|path| (path.display().to_string(), read(path)))).collect()
 }
 
-/// The effects of all steps; fails if there is anything but steps.
+/// Replays the journal in `folder`, and returns the effects of all steps. Fails if the replay skips
+/// anything or finds a difference.
 fn effects(folder: &Path) -> Vec<Effects> {
     let effects = |event| match event {
         Event::Step(step) => step.effects,
@@ -152,7 +153,8 @@ fn a_record_that_a_restart_has_lost_is_found() {
     Host::start(folder.path(), (disk, commits), RESTART).work(20);
     let Some(Event::Differs(difference)) = events(folder.path()).pop() else { panic!("conforms") };
     assert!(format!("{:?}", difference.what).contains("Object"), "{:?}", difference.what);
-    // The put of the third key is the third in this run, after the start.
+    // The difference is at the put of the third key. That is the third put since the node
+    // restarted.
     assert_eq!(difference.step.number, 6);
 }
 

@@ -1,4 +1,4 @@
-//! Plots with lines, circles and bars over one pair of axes.
+//! Draws charts with lines, circles and bars on shared axes.
 
 use dynamo_plot::{self as plot, Area, BLUE, Drawn, GREEN, VERMILION};
 use plotters::coord::ranged1d::{AsRangedCoord, ValueFormatter};

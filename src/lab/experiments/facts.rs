@@ -1,4 +1,5 @@
-//! Computes the numbers that the text of each figure quotes. `figures.toml` refers to them by name.
+//! Computes the numbers that the report quotes in the text beside each figure. `figures.toml`
+//! refers to these numbers by name.
 
 use super::Tables;
 use super::measurement::{Cell, Measurement};
@@ -6,8 +7,8 @@ use anyhow::Result;
 
 type Facts = Vec<(&'static str, String)>;
 
-/// Returns the named numbers that the text of `measurement`'s figure quotes. `earlier` holds the
-/// tables of the figures that were measured before it.
+/// Returns the numbers, with their names, that the report's text quotes for the figure in
+/// `measurement`. `earlier` contains the tables of the figures that were measured before.
 pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
     let name = measurement.figure.name.as_str();
     if let "simulator-1" | "simulator-2" = name {
@@ -15,7 +16,7 @@ pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<F
     }
     let cells = &measurement.cells;
     let at = |row: usize, column: usize| cells[row][column].number.unwrap_or(f64::NAN);
-    // By how many per cent `a` exceeds `b`.
+    // Returns by how many per cent `a` exceeds `b`.
     let more = |a: f64, b: f64| 100.0 * (a / b - 1.0);
     Ok(match name {
         "simulator-3" => vec![
@@ -96,7 +97,8 @@ fn published(cells: &[Vec<Cell>]) -> Facts {
     ]
 }
 
-/// Returns the numbers that the texts quote for Figures 1 and 2 of the report "Dynamo Simulator".
+/// Returns the numbers that our report quotes when it reproduces Figures 1 and 2 of the earlier
+/// report "Dynamo Simulator".
 fn races(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
     let [gets, stale] = [measurement.total("gets", 7)?, measurement.total("stale", 7)?];
     let cells = &measurement.cells;

@@ -18,8 +18,8 @@ const SAMPLES: u64 = 1_000_000;
 /// The settings for all measurements.
 pub struct Lab<'a> {
     pub threads: NonZeroUsize,
-    /// The number of trials of a PBS study. A value below `SAMPLES` scales down all other samples
-    /// too.
+    /// The number of trials for each staleness estimate (PBS). If it is below `SAMPLES`, all other
+    /// experiments are scaled down in proportion.
     pub samples: u64,
     pub seed: u64,
     /// Called regularly with the name of the current figure. Returns false to stop.
@@ -32,8 +32,8 @@ impl<'a> Lab<'a> {
         Lab { threads, samples: SAMPLES, seed: 0, goes_on }
     }
 
-    /// Scales the published report's sample count `whole` down in proportion to `self.samples`. The
-    /// result is at least 1.
+    /// Scales the sample count `whole` by `self.samples / SAMPLES`. The result is between 1 and
+    /// `whole`.
     pub(super) fn scaled(&self, whole: u64) -> u64 {
         (whole * self.samples / SAMPLES).min(whole).max(1)
     }
@@ -128,7 +128,8 @@ impl<'a> Measurement<'a> {
         })
     }
 
-    /// Computes the statistic `what` for the setup of `column`, without any row's settings.
+    /// Computes the statistic `what` with the settings of `column` alone. No row's settings are
+    /// applied.
     pub(super) fn total(&mut self, what: &str, column: usize) -> Result<f64> {
         self.number(&self.setup(&[], column)?, what, "")
     }
@@ -185,8 +186,8 @@ impl<'a> Measurement<'a> {
         })
     }
 
-    /// Builds the simulator setup for one table cell. It starts from the figure's setups, and
-    /// applies the settings that the row's cells (`texts`) and the column's heading stand for.
+    /// Builds the simulator setup for one table cell. It starts with the figure's own settings. It
+    /// then applies the settings of the cell's row (`texts`) and of its column.
     fn setup(&self, texts: &[&str], column: usize) -> Result<Setup> {
         let means = &BOOK.means;
         let mut setup = toml::Table::new();
@@ -237,8 +238,8 @@ impl<'a> Measurement<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            // Fast runs use fewer seeds. Below a tenth of the full sample size, almost no seeds are
-            // left to drop, so also shorten each run.
+            // A quick run normally saves time by using fewer seeds. Below a tenth of the full
+            // sample size that is not enough, so also shorten each simulation.
             let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
             let mut sample = setup.clone();
             if setup.load.probes_ms.is_empty() {
@@ -258,7 +259,7 @@ impl<'a> Measurement<'a> {
         Ok(&self.simulated[known.unwrap_or(self.simulated.len() - 1)].1)
     }
 
-    /// Runs the PBS study with the delays and the quorum of a setup.
+    /// Estimates staleness with the PBS model, using the message delays and the quorum of `setup`.
     fn race(&mut self, setup: &Setup) -> Result<&pbs::Outcome> {
         let known = self.raced.iter().position(|(known, _)| known == setup);
         if known.is_none() {
@@ -344,11 +345,12 @@ impl<'a> Measurement<'a> {
 /// Builds the schedule of faults. Each second, `failing` nodes are cut off, one after another. In
 /// addition, `down` nodes are crashed for the whole run.
 fn failures(setup: &Setup, failing: u32, down: u32) -> Vec<Event> {
-    /// No run takes longer than this, in seconds.
+    /// An upper bound on the duration of any simulated run, in seconds.
     const LONGEST_S: u32 = 120;
     let period = 1000.0 / f64::from(failing);
     let split = (0..LONGEST_S * failing).map(|time| {
-        // Visit the nodes in a mixed order, so that each fails once in every `nodes` failures.
+        // Pick the nodes in a scrambled order. Each node is picked once in every round of `nodes`
+        // failures.
         let node = (time * 5 + time / setup.nodes) % setup.nodes;
         Event { split: Some(vec![node]), ..Event::at(f64::from(time) * period, period) }
     });

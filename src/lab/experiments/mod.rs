@@ -216,8 +216,8 @@ mod tests {
             let tally: Vec<f64> = cells[row][2..].iter().map(|cell| cell.number.unwrap()).collect();
             let (below, rest) = tally.split_at(w);
             assert!(below.iter().all(|count| *count == 0.0), "W={w}: {tally:?}");
-            // Some get must find exactly W fresh copies. Otherwise the bound might hold only
-            // because all copies were always up to date.
+            // At least one get must find exactly W up-to-date copies. Otherwise this test could
+            // pass just because all copies were always up to date.
             assert!(rest[0] > 0.0, "W={w}: {tally:?}");
         }
     }

@@ -1,5 +1,5 @@
-//! Counts the parts of a history that the verdicts do not cover, or whose meaning had to be
-//! assumed.
+//! Counts the parts of a history that were not checked, or whose meaning had to be guessed. Each
+//! count becomes a warning (*caveat*).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,12 +17,13 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// The name in JSON.
+    /// Returns this warning's name in the JSON output.
     pub fn name(self) -> &'static str {
         self.words().0
     }
 
-    /// The caveat's name, a description of what is counted, and its consequence for the verdicts.
+    /// Returns three texts for this warning: its name, the things that it counts, and its effect on
+    /// the verdicts.
     fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Cause::Nemesis => ("nemesis", "Events of the nemesis", "They are not checked"),

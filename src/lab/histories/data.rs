@@ -1,4 +1,4 @@
-//! A data model that covers both JSON and EDN.
+//! One type for the values of both JSON and EDN, the data format of Jepsen.
 
 use clojure_reader::edn::Edn;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! One record of a history file: a client's call, or the answer to it.
+//! One record of a history file: a client's request (call), or the answer to that request.
 
 use super::data::Data;
 use anyhow::{Context as _, Result, bail, ensure};

@@ -1,5 +1,5 @@
-//! Turns entries into the events of the history checker. A value that does not fit the kind of
-//! store is refused.
+//! Converts the entries of a history file into events for the history checker. Rejects a value that
+//! the kind of store (register, set, counter or siblings) cannot have.
 
 use super::caveats::{Cause, Caveats};
 use super::data::Data;
@@ -30,9 +30,9 @@ pub(super) fn event(entry: &Entry, kind: &Kind, caveats: &mut Caveats) -> Result
     Ok(Event { line: entry.line, client: entry.process.as_str().into(), what })
 }
 
-/// Returns a name for the entry's context. The name gets a suffix, so that it never equals the name
-/// of a value. Otherwise the history checker would mistake a write whose context and value have the
-/// same name for an operation on a set.
+/// Returns a name for the entry's context. A suffix makes it differ from the name of every value.
+/// If a write's context and value had the same name, the history checker would treat the write as
+/// an operation on a set.
 fn context(entry: &Entry) -> Option<Name> {
     entry.context.as_ref().map(|context| Name::unique(context, "\0context"))
 }
@@ -109,8 +109,8 @@ fn returned(entry: &Entry, kind: &Kind) -> Result<Vec<Name>> {
         (Some(Data::List(versions) | Data::Set(versions)), _) => versions,
         (Some(other), _) => bail!("`values` is {}; use a list", other.text()),
         (None, Data::Nothing) => return Ok(vec![]),
-        // In a store whose writes append to a string, each key starts as the empty string. No
-        // client wrote that value, so the read counts as empty.
+        // If writes append to a string, each key starts as the empty string. No client wrote that
+        // string, so treat the read as having found no value.
         (None, Data::Text(text)) if text.is_empty() && kind.appends => return Ok(vec![]),
         (None, Data::Set(values) | Data::List(values)) if kind.store == Store::Siblings => values,
         (None, value) if kind.is_set => {

@@ -69,8 +69,8 @@ impl Kind {
     }
 }
 
-/// Confirms that a history with register writes describes a register. Fails if a read returns a
-/// collection although no client wrote one.
+/// Checks that a history whose writes replace a value really describes a register. Fails if a read
+/// returns a collection although no client wrote one.
 fn register(entries: &[Entry]) -> Result<Store> {
     let is_written = |it: &Entry| it.f == Function::Write && it.value().is_collection();
     let is_read = |it: &&Entry| it.returned().is_some() && it.value().is_collection();
@@ -98,8 +98,8 @@ fn by_answers(entries: &[Entry], has_adds: bool) -> Store {
     }
 }
 
-/// Infers the initial value of all keys from the reads that are answered before their key's first
-/// write. Returns `None` unless all those reads return the same value.
+/// Infers the value that all keys have at the start. Uses the reads that finish before the first
+/// write of their key. Returns `None` if these reads disagree, or if there are none.
 fn first_answer(entries: &[Entry], appends: bool) -> Option<String> {
     let (mut written, mut initial) = (BTreeSet::new(), BTreeSet::new());
     for entry in entries {

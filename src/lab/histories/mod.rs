@@ -25,7 +25,8 @@ use kind::Kind;
 use records::Records;
 use std::io::BufRead;
 
-/// Facts about the store that the user supplies, because its history may not reveal them.
+/// Facts about the tested store that the user supplies, because they cannot always be inferred from
+/// the history.
 #[derive(Clone, Debug, Default)]
 pub struct Assumed {
     /// The kind of store. If `None`, it is inferred from the operations and their answers.
@@ -47,7 +48,8 @@ impl History {
         History::of(input, &Assumed::default())
     }
 
-    /// Reads a whole history, with known facts about the store.
+    /// Reads a whole history. `assumed` contains the facts about the store that the user has
+    /// supplied.
     pub fn of(input: impl BufRead, assumed: &Assumed) -> Result<History> {
         History::read(input, assumed, false)
     }
@@ -88,7 +90,7 @@ impl History {
         self.kind.store
     }
 
-    /// The kind of store that is assumed, in words.
+    /// Describes the kind of store that the check assumes, such as a register or a set.
     pub fn kind(&self) -> &'static str {
         self.kind.name()
     }
@@ -98,12 +100,13 @@ impl History {
         self.kind.initial.as_deref()
     }
 
-    /// Notes about the file that a reader of the verdicts needs.
+    /// Returns notes about the history file that the user needs in order to interpret the verdicts.
     pub fn notes(&self) -> &[&'static str] {
         &self.notes
     }
 
-    /// The parts of the history that the verdicts do not cover, or whose meaning had to be assumed.
+    /// Returns warnings about the parts of the history that were not checked, or whose meaning had
+    /// to be guessed.
     #[doc(hidden)]
     pub fn caveats(&self) -> impl Iterator<Item = &Caveat> {
         self.caveats.all()

@@ -1,4 +1,5 @@
-//! Joins each answer with its call, and refuses the history if the two disagree.
+//! Matches each answer in a history with its request, and rejects the history if the two contradict
+//! each other.
 
 use super::caveats::{Cause, Caveats};
 use super::data::Data;
@@ -10,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Pairs of indices into the entries: a call, and its answer. Unanswered calls have no pair.
 pub(super) type Pairs = Vec<(usize, usize)>;
 
-/// Matches each answer with its call, and copies the key and the flag `final` from one to the
-/// other.
+/// Matches each answer with its request. If only one of the two has a key or the flag `final`,
+/// copies it to the other.
 pub(super) fn join(entries: &mut [Entry], caveats: &mut Caveats) -> Result<Pairs> {
     let (mut open, mut pairs) = (BTreeMap::new(), Pairs::new());
     let mut unanswered = Vec::new();
@@ -81,8 +82,8 @@ fn demand_keys(entries: &[Entry]) -> Result<()> {
     Ok(())
 }
 
-/// Compares the value of each acknowledged write with that of its call. An answer may omit the
-/// value, or be a plain acknowledgement.
+/// Checks that the answer to each acknowledged write has the same value as the request. An answer
+/// may also omit the value, or be a plain acknowledgement.
 pub(super) fn compare_values(
     entries: &[Entry],
     pairs: &Pairs,
@@ -98,8 +99,8 @@ pub(super) fn compare_values(
             continue;
         }
         match store {
-            // A differing value is only a caveat in two cases: some counters answer with their new
-            // sum, and some deletes answer with the old value.
+            // In two cases a different value causes a warning instead of an error: some counters
+            // answer with their new sum, and some deletes answer with the old value.
             Store::Counter => caveats.count(Cause::AnswerOfAdd, answer.line),
             _ if call.is_delete() && *asked == Data::Nothing => {
                 caveats.count(Cause::ValueOfDelete, answer.line);
@@ -110,7 +111,8 @@ pub(super) fn compare_values(
     Ok(())
 }
 
-/// Records a caveat for each written key that is never read, or that has no read marked as `final`.
+/// Records a warning for each written key that is never read, or that has no read marked as
+/// `final`.
 pub(super) fn count_unread(entries: &[Entry], pairs: &Pairs, caveats: &mut Caveats) {
     let (mut written, mut read, mut read_finally) =
         (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());

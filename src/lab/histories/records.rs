@@ -18,7 +18,8 @@ pub(super) struct Records {
     /// The line number at the offset `read`.
     line: u64,
     format: Format,
-    /// Whether the last record is cut off. A program that was killed may have left half of it.
+    /// Whether the last record is incomplete, for example because the program that wrote it was
+    /// killed.
     pub(super) is_cut_off: bool,
 }
 

@@ -93,7 +93,7 @@ struct Worker {
     /// The probability that the client's next operation is a get.
     gets: f64,
     /// This client's latest read of each key: the context, and the writes that it returned. The
-    /// client's next put of the key uses and removes the entry.
+    /// next put of the key uses this context, and removes the entry.
     known: BTreeMap<u32, (Context, Vec<Write>)>,
 }
 

@@ -31,7 +31,7 @@ use std::time::{Duration, Instant};
 
 /// Interval between status polls of all nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Only one in this many status polls also counts the objects that each node stores.
+/// The nodes count their stored objects in one of every this many status polls.
 const COUNT_EVERY: u32 = 5;
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(150);
@@ -293,7 +293,8 @@ impl Running for RealCluster {
                 suspects: status.suspects,
             }
         };
-        // Check only current members for agreement. A node that has left may still hold old copies.
+        // Compare the data of current members only. A node that has left may still store old
+        // copies.
         let members = nodes.iter().enumerate().filter(|(number, _)| is_member(*number as u64));
         let statuses: Option<Vec<Status>> = members.map(|(_, seen)| seen.status.clone()).collect();
         let is_quiet = |statuses: &[Status]| statuses.iter().all(|status| status.hints == 0);

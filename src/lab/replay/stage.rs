@@ -20,17 +20,17 @@ pub enum Output {
     Answer(RequestId, Answer),
 }
 
-/// A cluster that takes the steps of a trace.
+/// A cluster on which a trace can be replayed, one step at a time.
 pub trait Cluster {
     /// Gives `input` to a node. If the input is a message, it is delivered over this cluster's
     /// network.
     fn handle(&mut self, node: NodeId, input: Input) -> Result<()>;
 
-    /// Crashes a node. `before` and `after` are the model's states around the crash. The node's
-    /// disk must keep exactly what it holds in `after`.
+    /// Crashes a node. `before` and `after` are the model's states around the crash. Afterwards the
+    /// node's disk must have the same content as in `after`.
     fn crash(&mut self, node: NodeId, before: &State, after: &State) -> Result<()>;
 
-    /// Lets the buffered writes of a node reach its disk.
+    /// Syncs a node's buffered writes to its disk.
     fn flush(&mut self, node: NodeId) -> Result<()>;
 
     /// Makes the disk of a running node full, or frees space again.
@@ -101,7 +101,7 @@ fn back_up(cluster: &mut dyn Cluster, node: NodeId) -> Result<()> {
 }
 
 /// Runs step `place` of the trace on `cluster`, and compares the outputs with the model's. `sent`
-/// collects all outputs so far, so that only messages that were really sent are delivered.
+/// collects all outputs so far. A step may deliver a message only if it is in `sent`.
 fn take(
     trace: &Trace,
     place: usize,

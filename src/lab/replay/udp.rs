@@ -45,9 +45,9 @@ pub struct Cluster {
     /// processes before it deletes their data.
     machines: Vec<Machine>,
     folder: TempDir,
-    /// The scenario as a file, which tells each process its configuration.
+    /// The text of the scenario file. Each node process reads its configuration from this text.
     scenario: String,
-    /// Whether a crash rolls a disk back to its last flush.
+    /// Whether a crash restores the node's disk from a backup, which was made at its last flush.
     goes_back: bool,
     /// The subfolder of a node's data folder that a crash rolls back. `STORE` rolls back only the
     /// database, which the node can detect by itself. `""` rolls back the whole data folder.
@@ -66,12 +66,14 @@ struct Machine {
     /// Where the process listens.
     address: SocketAddr,
     digest: [u8; 32],
-    /// The node's files as of its last flush. Used only if the scenario's crashes restore a backup.
+    /// A backup of the node's files, made at its last flush. Used only if a crash in this scenario
+    /// restores a backup.
     backup: Files,
 }
 
 impl Cluster {
-    /// A cluster for the nodes of a trace. No process runs yet. `binary` is the program `dynamo`.
+    /// Creates a cluster for the nodes of `trace`, without starting any process. `binary` is the
+    /// path of the `dynamo` program.
     pub fn new(trace: &Trace, binary: &Path) -> Result<Cluster> {
         let free = (Ipv4Addr::LOCALHOST, 0).into();
         let socket = || Caller::bind(free).context("cannot open a socket");
@@ -257,9 +259,9 @@ impl stage::Cluster for Cluster {
 /// The folder of the database in a data folder.
 const STORE: &str = "store";
 
-/// Adds to `disk` the Merkle trees that the node will rebuild when it restarts, so that its digest
-/// is comparable with the model's. The trees cover the same keys as those on `left`, the model's
-/// disk after the crash.
+/// Adds to `disk` the Merkle trees that the node will rebuild at its restart. The disk's digest can
+/// then be compared with that of `left`, the model's disk after the crash. The trees get the same
+/// keys as those on `left`.
 fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
     let identity = disk.get(&RecordKey::Identity);
     let mut disk = WithTrees::new(disk);
@@ -283,8 +285,8 @@ fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
 }
 
 /// Undoes a killed node's unsynced writes, so that `disk` equals `left`, the model's disk after the
-/// crash. The trace's crash is a machine crash, which loses those writes. `kill -9` does not,
-/// because the operating system still has them.
+/// crash. This is needed because the model simulates a machine crash, which loses unsynced writes.
+/// After `kill -9`, the operating system still has them.
 fn undo(disk: &mut RealDisk, left: &Disk) -> Result<()> {
     let now: Vec<_> = records(disk).collect();
     for (name, record) in &now {

@@ -1,4 +1,5 @@
-//! The page that compares the actor encoding with the cluster model.
+//! Builds the report's page that compares two models of the cluster: Stateright's actor model, and
+//! this project's own model.
 
 use super::suite::Checked;
 use super::{Sheet, fill};
@@ -7,11 +8,11 @@ use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::Property;
 use std::time::Duration;
 
-/// The default time limit for checking one scenario in the actor encoding.
+/// The default time limit for checking one scenario as a Stateright actor model.
 pub const TIME: Duration = Duration::from_secs(10);
 
-/// Builds the page that compares the two encodings. `actors` and `cluster` must hold the reports of
-/// the same scenarios, in the same order.
+/// Builds the page that compares Stateright's actor model with this project's cluster model.
+/// `actors` and `cluster` must hold the reports of the same scenarios, in the same order.
 pub fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
     let row = |((named, actors), (_, cluster)): (&Checked, &Checked)| {
         let ours: Vec<&str> = by_our_engine(actors).map(Property::name).collect();
@@ -52,9 +53,9 @@ fn verdicts(actors: &Report, cluster: &Report) -> String {
     }
 }
 
-/// Returns the properties that our engine decided because Stateright could not. These are the
-/// properties about what can happen after a state, such as liveness. The exception is a refutation
-/// of `converges` by a finite run, which Stateright can find.
+/// Returns the properties that this project's engine decided because Stateright cannot. These are
+/// the properties about what can happen after a state, such as liveness. `converges` is left out if
+/// a finite run refutes it, because Stateright can find such a run.
 fn by_our_engine(actors: &Report) -> impl Iterator<Item = Property> {
     let ends = |one: &Judgement| {
         let trace = actors.finding(one.property.name()).and_then(|finding| finding.trace);

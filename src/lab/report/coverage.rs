@@ -1,5 +1,5 @@
-//! The coverage part of the report: how often each kind of action was taken, and which kinds never
-//! were.
+//! The report's section on action coverage: how often each kind of action occurred in the checked
+//! runs, and which kinds never occurred.
 
 use super::suite::{Checked, reservations};
 use super::{Sheet, fill};
@@ -9,8 +9,8 @@ use dynamo_models::scenario::Mechanism;
 use dynamo_models::world::Kind;
 use serde_json::{Value, json};
 
-/// The page of the report about all scenarios together. The caller fills in the placeholder
-/// `{made}`.
+/// Builds the report's page about the action coverage of all scenarios. The caller replaces the
+/// placeholder `{made}` with the footer.
 pub fn page(reports: &[Checked]) -> String {
     let (sheet, sentences) = total(reports);
     let all = whole(reports);
@@ -54,9 +54,9 @@ pub fn text(reports: &[Checked]) -> String {
     text
 }
 
-/// Sums the action coverage of all scenarios. Returns the table, and sentences that list the
-/// actions never taken and the mechanisms reached. An untaken action is listed even if no scenario
-/// allows it.
+/// Sums the action coverage of all scenarios. Returns the table and some sentences. The sentences
+/// list the protocol events (mechanisms) that were reached, and all actions that never occurred,
+/// including those that no scenario allows.
 fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     let all = whole(reports);
     let idle = Kind::ALL.iter().copied().filter(|&kind| all.of(kind as u8).steps == 0);
@@ -73,7 +73,7 @@ fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     (sheet(all, |_| true), sentences)
 }
 
-/// For each kind of action, lists the scenarios that allow the action but in which no run took it.
+/// For each kind of action, lists the scenarios in which that action is allowed but never occurred.
 fn idle(reports: &[Checked]) -> Vec<String> {
     let idle = |kind: Kind| {
         let never = |(_, report): &&Checked| report.never_taken().any(|never| never == kind);
@@ -101,7 +101,7 @@ fn sheet(coverage: Coverage, is_shown: impl Fn(Kind) -> bool) -> Sheet {
     Sheet { head, rows: rows.map(row).collect(), numbers: 1..3 }
 }
 
-/// The coverage of one scenario, as a part of its `--json` line.
+/// Returns the action coverage of one scenario, for its line of `--json` output.
 pub fn json(report: &Report) -> Value {
     let coverage = report.coverage();
     let kinds = Kind::ALL.iter().filter_map(|&kind| {

@@ -8,8 +8,9 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 pub trait Finding: Clone + Serialize + DeserializeOwned {
-    /// Whether this record is the complete result for `key`. The key identifies all inputs of the
-    /// computation. A result that a limit cut short is not complete, so it is computed again.
+    /// Whether this record is the complete result for `key`, which identifies all inputs of the
+    /// computation. If a limit stopped the computation, the result is incomplete and must be
+    /// computed again.
     fn tells(&self, key: &str) -> bool;
 }
 

@@ -40,7 +40,8 @@ pub fn machine() -> String {
     format!("{cpus} CPUs{model}, {} {}", std::env::consts::OS, std::env::consts::ARCH)
 }
 
-/// The checked-out commit, and whether the sources differ from it; `None` without git.
+/// Returns the checked-out git commit as text, which also says whether the sources have local
+/// changes. `None` without git.
 pub fn commit() -> Option<String> {
     let git = |arguments: &[&str]| {
         let output = std::process::Command::new("git").args(arguments).output().ok()?;

@@ -1,4 +1,5 @@
-//! The museum in the report: the saved records, and the table.
+//! The report's section on the museum, a collection of known bugs that the checker re-creates.
+//! Defines the saved results and their table.
 
 use super::kept::Finding;
 use super::{Sheet, fill};
@@ -11,7 +12,7 @@ use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use serde::{Deserialize, Serialize};
 use std::time::Instant;
 
-/// The result of one exhibit, as it is saved and as `--json` prints it.
+/// The result of checking one museum bug. It is saved in this form, and `--json` prints it.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Record {
@@ -21,19 +22,20 @@ pub struct Record {
     property: String,
     /// The protocol decisions and settings that are changed to re-create the bug.
     changes: Vec<(String, String)>,
-    /// The exhibit's stated limit on the length of its counterexample. The length counts client
-    /// operations, faults and anti-entropy exchanges. `None` for a bug that is shown by enumerating
-    /// small cases.
+    /// The maximum length that the museum allows for this bug's counterexample. The length counts
+    /// client operations, faults and anti-entropy exchanges. `None` for a bug that is shown by
+    /// trying all small inputs of one rule.
     within: Option<usize>,
     length: Option<usize>,
     counterexample: Option<TraceFile>,
-    /// The first case in which the buggy rule gives a wrong result. Only for exhibits that test a
-    /// single rule on all small cases.
+    /// The first input for which the buggy rule gives a wrong result. Set only for bugs that are
+    /// shown by trying all small inputs of one rule.
     pub case: Option<String>,
     broken_states: u64,
     safe: String,
     safe_states: u64,
-    /// `as-catalogued`, `different` or `inconclusive`.
+    /// `as-catalogued` if the result is as the museum predicts, otherwise `different` or
+    /// `inconclusive`.
     outcome: String,
     seconds: f64,
     /// The cache key, which identifies all inputs of this result (see [`key`]).
@@ -61,13 +63,14 @@ impl Record {
         }
     }
 
-    /// Replays the counterexample on the core; `None` if there is none or it no longer matches.
+    /// Replays the saved counterexample on the protocol core, and returns its trace. `None` if
+    /// there is no counterexample, or if the current core behaves differently.
     pub fn trace(&self) -> Option<Trace> {
         replay_on_core(self.counterexample.as_ref()?).ok()
     }
 
-    /// Runs an exhibit that tests a single rule. Tries both the buggy rule and the correct rule on
-    /// all small cases, and returns the result.
+    /// Checks a museum bug that concerns a single rule. Tries both the buggy rule and the correct
+    /// rule on all small inputs, and returns the result.
     pub fn of_cases(exhibit: &Enumerated) -> anyhow::Result<Record> {
         let started = Instant::now();
         let tried = try_cases(exhibit).with_context(|| {
@@ -90,7 +93,7 @@ impl Record {
     }
 
     /// Describes the bug and the correct behaviour in two sentences. Returns `None` if the result
-    /// is not what the exhibit predicts.
+    /// is not what the museum predicts.
     pub fn sentences(&self) -> Option<String> {
         if !self.is_as_catalogued() {
             return None;
@@ -116,7 +119,7 @@ impl Record {
         self.outcome == "inconclusive"
     }
 
-    /// Whether the result is as the exhibit predicts: the buggy variant fails, and the correct
+    /// Whether the result is as the museum predicts: the buggy variant fails, and the correct
     /// protocol passes.
     pub fn is_as_catalogued(&self) -> bool {
         self.outcome == "as-catalogued"
@@ -138,15 +141,15 @@ fn named(outcome: Outcome) -> String {
     .into()
 }
 
-/// Returns the cache key of an exhibit's result. The key has four parts: a hash of the source code,
-/// a hash of the correct scenario, a hash of the buggy scenario, and the length limit of the
-/// counterexample.
+/// Returns the cache key for the result of one museum bug (exhibit). The key has four parts: a hash
+/// of the source code, a hash of the correct scenario, a hash of the buggy scenario, and the length
+/// limit of the counterexample.
 pub fn key(exhibit: &Exhibit) -> String {
     let worlds = [&exhibit.safe, &exhibit.broken].map(|world| world.content_hash());
     format!("{}-{}-{}-{}", &SOURCES[..16], &worlds[0][..16], &worlds[1][..16], exhibit.within)
 }
 
-/// The table, with one row for each exhibit.
+/// Builds the table of museum bugs, with one row for each bug.
 pub fn sheet(records: &[Record]) -> Sheet {
     let head = vec!["bug", "what happens", "breaks", "re-created by", "length", "safe", "seconds"];
     let row = |record: &Record| {
@@ -178,7 +181,7 @@ pub fn sheet(records: &[Record]) -> Sheet {
     Sheet { head, rows: records.iter().map(row).collect(), numbers: 4..7 }
 }
 
-/// The meaning of the cells of [`sheet`].
+/// Returns the legend that explains the cells of [`sheet`].
 pub fn legend(records: &[Record]) -> String {
     let shown = records.iter().filter(|record| record.is_as_catalogued()).count();
     format!(
@@ -190,7 +193,8 @@ pub fn legend(records: &[Record]) -> String {
     )
 }
 
-/// The page of the report. The caller fills in the placeholder `{made}`.
+/// Builds the report's page about the museum bugs. The caller replaces the placeholder `{made}`
+/// with the footer.
 pub fn page(records: &[Record]) -> String {
     let free = records.iter().filter(|record| record.is_as_catalogued()).count();
     let all = records.len();

@@ -2,7 +2,7 @@
 
 use dynamo_sim::pbs::Quantile;
 
-/// Milliseconds with four significant digits, which is the precision of the histograms.
+/// Formats milliseconds with four significant digits, which is the precision of the histograms.
 pub fn ms(value: f64) -> String {
     let whole_digits = if value >= 1.0 { value.log10() as usize + 1 } else { 0 };
     let decimals = if value == 0.0 { 0 } else { 4usize.saturating_sub(whole_digits) };
@@ -14,7 +14,7 @@ pub fn interval(quantile: &Quantile) -> String {
     format!("{} to {high}", ms(quantile.low))
 }
 
-/// A probability with six digits. Only an exact 1 or 0 is printed as 1 or 0.
+/// Formats a probability with six digits. A value near 0 or 1 is never rounded to exactly 0 or 1.
 pub fn share(p: f64) -> String {
     match format!("{p:.6}").as_str() {
         "1.000000" if p < 1.0 => "> 0.999999".into(),

@@ -3,8 +3,8 @@
 use comfy_table::{CellAlignment, Table, presets};
 use std::ops::Range;
 
-/// Maximum width of a terminal table, in characters. In a wider table, each word of a heading takes
-/// a line of its own.
+/// The maximum width of a terminal table, in characters. If a table would be wider, its headings
+/// are printed with one word per line.
 const MAX_WIDTH: usize = 100;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,7 +37,8 @@ impl Sheet {
     fn plain<T: ToString>(&self, head: &[T]) -> String {
         let mut table = self.table(presets::NOTHING, &self.rows);
         table.set_header(head.iter().map(ToString::to_string));
-        // The terminal table has no lines between columns, so numbers need a gap on one side only.
+        // Pad columns of numbers on the right side only. That is enough, because the table has no
+        // vertical lines.
         for column in self.numbers.clone() {
             table.column_mut(column).expect("the column exists").set_padding((0, 1));
         }

@@ -11,7 +11,7 @@ pub struct Named {
     pub scenario: Scenario,
 }
 
-/// The folder of the default suite, from the root of the repository.
+/// The folder of the default scenarios, relative to the root of the repository.
 pub const FOLDER: &str = "models/scenarios";
 
 impl Named {
@@ -20,8 +20,8 @@ impl Named {
     pub fn argument(&self) -> Option<String> {
         let file = self.file.as_ref()?;
         Some(match file.starts_with(FOLDER) {
-            // The scenario has the same name as its topic, so the bare name would select the whole
-            // topic.
+            // The scenario has the same name as its folder (topic). That name alone would select
+            // the whole folder.
             true if self.folder() == Some(&self.name) => format!("{0}/{0}", self.name),
             true => self.name.clone(),
             false => file.display().to_string(),
@@ -37,8 +37,8 @@ impl Named {
 
 pub type Checked<'a> = (&'a Named, Report);
 
-/// Returns a warning for each reason to doubt a scenario's verdicts: a limit stopped its search, or
-/// no run reached a mechanism that it requires.
+/// Returns a warning for each reason to doubt a scenario's verdicts. Either a limit stopped the
+/// search, or no run reached a protocol event (mechanism) that the scenario requires.
 pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> {
     reports.iter().flat_map(|(Named { name, .. }, report)| {
         let limited = report.limited_by();

@@ -9,15 +9,15 @@ use std::time::Duration;
 /// The number of verdicts of each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Properties that hold, as expected or with no expectation.
+    /// The number of properties that hold. Those that were expected to be refuted are not counted.
     pub holding: usize,
-    /// Properties that are refuted, as their scenario expects.
+    /// The number of properties that are refuted, as their scenario expects.
     pub on_purpose: usize,
-    /// Properties that are refuted, and for which the scenario states no expected verdict.
+    /// The number of refuted properties for which the scenario states no expected verdict.
     pub refuted: usize,
-    /// Verdicts that differ from the expected ones.
+    /// The number of verdicts that differ from the expected ones.
     pub different: usize,
-    /// Properties without a verdict, because a limit stopped the search.
+    /// The number of properties without a verdict, because a limit stopped the search.
     pub inconclusive: usize,
 }
 
@@ -92,7 +92,7 @@ pub fn effort(reports: &[Checked], elapsed: Option<Duration>) -> String {
     )
 }
 
-/// A small probability, rounded up, such as `1 in 60,000,000`.
+/// Formats a small probability, rounded up, as in `1 in 60,000,000`.
 fn one_in(probability: f64) -> String {
     const TRILLION: f64 = 1e12;
     let inverse = 1.0 / probability;

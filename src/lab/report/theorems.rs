@@ -10,7 +10,7 @@ impl kept::Finding for Row {
     }
 }
 
-/// The table, with one row for each configuration.
+/// Builds the table of theorems, with one row for each configuration.
 pub fn sheet(rows: &[Row], faults: u8) -> Sheet {
     let columns = PROPERTIES.iter().map(|property| property.name());
     let head = ["configuration"].into_iter().chain(columns).chain(["states", "seconds"]);
@@ -22,7 +22,7 @@ pub fn sheet(rows: &[Row], faults: u8) -> Sheet {
     Sheet { head: head.collect(), rows: rows.iter().map(row).collect(), numbers: 0..0 }
 }
 
-/// The meaning of the cells of [`sheet`].
+/// Returns the legend that explains the cells of [`sheet`].
 pub fn legend(rows: &[Row], question: &Effort) -> String {
     let faults = question.most;
     let gets = match question.gets {

@@ -1,4 +1,5 @@
-//! The topics of the default suite. Each is a folder of `models/scenarios`.
+//! The topics by which the default scenarios are grouped. Each topic is a folder in
+//! `models/scenarios`.
 //!
 //! To add a topic, add its folder and an entry to [`TOPICS`]. A test compares the two.
 
@@ -10,7 +11,7 @@ pub struct Topic {
     pub title: &'static str,
     /// One sentence that says what the counterexample of `example` demonstrates.
     pub lesson: &'static str,
-    /// The scenario and the refuted property that show the lesson.
+    /// A scenario, and a refuted property whose counterexample demonstrates `lesson`.
     pub example: (&'static str, Property),
 }
 

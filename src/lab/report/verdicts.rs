@@ -1,4 +1,4 @@
-//! The table of the suite: for each scenario, the properties that hold and those that are refuted.
+//! Builds a table that shows, for each scenario, which properties hold and which are refuted.
 
 use super::suite::{Checked, reservations};
 use super::tally::{Tally, effort};
@@ -39,8 +39,8 @@ fn entry(judgement: &Judgement) -> String {
     }
 }
 
-/// The page of the report about the scenarios of `path`. The caller fills in the placeholder
-/// `{made}`.
+/// Builds the report's page about the scenarios in `path`. The caller replaces the placeholder
+/// `{made}` with the footer.
 pub fn page(path: &Path, reports: &[Checked]) -> String {
     let tally = Tally::of(reports).sentence();
     let promises =

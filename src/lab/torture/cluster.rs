@@ -1,5 +1,5 @@
-//! Three nodes in one process, each with its own disk, but without sockets, and with a simulated
-//! clock. They start within milliseconds, so thousands of damaged disks can be tried.
+//! Runs three nodes in one process, with real disks, a simulated network and a simulated clock. The
+//! nodes start within milliseconds, so a test can try thousands of damaged disks.
 
 use anyhow::{Result, anyhow};
 use dynamo_node::config::NodeConfig;
@@ -41,20 +41,19 @@ const STEP: Duration = Duration::from_millis(500);
 /// The maximum number of attempts to start a node. A node with a damaged store may need two.
 const STARTS: u32 = 4;
 
-/// The nodes, and the datagrams between them.
+/// The three nodes, and the simulated network between them.
 pub(super) struct Cluster {
     configs: Vec<NodeConfig>,
     protocol: Arc<Config>,
     nodes: [Option<Shell<RecordedDisk>>; NODES],
     /// The client's endpoint of the wire protocol.
     client: Endpoint,
-    /// Datagrams on their way, with their senders.
+    /// The datagrams in flight, each with its sender.
     network: VecDeque<(SocketAddr, Datagram)>,
     answers: BTreeMap<RequestId, Answer>,
     now: Duration,
     pub(super) cut_off: Option<usize>,
-    /// Whether a restarting node checks with the other nodes that its disk has not been rolled
-    /// back.
+    /// Whether a restarting node asks the other nodes if its disk was rolled back.
     pub(super) asks: bool,
     requests: u64,
     /// The error message of each node that has stopped or failed to start.
@@ -116,7 +115,7 @@ impl Cluster {
         self.deliver();
     }
 
-    /// Stops all nodes without a last flush.
+    /// Stops all nodes without syncing their buffered writes.
     pub(super) fn stop_all(&mut self) {
         self.nodes = Default::default();
         self.network.clear();
@@ -179,7 +178,8 @@ impl Cluster {
     }
 
     /// Runs one event-loop iteration of node `at`, and commits its writes. The node is not told
-    /// that the commit finished, so it holds back the datagrams that depend on it.
+    /// that the commit has finished. It therefore does not send the datagrams that depend on the
+    /// commit.
     pub(super) fn commit(&mut self, at: usize, act: impl FnOnce(&mut Shell<RecordedDisk>)) {
         self.iterate(at, act, |disk| disk.commit().map(|_| Commit::Pending));
     }

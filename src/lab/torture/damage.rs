@@ -1,4 +1,4 @@
-//! Damages the files of a node that is down, as bad disks, power cuts and restored backups do.
+//! Damages the files of a stopped node, to simulate bad disks, power cuts and restored backups.
 
 use anyhow::{Context, Result};
 use dynamo_protocol::named;
@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Disks and file systems write at least this many bytes at once.
+/// The page size: the smallest unit that disks and file systems write.
 const PAGE_BYTES: usize = 4096;
 
 /// The file with the commit watermark: the last commit for which the node has sent an answer.
 pub(super) const PROMISED: &str = "promised";
 
-/// The content of all files in a folder, by their path in it.
+/// The content of all files in a folder, by their relative paths.
 pub(crate) type Files = BTreeMap<PathBuf, Vec<u8>>;
 
 named! {

@@ -29,8 +29,8 @@ const TRIALS_A_HISTORY: u64 = 100;
 #[serde(rename_all = "kebab-case")]
 pub struct DiskReport {
     pub seed: u64,
-    /// For each kind of damage, the number of trials, and in how many of them a node noticed it and
-    /// started to refill.
+    /// Two counts for each kind of damage: all trials, and the trials in which a node noticed the
+    /// damage and began to fetch its data again.
     pub trials: BTreeMap<&'static str, [u64; 2]>,
     /// One message for each failed trial, with the trial's number, the kind of damage and its
     /// place.
@@ -38,8 +38,9 @@ pub struct DiskReport {
 }
 
 /// Runs `trials` trials with a damaged disk, and half as many with a power cut, in `folder`. If
-/// `snapshots` is true, every trial instead restores a backup with rollback detection turned off,
-/// which loses writes. Failures of the nodes are returned in the report, not as an error.
+/// `snapshots` is true, every trial instead restores a backup while rollback detection is off. Such
+/// trials are expected to lose writes. Failures of the nodes are returned in the report, not as an
+/// error.
 pub fn torture_disks(
     folder: &Path,
     seed: u64,
@@ -157,9 +158,9 @@ impl History {
                 if path.extension().is_some_and(|extension| extension == "log") {
                     *bytes = tear(synced, bytes, dice);
                 } else if path == Path::new(PROMISED) {
-                    // The node writes its commit watermark (the last commit that it has answered)
-                    // after the commit, and syncs it even later. So a power cut leaves an older
-                    // version of that file.
+                    // The commit watermark (the last acknowledged commit) is written after the
+                    // commit, and synced even later. After a power cut, its file therefore has an
+                    // older content.
                     *bytes = if dice.random() { synced } else { self.now[node][path].as_slice() }
                         .to_vec();
                 }
@@ -176,7 +177,7 @@ impl History {
     }
 
     /// Starts all nodes, runs reads and writes, and checks that no write is lost. Returns whether
-    /// any node started to refill its data. `victim` is the damaged node. `asks` turns on the
+    /// any node began to fetch its data again. `victim` is the damaged node. `asks` turns on the
     /// nodes' check for rolled-back disks.
     fn start_and_check(
         &self,
@@ -231,8 +232,8 @@ impl Clients {
         let key = dice.random_range(0..KEYS);
         let other = (through + dice.random_range(1..NODES)) % NODES;
         let cut_off = (0..NODES).find(|node| *node != through && *node != other);
-        // Cut off the write's coordinator during the read. The context then comes from the other
-        // two nodes, and may cover a version that the coordinator lacks.
+        // Disconnect the write's coordinator during the read. The context then comes from the other
+        // two nodes, and may include a version that the coordinator does not have.
         cluster.cut_off = Some(through);
         let Some(context) = self.read(cluster, other, key)? else { return Ok(()) };
         cluster.cut_off = cut_off;
@@ -245,8 +246,8 @@ impl Clients {
         Ok(())
     }
 
-    /// Reads a key, and checks that the result contains the latest acknowledged write and nothing
-    /// that it replaced. `None` if the node does not answer.
+    /// Reads a key, and checks the result. It must contain the latest acknowledged write, and no
+    /// version that this write replaced. Returns `None` if the node does not answer.
     fn read(&self, cluster: &mut Cluster, node: usize, key: u64) -> Result<Option<Seen>> {
         let (found, context) = match cluster.ask(node, &name(key), Operation::Get) {
             Some(Answer::Found { siblings, context, .. }) => (siblings, context),

@@ -1,5 +1,6 @@
-//! Decides whether an acknowledged write was lost. Compares the final reads with the recorded
-//! history (`dynamo_judge`), which says what each client had read when it wrote.
+//! Decides whether an acknowledged write was lost. Uses `dynamo_judge` to compare the reads at the
+//! end of the run with the recorded writes. Each recorded write lists the versions that its client
+//! had read.
 
 use dynamo_judge::long::{self, History};
 use dynamo_protocol::ids::{Key, RequestId, Value};
@@ -11,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Write {
     pub id: RequestId,
     pub key: Key,
-    /// `None` for a delete. No two writes have the same value.
+    /// The written value, or `None` for a delete. No two puts have the same value.
     pub value: Option<Value>,
     /// The writes that the client had read, and that this write therefore replaces.
     pub read: BTreeSet<RequestId>,
@@ -39,11 +40,11 @@ pub struct Seen {
 /// The violations that the final reads reveal, each described in one line.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Wrongs {
-    /// Acknowledged writes that a final read did not return, and that no returned write has
-    /// replaced.
+    /// The lost writes. An acknowledged write is lost if a final read returns neither that write
+    /// nor a write that replaced it.
     pub lost: Vec<String>,
-    /// Writes that a read must not have returned: no client made the write, the write was refused,
-    /// or the client wrote a different value.
+    /// Versions that a read returned although they should not exist: no client wrote them, their
+    /// write was refused, or their value differs from the written one.
     pub invented: Vec<String>,
     /// Writes that a read returned together with a newer write that had replaced them.
     pub outlived: Vec<String>,
@@ -221,8 +222,8 @@ mod tests {
     fn a_store_that_drops_a_write_is_found_whichever_it_is() {
         assert!(run(20, None).is_empty());
         for dropped in 1..=20 {
-            // Do not require `lost` to have only one entry. It may also list older writes that only
-            // the dropped write had replaced.
+            // `lost` may have several entries. An older write also counts as lost if the dropped
+            // write was the only one that replaced it.
             let lost = run(20, Some(dropped)).lost;
             assert!(lost.contains(&format!("c1.{dropped} of k at node 0")), "{dropped}: {lost:?}");
         }

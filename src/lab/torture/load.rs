@@ -131,7 +131,7 @@ impl Worker {
     }
 }
 
-/// Records what `client` does, if there is a recorder.
+/// Attaches `recorder` to `client`, if there is a recorder.
 pub(super) fn recorded(recorder: Option<&Recorder>, name: &str, client: Client) -> Client {
     match recorder {
         Some(recorder) => client.with_recorder(recorder.of(name)),

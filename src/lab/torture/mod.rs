@@ -56,14 +56,15 @@ pub struct Report {
     /// The sum of each counter over all nodes. A killed process contributes the values that it
     /// reported just before the kill.
     pub counters: BTreeMap<String, u64>,
-    /// How long the cluster needed to converge after load and faults; `None` if it did not in time.
+    /// How long the cluster needed to converge after the load and the faults stopped. `None` if it
+    /// did not converge before the deadline.
     pub rest_after_ms: Option<u64>,
     /// The conditions that still prevented convergence at the deadline.
     pub unrest: Option<Unrest>,
     pub acknowledged: usize,
-    /// Number of final reads: each key from each node.
+    /// The number of reads at the end of the run. Every key is read from every node.
     pub reads: usize,
-    /// Number of final reads without an answer.
+    /// The number of reads at the end of the run that got no answer.
     pub unread: usize,
     pub wrongs: Wrongs,
     /// Keys for which nodes return different versions.
@@ -144,7 +145,7 @@ impl Run<'_> {
     fn load_and_fail(&mut self) -> Result<Vec<ClientLog>> {
         let (addresses, start) = (self.nodes.addresses(), Instant::now());
         let (options, stop, end) = (self.options, self.stop, self.faults_until);
-        // Set to true to stop the clients early, if an outage cannot be carried out.
+        // Set to true to stop the clients early if injecting a node failure fails.
         let over = AtomicBool::new(false);
         thread::scope(|scope| {
             let spawn = |name| {
@@ -173,8 +174,8 @@ impl Run<'_> {
         })
     }
 
-    /// Carries out one outage at its planned time, and then brings the node back. An outage of kind
-    /// `Join` adds a new node instead.
+    /// Makes one node fail at the planned time, and later restores the node. For an `Outage` of
+    /// kind `Join`, adds a new node instead.
     fn fail_one(&mut self, outage: Outage, start: Instant) -> Result<()> {
         let (node, name) = (outage.node, format!("n{}", outage.node));
         self.sleep_until(start + outage.at);
@@ -187,7 +188,8 @@ impl Run<'_> {
             Kind::Pause => ("paused", "goes on"),
             Kind::Split => ("cut off", "connected again"),
             Kind::Join => {
-                // Data moves to the new node while the run goes on.
+                // Add the node without waiting for its data. The data moves while the clients keep
+                // running.
                 let node = self.nodes.add()?;
                 let (name, address) = (format!("n{node}"), self.nodes.address(node).to_string());
                 let joined = self.nodes.change_members(0, &["join", &name, &address]);

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 /// The request timeout of the nodes. Short, so that many requests fit into the run.
 const REQUEST_TIMEOUT_MS: u64 = 200;
 
-/// The time reserved for the nodes to start before the load begins. It is fixed in advance, because
-/// each node's configuration must say when its faults end.
+/// The time reserved for the nodes to start before the load begins. It is a constant, because the
+/// time at which faults stop must be written into each node's configuration before the node starts.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// Starts a new cluster on free ports, and waits until all nodes answer and the load is due to
@@ -35,7 +35,7 @@ pub(super) fn start(options: &Options, stop: &AtomicBool) -> Result<(Processes, 
         let ms = |then: Instant| then.saturating_duration_since(now).as_millis() as u64;
         let mut faults = faults.clone();
         faults.until_ms = Some(ms(faults_until));
-        // A node that joins later is not part of any partition.
+        // Network partitions apply only to the initial nodes, not to a node that joins later.
         if let Some(me) = config.nodes.iter().position(|member| member.name == config.node) {
             let splits = outages.iter().filter(|outage| outage.kind == Kind::Split);
             faults.partitions = splits

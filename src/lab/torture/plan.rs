@@ -1,6 +1,6 @@
-//! The plan of a run, drawn from its seed: the steps of each client, and the outages. The same seed
-//! gives the same plan. But real clients may not finish all their steps, and the operating system
-//! decides how they interleave.
+//! Generates the plan of a torture run from its seed: each client's requests, and the node
+//! failures. The same seed gives the same plan. But real clients may not finish all their steps,
+//! and the operating system decides how they interleave.
 
 use dynamo_node::client::Recorder;
 use dynamo_node::faults::FaultConfig;
@@ -14,10 +14,10 @@ use std::time::Duration;
 /// The time between two outages of a long run.
 const OUTAGE_EVERY: Duration = Duration::from_secs(15);
 
-/// A node joins in runs that are at least this long.
+/// If a run lasts at least this long, a new node joins the cluster during the run.
 const JOINS_FROM: Duration = Duration::from_secs(120);
 
-/// How far the clock of a node can be wrong after a restart.
+/// The range of the clock error that is injected when a node restarts.
 const CLOCK_ERROR_MS: RangeInclusive<i64> = -60_000..=60_000;
 
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ pub struct Options {
     pub settle: Duration,
     /// The seed of all random choices in the plan.
     pub seed: u64,
-    /// Whether nodes are killed, paused, cut off and added.
+    /// Whether the run kills and pauses nodes, partitions the network, and adds a node.
     pub outages: bool,
     pub cluster: Settings,
     /// The faults that the nodes inject into their own traffic.
@@ -67,10 +67,12 @@ impl Options {
         }
     }
 
-    /// The outages, in order. At most one node is killed or paused at a time, and only one of them
-    /// loses its disk: with W=2, an acknowledged write survives the loss of one disk. Two nodes are
-    /// killed within the first minute. After that, every `OUTAGE_EVERY`, a node is killed or
-    /// paused, or the network is split. In runs of `JOINS_FROM` or more one new node joins.
+    /// Returns the planned failures, in order. Two nodes are killed within the first minute. After
+    /// that, every `OUTAGE_EVERY`, a node is killed or paused, or the network is split. In runs of
+    /// `JOINS_FROM` or more, one new node joins.
+    ///
+    /// At most one node is down at a time. Only one node in the whole run loses its disk, because
+    /// with W=2 an acknowledged write survives the loss of just one disk.
     pub fn outages(&self) -> Vec<Outage> {
         if !self.outages || self.nodes < 2 {
             return Vec::new();
@@ -130,7 +132,8 @@ impl Options {
     }
 }
 
-/// A node that is down for a while.
+/// A planned event of a torture run: a node failure, a network partition, or the join of a new
+/// node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outage {
     pub node: usize,
@@ -144,13 +147,13 @@ pub struct Outage {
 }
 
 impl Outage {
-    /// Whether the process of the node starts again.
+    /// Whether this event kills the node's process and restarts it.
     pub fn restarts(&self) -> bool {
         matches!(self.kind, Kind::Kill | Kind::Erase)
     }
 
-    /// Whether `node` is on the minority side of this network partition. That side holds
-    /// `self.node`, and also the next node if the cluster has five or more `nodes`.
+    /// Whether `node` is on the minority side of this network partition. That side contains
+    /// `self.node`. In a cluster of five or more `nodes`, it also contains the next node.
     pub fn is_far(&self, node: usize, nodes: usize) -> bool {
         node == self.node || (nodes >= 5 && node == (self.node + 1) % nodes)
     }
@@ -184,10 +187,12 @@ pub struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
     Get,
-    /// Replaces the version that the client read last. Reads first if there is none.
+    /// Replaces the versions that the client last read. If it has not read the key, it does so
+    /// first.
     Put,
     BlindPut,
-    /// Deletes the version that the client read last. Reads first if there is none.
+    /// Deletes the versions that the client last read. If it has not read the key, it does so
+    /// first.
     Delete,
 }
 

@@ -1,5 +1,5 @@
-//! Waits until a cluster has converged: no membership change, no hints, no refilling node, no
-//! pending request, and equal copies on all replicas.
+//! Waits until a cluster has converged: no membership change, no hints, no node that still fetches
+//! lost data, no pending request, and equal copies on all replicas.
 
 use crate::processes::examine;
 use anyhow::Result;
@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 #[serde(rename_all = "kebab-case")]
 pub struct Unrest {
     pub silent: Vec<usize>,
-    /// Nodes that are refilling after they lost their disk.
+    /// The nodes that lost their disk and are still fetching their data.
     pub refilling: Vec<usize>,
     /// Nodes that report a membership change in progress.
     pub changing: Vec<usize>,
@@ -74,9 +74,10 @@ impl fmt::Display for Unrest {
 }
 
 /// Waits until the cluster has converged, and returns the time from `since` until then. At
-/// `deadline`, or when `stop` is set, returns what still prevents convergence instead. The nodes
-/// are polled one after another, so a single check could mislead. Two consecutive checks must
-/// therefore pass, and the time of the first one is returned.
+/// `deadline`, or when `stop` is set, returns what still prevents convergence instead.
+///
+/// One check could mislead, because it polls the nodes at different times. Two checks in a row must
+/// pass, and the time of the first is returned.
 pub(super) fn wait(
     nodes: &[SocketAddr],
     since: Instant,

@@ -45,10 +45,10 @@ const LOCK: &str = "lock";
 /// The folder of the log.
 pub(super) const STORE: &str = "store";
 
-/// This file exists after the store has failed.
+/// The name of a marker file that the node creates when its store fails.
 const SUSPECT: &str = "suspect";
 
-/// With less free space than this, a failure is reported as a full disk.
+/// If the store fails while fewer MiB than this are free, the error is reported as a full disk.
 const NEXT_TO_NOTHING_MIB: u64 = 64;
 
 /// Why a data folder cannot be used. The path in each variant is the folder.
@@ -126,20 +126,20 @@ fn is_of_full_disk(error: &Error) -> bool {
 pub struct Disk {
     folder: PathBuf,
     log: Log<LogFiles>,
-    /// Writes since the last commit.
+    /// The number of writes since the last commit.
     written: usize,
-    /// Whether a write since the last commit must be on disk when the commit returns.
+    /// Whether the next commit must sync the disk, because a pending write must be durable.
     is_durable: bool,
     /// Whether anything except rollback counters was written since the last commit.
     has_news: bool,
     failure: RefCell<Option<DiskError>>,
     /// Whether the store lacks a commit that the node acknowledged, because it is a restored copy
-    /// or was damaged. The first durable commit begins a new generation of the store, so the next
-    /// start does not report this again.
+    /// or was damaged. After the next durable commit, a restart no longer reports this, because
+    /// that commit begins a new generation of the log.
     pub(super) is_older: bool,
     watermark_file: WatermarkFile,
     room: Room,
-    /// Whether the last call of [`Disk::compact`] has found work.
+    /// Whether the last call of [`Disk::compact`] found something to compact.
     is_compacting: bool,
     #[cfg(feature = "museum")]
     saboteur: sabotage::Saboteur,
@@ -148,7 +148,8 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Opens the data folder, or creates it. Keeps all that can be read of a damaged store.
+    /// Opens the data folder, or creates it. If the store is damaged, its readable records are
+    /// kept.
     pub fn open(folder: &Path) -> Result<Disk, DiskError> {
         Disk::open_with_reserve(folder, 0)
     }
@@ -214,8 +215,8 @@ impl Disk {
         Ok(disk)
     }
 
-    /// Marks the folder as restored from a backup: the node's next start begins a new generation on
-    /// it.
+    /// Marks the data folder as restored from a backup. At its next start, the node treats the
+    /// store as rolled back.
     pub fn disown(self) -> Result<(), DiskError> {
         watermark::forget(&self.folder).map_err(|error| DiskError::Io(self.folder.clone(), error))
     }
@@ -238,8 +239,8 @@ impl Disk {
         if self.is_compacting { self.raise_watermark() } else { Ok(()) }
     }
 
-    /// While the disk is full, returns when the event loop must next commit and call
-    /// [`Disk::compact`], even without any writes.
+    /// Returns when the event loop must next commit and call [`Disk::compact`], even without any
+    /// writes. This deadline exists only while the disk is full.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.is_compacting.then(Instant::now).or(self.room.next_look())
     }
@@ -267,12 +268,12 @@ impl Disk {
         self.log.waiting_bytes()
     }
 
-    /// Whether the next commit waits for the disk.
+    /// Whether the next commit will sync the disk.
     pub(super) fn will_sync(&self) -> bool {
         self.is_durable
     }
 
-    /// Whether a crash of the machine could still undo a commit.
+    /// Whether some commit is not synced yet, so that a machine crash could undo it.
     pub fn is_buffered(&self) -> bool {
         self.log.is_buffered()
     }
@@ -383,7 +384,7 @@ impl Disk {
 /// Records that the store has failed, so that the next start rewrites the data that may not have
 /// reached the disk.
 fn suspect(folder: &Path) {
-    // Ignore a failure: a disk that cannot take even this file has to be replaced.
+    // Ignore a failure. A disk that cannot store even this small file must be replaced anyway.
     let _ = fs::write(folder.join(SUSPECT), "the store has failed: the next start checks it\n");
 }
 
@@ -563,8 +564,8 @@ mod tests {
         disk.put(object("b"), Record::Session(1), Durability::Durable);
         disk.commit().unwrap();
         drop(disk);
-        // Reopen the disk, so that the record is in no buffer. Then damage the file while the log
-        // is open.
+        // Reopen the disk, so that the record is not cached. Then damage the file while the log is
+        // open.
         let disk = Disk::open(folder.path()).unwrap();
         let path = last_log(folder.path());
         let mut bytes = fs::read(&path).unwrap();

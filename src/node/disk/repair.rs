@@ -1,6 +1,6 @@
-//! Repairs a store whose log has a gap. With enough room the readable records are copied, and the
-//! damaged store is kept for the operator. Otherwise the log is patched in place, which needs no
-//! room.
+//! Repairs a store whose log has lost commits. If the disk has enough room, the readable records
+//! are copied, and the damaged store is kept for the operator. Otherwise the log is patched in
+//! place.
 
 use super::{DiskError, STORE, failed};
 use crate::files::{LogFiles, sync_folder};
@@ -13,8 +13,8 @@ use std::path::Path;
 /// The extra disk space, in MiB, that a copy of the log needs besides the space for its records.
 const SPARE_MIB: u64 = 2;
 
-/// Repairs `log`, and returns a log without a gap. `next` holds the store's new generation, and the
-/// number of a commit known to have been on disk.
+/// Repairs `log`, which has lost commits, and returns the repaired log. `next` contains the new
+/// generation for the log, and the number of a commit that is known to have been on disk.
 pub(super) fn repair(
     folder: &Path,
     log: Log<LogFiles>,
@@ -23,8 +23,8 @@ pub(super) fn repair(
     reserve_mib: u64,
 ) -> std::result::Result<Log<LogFiles>, DiskError> {
     let needed_mib = (log.live_bytes() >> 20) + SPARE_MIB;
-    // The copy must leave the reserve free: a node below its reserve could not fetch the data that
-    // it has lost.
+    // Copy the log only if the disk reserve stays free afterwards. With less free space, the node
+    // would refuse writes, and could not fetch the data that it has lost.
     let has_room =
         room::free_mib(folder).is_none_or(|free| free >= needed_mib.saturating_add(reserve_mib));
     let repaired = match has_room {
@@ -53,15 +53,15 @@ fn patch(
     (life, number): (Generation, u64),
     watermark_file: &mut WatermarkFile,
 ) -> Result<Log<LogFiles>> {
-    // Write the new generation to the watermark file before patching. No batch in the log has that
-    // generation yet. So until the node's first commit, each start sees the mismatch and treats the
-    // store as rolled back.
+    // Write the log's new generation to the watermark file before patching. No batch in the log has
+    // that generation until the node's first commit. If the node restarts before then, it sees the
+    // mismatch and treats the store as rolled back.
     watermark_file.keep(life, number).and_then(|()| sync_folder(folder))?;
     log.patch()?;
     let opened = open(folder, Some((life, number)))?;
     if opened.has_gap {
-        // Patching did not help, so copy. The copy's generation must differ from the watermark's,
-        // so that the store counts as rolled back.
+        // Patching did not repair the log, so copy it. The copy's generation must differ from the
+        // one in the watermark file, so that the node treats the store as rolled back.
         return copy(folder, opened.log.last().life, &opened.log);
     }
     tracing::warn!(

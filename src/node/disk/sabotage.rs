@@ -8,14 +8,14 @@ use dynamo_protocol::store::{Durability, RecordKey, Store as _};
 use std::mem;
 
 named! {
-    /// A mistake of a disk.
+    /// A bug that tests can inject into the disk.
     pub enum Sabotage: "sabotage" {
-        /// The disk once ignores a write that changes an existing object.
+        /// The disk ignores one write that would change an existing object.
         SkipMerge = "skip-merge",
-        /// The disk commits the writes of an iteration only when the next write comes, after the
-        /// answers have left.
+        /// The disk delays each commit until the next write. By then the node has already sent its
+        /// answers.
         LateCommit = "late-commit",
-        /// The disk once removes an object that it has just committed.
+        /// The disk removes one object right after committing it.
         ForgetObject = "forget-object",
     }
 }
@@ -79,8 +79,8 @@ mod tests {
     use dynamo_protocol::ids::Key;
     use dynamo_protocol::store::Record;
 
-    /// Writes 1, then 2, into one record, each with a commit, and kills the process. Returns what
-    /// the node reads before its death and after the next start.
+    /// Commits the values 1 and then 2 to one record, and simulates a kill of the process. Returns
+    /// the record as the node reads it before the kill and after the restart.
     fn survives(mistake: Option<Sabotage>) -> [Option<Record>; 2] {
         let folder = tempfile::tempdir().unwrap();
         let name = RecordKey::Object(Key::from("a"));

@@ -1,7 +1,8 @@
 //! A cluster on one machine (`dynamo cluster`): one child process for each node.
 //!
-//! A child runs with `--until-stdin-ends` and stops when its standard input closes. So children
-//! never outlive their parent, however it ends, and closing a child's input stops it.
+//! A child runs with `--until-stdin-ends` and stops when its standard input closes. The parent
+//! closes that pipe to stop a child. The pipe also closes if the parent is killed, so no child
+//! outlives its parent.
 
 mod process;
 mod roll;
@@ -48,7 +49,8 @@ pub struct Plan {
     /// The first node's port. The others use the ports after it.
     pub port: u16,
     pub request_timeout_ms: u64,
-    /// The folder for the journals of all nodes. A relative path begins at the cluster's folder.
+    /// The folder for the journals of all nodes. A relative path is resolved against the cluster's
+    /// folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal: Option<PathBuf>,
     pub cluster: Settings,
@@ -153,15 +155,15 @@ pub struct LocalCluster {
     pub(crate) addresses: Vec<SocketAddr>,
     /// The standard inputs of the nodes. Closing one stops its node.
     inputs: Vec<Option<ChildStdin>>,
-    /// How many nodes run.
+    /// The number of nodes that are running.
     pub running: usize,
     _lock: Lock,
 }
 
 impl LocalCluster {
-    /// Starts the nodes of `plan` as processes of `binary`, with their data in `folder`. Founds a
-    /// new cluster if there is none. In an existing cluster, a node without data starts as one that
-    /// lost its disk. Output and exits of the nodes are sent to `events`.
+    /// Starts the nodes of `plan` as processes of `binary`, with their data in `folder`. Creates a
+    /// new cluster if `folder` has none. In an existing cluster, a node without data is treated as
+    /// having lost its disk. Output and exits of the nodes are sent to `events`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn start(
         binary: &Path,
@@ -199,7 +201,8 @@ impl LocalCluster {
         Ok(true)
     }
 
-    /// Writes the plan. From now on, an empty data folder counts as a lost disk.
+    /// Saves `plan` in `folder`, which marks the cluster as created. From now on, a node's empty
+    /// data folder counts as a lost disk.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn born(plan: &Plan, folder: &Path) -> Result<()> {
         write(&folder.join(PLAN), &toml::to_string(plan)?)
@@ -216,8 +219,8 @@ impl LocalCluster {
     }
 }
 
-/// The configuration of the node `n{number}` that joins the cluster of `founder`. Its data is in
-/// `folder`.
+/// Returns the configuration of a new node `n{number}`, with its data in `folder`. The node joins
+/// the cluster that `founder` belongs to.
 pub fn joiner(
     founder: &NodeConfig,
     folder: &Path,
@@ -237,8 +240,8 @@ fn check_free(address: SocketAddr) -> Result<()> {
     })
 }
 
-/// Refuses to change the ports once the membership has changed: from then on nodes find each other
-/// by the addresses in the layout, not by those in the configuration.
+/// Refuses to change the ports if the cluster's membership has ever changed. After such a change,
+/// nodes use the addresses in the stored layout, and ignore those in the configuration.
 fn check_movable(config: &NodeConfig) -> Result<()> {
     let has_changed = Disk::exists(&config.data)
         && Disk::open(&config.data)?.get(&RecordKey::Membership).is_some();
@@ -259,7 +262,7 @@ pub fn write_config(folder: &Path, config: &NodeConfig) -> Result<PathBuf> {
     Ok(file)
 }
 
-/// Replaces `file` atomically, so that a full disk leaves the old content.
+/// Replaces `file` atomically, so that it keeps its old content if the disk is full.
 fn write(file: &Path, text: &str) -> Result<()> {
     if fs::read_to_string(file).is_ok_and(|old| old == text) {
         return Ok(());

@@ -1,5 +1,5 @@
-//! A node as a child process. `dynamo cluster`, torture, replays and the tests all start, await and
-//! stop nodes here.
+//! Runs a node as a child process. `dynamo cluster`, `dynamo torture`, replays and the tests all
+//! use this module to start and stop nodes.
 
 use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process};
@@ -14,7 +14,7 @@ const POLL_EVERY: Duration = Duration::from_millis(10);
 /// Dropping this value kills it.
 #[derive(Debug)]
 pub struct NodeProcess {
-    /// The process, for its id and its pipes.
+    /// The child process. Callers use its id and its pipes.
     pub child: Child,
 }
 
@@ -39,7 +39,7 @@ impl NodeProcess {
         NodeProcess::spawn(command.args(flags).stdout(Stdio::null()).stderr(log))
     }
 
-    /// Runs any kind of node, with a pipe as its standard input.
+    /// Starts `command`, which runs a node, with a pipe as its standard input.
     pub fn spawn(command: &mut Command) -> Result<NodeProcess> {
         let child = command.stdin(Stdio::piped()).spawn();
         let child =
@@ -97,7 +97,7 @@ impl NodeProcess {
 
 impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // A destructor has no caller to report a failure to.
+        // Ignore a failure, because `drop` cannot report it.
         let _ = self.kill();
     }
 }

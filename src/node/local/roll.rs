@@ -10,11 +10,12 @@ use std::net::SocketAddr;
 /// The result of comparing a local cluster's started nodes with the members of the newest layout.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roll {
-    /// The started nodes that are members. A node that does not answer counts as one.
+    /// The started nodes that are members. A node that does not answer is assumed to be a member.
     pub members: Vec<SocketAddr>,
     /// The started nodes that were removed from the cluster.
     pub removed: Vec<SocketAddr>,
-    /// The members that were not started and do not answer: their names and addresses.
+    /// The name and address of each member that does not answer and that this cluster did not
+    /// start.
     pub absent: Vec<(String, String)>,
 }
 

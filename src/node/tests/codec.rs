@@ -46,7 +46,7 @@ fn id() -> impl Strategy<Value = RequestId> {
         .prop_map(|(client, sequence)| RequestId { client: ClientId(client), sequence })
 }
 
-/// An object after a few puts, each with or without a context.
+/// Generates an object that results from a few puts, each with or without a context.
 fn object() -> impl Strategy<Value = Object> {
     let versioning = prop_oneof![
         Just(Versioning::Dotted),
@@ -281,7 +281,8 @@ fn view() -> impl Strategy<Value = View> {
     })
 }
 
-/// Large strategies are boxed: unoptimised, they would not fit on the stack.
+/// Generates any frame. The large proptest strategies are boxed, because in a debug build they
+/// would overflow the stack.
 fn frame() -> impl Strategy<Value = Frame> {
     prop_oneof![
         request().prop_map(Frame::Request),
@@ -483,7 +484,7 @@ fn the_largest_messages_fit_a_frame() {
     let one =
         bytes(Message::SameLayout(SameLayout::Handoff { key: key(), object: object.clone() }));
     assert!(4 * one < MAX_PEER_FRAME_BYTES, "{one}");
-    // Many objects with many actors and tiny values, then a large one.
+    // Build many objects with tiny values and the largest version vectors, then one large object.
     let actors = |i: u64| {
         let versioning = Versioning::Dotted;
         (0..limits::MAX_CONTEXT_ACTORS as u64).fold(versioning.empty_object(), |object, j| {

@@ -34,7 +34,7 @@ fn expected(key: &Key) -> Vec<String> {
     }
 }
 
-/// A copy of the released folder.
+/// Copies the data folder of the first release into a temporary folder.
 fn released() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/format-1"), folder.path());

@@ -22,7 +22,7 @@ const LIMITS: Limits = Limits {
 
 const ROOM: Room = Room { to_one: 4 << 20, in_all: 8 << 20 };
 
-/// Datagrams that fit into a receiver's socket by default on Linux.
+/// The number of datagrams that fit into a socket's receive buffer by default on Linux.
 const BUFFER: usize = 90;
 
 const TURN: Duration = Duration::from_millis(1);
@@ -182,8 +182,8 @@ fn a_small_frame_does_not_wait_for_a_large_one_before_it() {
     assert!(of(1) > 3);
 }
 
-/// Many short transfers occur for a hot key with siblings. Each gets its own acknowledgement, and
-/// the window must still grow as fast as for one long transfer.
+/// A hot key with siblings causes many short transfers, each with its own acknowledgement. The
+/// congestion window must grow as fast for these as for one long transfer.
 #[test]
 fn the_window_doubles_in_a_round_trip_with_one_long_transfer_or_many_short_ones() {
     for sizes in [&[200_000][..], &[1_500; 100]] {
@@ -312,7 +312,7 @@ fn invalid_acknowledgements_change_nothing() {
 fn an_acknowledgement_is_never_larger_than_what_it_answers() {
     let packed = codec::pack(&frame(300 * 1180)).unwrap();
     let (mut fragments, now) = (Fragments::new(LIMITS), Instant::now());
-    // The last piece is the only short one, and arrives before most others.
+    // Deliver the last piece first. It is the only piece that is shorter than a full datagram.
     for index in [packed.count() - 1, 250, 17, 0, 0] {
         let datagram = packed.datagram(1, index);
         let (header, piece) = Header::parse(&datagram).unwrap();

@@ -34,7 +34,7 @@ fn end_turn(shell: &mut Shell<Disk>) -> (usize, Vec<Frame>) {
 
 /// Starts node n0 of a new three-node cluster, and returns its shell.
 fn started(folder: &Path) -> Shell<Disk> {
-    // With few partitions the membership fits one datagram.
+    // Use few partitions, so that the membership fits into one datagram.
     let cluster = Settings {
         strategy: Strategy::EqualPartitions { partitions: 8 },
         ..Plan::default().cluster
@@ -184,7 +184,8 @@ fn a_repeated_question_for_a_page_waits_once() {
     let folder = tempfile::tempdir().unwrap();
     let shell = &mut started(folder.path());
     let (view, at) = (shell.node().view(), |ms| Now { at: Duration::from_millis(ms), clock_us: 0 });
-    // Slow puts make the node pause between pages.
+    // Run slow puts, so that admission control makes the node pause between pages of background
+    // work.
     for client in 0..20 {
         put(shell, client);
         shell.handle_next();

@@ -14,9 +14,11 @@ pub const PAPER_MEMBERS: u16 = 30;
 /// The replication factor N in the paper's Figure 8.
 pub const PAPER_N: u8 = 3;
 
-/// The paper's efficiency of strategies 1, 2 and 3 for each entry of [`TOKENS`]. The values were
-/// read from its Figure 8, to within about 0.005. The paper does not state each point's T, nor that
-/// strategy 2 has about 1024 partitions. Both were inferred from the figure.
+/// The efficiency of strategies 1, 2 and 3 in the paper's Figure 8, for each entry of [`TOKENS`].
+/// The values were read from the figure, to within about 0.005.
+///
+/// Two parameters were inferred from the figure, because the paper does not state them: each
+/// point's number of tokens, and the 1024 partitions of strategy 2.
 const PAPER: [[f64; 3]; 10] = [
     [0.52, 0.53, 0.86],
     [0.61, 0.61, 0.87],
@@ -53,11 +55,13 @@ pub struct Study {
 pub struct Point {
     /// Tokens of a node, T.
     pub tokens: u32,
-    /// S*T, the paper's measure of the size of the membership metadata.
+    /// The size of the membership metadata as the paper measures it: nodes times tokens per node
+    /// (S*T).
     pub metadata: u32,
     /// The mean efficiency of strategies 1, 2 and 3.
     pub efficiency: [f64; 3],
-    /// The efficiencies in the paper's Figure 8; `None` unless the study has the paper's S and N.
+    /// The efficiencies in the paper's Figure 8; `None` unless the study uses the paper's numbers
+    /// of nodes and replicas.
     pub paper: Option<[f64; 3]>,
 }
 
@@ -101,7 +105,8 @@ impl Study {
         ]
     }
 
-    /// The number of partitions of strategy 3: S*T, but at most [`MAX_PARTITIONS`].
+    /// Returns the number of partitions for strategy 3: members times `tokens`, but at most
+    /// [`MAX_PARTITIONS`].
     pub fn owners(&self, tokens: u32) -> u32 {
         (u32::from(self.members) * tokens).min(MAX_PARTITIONS)
     }

@@ -31,7 +31,8 @@ fn draw<'a>(area: &Area<'a>, study: &Study, points: &[Point]) -> Drawn<'a> {
         .x_label_area_size(40)
         .y_label_area_size(50)
         .build_cartesian_2d(-0.2..last + 0.2, lowest..1.0)?;
-    // Each point has twice the metadata of the one before, so equal steps make a logarithmic axis.
+    // The x value is the index of a point. This gives a logarithmic axis, because the metadata size
+    // doubles from one point to the next.
     let metadata = |x: &f64| {
         let point = points.get(x.round() as usize).filter(|_| (x - x.round()).abs() < 1e-9);
         point.map_or(String::new(), |point| point.metadata.to_string())

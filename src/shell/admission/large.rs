@@ -1,9 +1,10 @@
-//! Admission by bytes, for requests that move more than one datagram.
+//! Admission control for large requests, which need more than one datagram. It limits their total
+//! size.
 //!
 //! A node admits only as many bytes at once as it has recently served in a quarter of the request
 //! timeout. Admitting more would make all requests late. Further requests wait in order of arrival,
 //! and are refused as busy after [`MAX_WAIT`]. While a large put waits, the client has sent only
-//! its first fragments. So the value crosses the link only if the node will store it.
+//! its first fragments. The client sends the rest of the value only after the node admits the put.
 //!
 //! A request's size is that of its value or that of the key's stored object, whichever is larger,
 //! because replicas send whole objects.
@@ -28,12 +29,12 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 /// So one request can arrive while another is being replicated.
 const MIN_REQUESTS: usize = 2;
 
-/// An idle node admits this many bytes for each millisecond of the request timeout. At 10 Mbit/s,
-/// transferring them takes half of the timeout.
+/// An idle node admits this many bytes of requests for each millisecond of the request timeout. At
+/// 10 Mbit/s, transferring those bytes takes half of the timeout.
 const IDLE_BYTES_PER_MS: usize = 256;
 
-/// The limit on the total bytes of admitted requests. The same limit applies separately to the
-/// values of waiting requests.
+/// The limit on the total size of the admitted requests, in bytes. The values of the waiting
+/// requests have a separate limit of the same size.
 const MAX_BYTES: usize = 32 * 1024 * 1024;
 
 const MAX_WAITING: usize = 4096;
@@ -59,7 +60,8 @@ pub(crate) struct LargeRequests {
     timeout: Duration,
     waiting: VecDeque<Queued>,
     waiting_bytes: usize,
-    /// For each admitted request: its size in bytes, and when it was admitted or arrived in full.
+    /// For each admitted request, its size in bytes and a start time. The start time is set at
+    /// admission, and again when the request has arrived completely.
     admitted: BTreeMap<RequestId, (usize, Duration)>,
     admitted_bytes: usize,
     served: RecentBytes,

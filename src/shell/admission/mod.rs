@@ -33,17 +33,18 @@ pub const MAX_ALLOWANCE: usize = 1024;
 pub(crate) const MIN_PAUSE: Duration = Duration::from_millis(1);
 pub const MAX_PAUSE: Duration = Duration::from_millis(16);
 
-/// During a layout change, the pause in bulk work may grow to this many times the mean request
-/// latency. The bound scales with latency because a slow machine also needs longer for each page.
+/// During a layout change, the pause between two pieces of background work may grow to this many
+/// times the mean request latency. The limit scales with latency because on a slow machine each
+/// piece takes longer too.
 const LATENCIES_A_PAUSE: u32 = 4;
 
-/// The longest pause in bulk work during a layout change. A request for a page may wait behind
-/// eight others, with one pause for each. The total must stay below 3 s, because by default an
-/// export then gives up.
+/// The longest pause between two pieces of background work during a layout change. An export's
+/// request may wait behind eight others, with one pause for each. The total must stay below 3 s,
+/// the export's default timeout.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
-/// Requests are counted per group of keys, and this is the number of groups. A key's hash selects
-/// its group, so one key in 1,024 is throttled together with a hot key.
+/// The node limits concurrent requests per group of keys, and this is the number of groups. A key's
+/// hash selects its group. When a hot key is throttled, so are the other keys in its group.
 const KEY_GROUPS: u32 = 1024;
 
 /// A client's request that has no answer yet.
@@ -64,8 +65,8 @@ struct Window {
     began: Duration,
     answers: u32,
     slow: u32,
-    /// The sum of the answers' latencies. Each latency is capped at the target, because a timeout
-    /// says nothing about the load.
+    /// The sum of the answers' latencies. Each latency is capped at the target latency, because a
+    /// timeout does not show how high the load is.
     latencies: Duration,
     has_bulk: bool,
 }
@@ -78,7 +79,7 @@ pub(crate) struct Admission {
     of_group: Vec<u16>,
     pub(crate) large: LargeRequests,
     window: Window,
-    /// The mean latency without bulk work, smoothed.
+    /// A moving average of the request latency while no background work runs.
     usual: Option<Duration>,
     /// Whether the node answered at least `MIN_ANSWERS` requests in the last window.
     pub(crate) has_clients: bool,
@@ -87,7 +88,7 @@ pub(crate) struct Admission {
     pub(crate) is_changing: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
-    /// When the next piece of bulk work may begin.
+    /// The earliest time at which the next piece of background work may begin.
     pub(crate) next_bulk: Duration,
 }
 
@@ -111,8 +112,8 @@ impl Admission {
         }
     }
 
-    /// Counts a request as in progress until `end` is called. Returns whether both its address and
-    /// its key are within the allowance of concurrent requests.
+    /// Counts a request as in progress until `end` is called. Returns false if its address or its
+    /// key now has too many requests in progress.
     pub(crate) fn begin(
         &mut self,
         id: RequestId,
@@ -150,13 +151,14 @@ impl Admission {
         self.window.latencies += latency.min(self.target);
     }
 
-    /// Records that bulk work is running in the current measurement window. Unlike `bulk`, this
-    /// starts no pause, because the caller schedules the work itself.
+    /// Records that background work runs in the current measurement window. Unlike `bulk`, this
+    /// does not delay the next piece of work: the caller does that itself.
     pub(crate) fn has_backlog(&mut self) {
         self.window.has_bulk = true;
     }
 
-    /// Records that a piece of bulk work starts now. The next piece must wait for the pause.
+    /// Records that a piece of background work starts now. The next piece may start only after a
+    /// pause.
     pub(crate) fn bulk(&mut self, now: Duration) {
         (self.window.has_bulk, self.next_bulk) = (true, now + self.pause);
     }
@@ -174,8 +176,8 @@ impl Admission {
             true => MIN_ALLOWANCE.max(self.allowance / 2),
             false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
         };
-        // Clients count as disturbed if bulk work makes their requests 25 % slower than usual. If
-        // the usual latency is not known yet, any bulk work counts as disturbing them.
+        // Background work counts as disturbing clients if their requests are 25 % slower than
+        // usual. If the usual latency is not known yet, it always counts as disturbing them.
         let has_bulk = window.has_bulk || self.is_changing;
         let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
         let pause = match is_congested || is_disturbed {
@@ -195,8 +197,8 @@ mod tests {
     use super::*;
     use dynamo_protocol::ids::ClientId;
 
-    /// Simulates four seconds in which each request takes `latency_ms`. Returns the resulting
-    /// allowance and pause.
+    /// Simulates four seconds in which each request takes `latency_ms`. Returns the resulting limit
+    /// on concurrent requests, and the pause in background work.
     fn serve(
         node: &mut Admission,
         answers: u32,

@@ -10,7 +10,7 @@ use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The largest delay in milliseconds, and the largest rate.
+/// The upper limit for a delay in milliseconds, and for the rate of an exponential delay.
 const MOST: f64 = 1e9;
 
 /// The smallest shape of a Pareto distribution. Below it, values exceed the range of `f64`.
@@ -19,7 +19,7 @@ const LEAST_SHAPE: f64 = 0.1;
 /// The maximum number of measured values in one file.
 const MAX_VALUES: usize = 10_000_000;
 
-/// A distribution of delays in milliseconds, as files write it.
+/// A distribution of delays in milliseconds, as written in a configuration file.
 ///
 /// A negative draw from a normal distribution counts as 0. The rate of an exponential delay is per
 /// millisecond, so its mean is 1 / rate. For a Pareto delay, P(X > x) = (scale / x)^shape for x >=
@@ -46,7 +46,7 @@ pub struct Part {
     pub of: Delay,
 }
 
-/// The values in a file, one number a line. [`Delay::load`] reads them.
+/// Measured delays from a file, with one number per line. [`Delay::load`] reads them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Measured {
@@ -122,7 +122,7 @@ impl Delay {
         }
     }
 
-    /// Draws [`LANES`] delays by inversion, from uniform numbers in (0, 1].
+    /// Turns [`LANES`] uniform numbers in (0, 1] into delays, by inverse transform sampling.
     ///
     /// Each delay uses one number of 52 bits, so an exponential delay never exceeds 36 times its
     /// mean. A mixture uses some of the bits to choose a part. In the built-in distributions, the
@@ -172,7 +172,7 @@ impl Draws {
         Draws { delay, drawn: [0.0; LANES], next: LANES }
     }
 
-    /// The next delay, in milliseconds. Takes random numbers for [`LANES`] delays at a time.
+    /// Returns the next random delay, in milliseconds. Delays are drawn [`LANES`] at a time.
     pub fn next(&mut self, random: &mut Xoshiro256PlusPlus) -> f64 {
         if self.next == LANES {
             (self.drawn, self.next) = (self.delay.draw(&uniform(random)), 0);
@@ -215,8 +215,9 @@ impl Numbers {
     }
 }
 
-/// Draws one delay per lane from a mixture. It draws from every part, and each lane keeps the value
-/// of its chosen part. This is faster than a branch for each lane.
+/// Draws `LANES` delays from a mixture of distributions. For each delay it draws from every part of
+/// the mixture, and keeps the value of the chosen part. This is faster than a branch for each
+/// delay.
 fn mixture(parts: &[Part], uniform: &[f64; LANES]) -> [f64; LANES] {
     let total: f64 = parts.iter().map(|part| part.weight).sum();
     let starts = parts.iter().scan(0.0, |end, part| {
@@ -224,8 +225,8 @@ fn mixture(parts: &[Part], uniform: &[f64; LANES]) -> [f64; LANES] {
         *end += part.weight / total;
         Some((from, total / part.weight))
     });
-    // Each part owns a subinterval of (0, 1]. Rescale each uniform number from the subinterval that
-    // contains it back to (0, 1].
+    // Each part of the mixture has its own subinterval of (0, 1]. Stretch the subinterval that
+    // contains each random number to (0, 1], so that the number can be used again.
     let mut within = *uniform;
     for (from, inverse) in starts.clone() {
         for lane in 0..LANES {

@@ -10,17 +10,18 @@ const FIRST_ROWS: usize = 200;
 /// A heading that contains one of these words identifies the column of delays.
 const NAMES: [&str; 5] = ["latency", "delay", "duration", "elapsed", "response time"];
 
-/// Words that stand for a failed measurement. A line with such a word is a value, not a heading.
+/// Words that a table may contain in place of a failed measurement. A line with such a word is
+/// data, not a heading.
 const FAILURES: [&str; 7] = ["n/a", "na", "null", "none", "timeout", "error", "failed"];
 
-/// Where the delays of a table are.
+/// The position and format of the column of delays in a table.
 #[derive(Debug)]
 pub(super) struct Layout<'a> {
     pub(super) separator: Option<char>,
     /// The cells of the heading row. Empty if the file has no heading.
     pub(super) heading: Vec<&'a str>,
     pub(super) column: usize,
-    /// The default unit, for numbers that have no unit. It is given in milliseconds, so 1000 means
+    /// The unit of numbers that are written without one, in milliseconds. For example, 1000 means
     /// seconds.
     pub(super) unit: f64,
     /// The line number of the heading, or of the row of units below it. The data starts after this
@@ -99,8 +100,8 @@ fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<
     let is_words = |row: &&Row<'_>| !row.is_comment && !has_number(row);
     let has_name = |row: &&Row<'_>| row.cells.iter().any(|cell| is_named(cell, name));
     let widest = |rows: &mut dyn Iterator<Item = &'r Row<'a>>| {
-        // Among equally wide rows, take the nearest one above the first numbers, or else the
-        // nearest one below them.
+        // If several rows are equally wide, pick the nearest one above the first row of numbers. If
+        // none is above it, pick the nearest one below.
         let is_above = |row: &Row<'_>| row.line < first[start].line;
         let nearness = |row: &Row<'_>| usize::MAX - row.line.abs_diff(first[start].line);
         rows.max_by_key(|row| (row.filled(), is_above(row), nearness(row)))
@@ -111,8 +112,8 @@ fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<
         .or_else(|| first[..start].last().filter(is_as_wide))
 }
 
-/// Finds the heading of a single column. It is the last line of words above the first number, or
-/// else a comment that mentions delays.
+/// Finds the heading in a file with a single column. The heading is the last line of words above
+/// the first number, or else a comment that mentions delays.
 fn heading_of_list<'r, 'a>(first: &'r [Row<'a>]) -> Option<&'r Row<'a>> {
     let is_value = |cell: &str| {
         is_number(cell)

@@ -63,8 +63,8 @@ const EXP: [f64; 12] = [
 /// e^`x` for `x` from -700 to 700, with a relative error below 1e-14.
 #[inline(always)] // As `ln`.
 pub fn exp(x: f64) -> f64 {
-    // Adding this constant rounds a small number to an integer, and leaves that integer in the
-    // lowest bits of the sum.
+    // Adding this constant rounds a small number to an integer. The lowest bits of the sum then
+    // contain that integer.
     let rounder = 6_755_399_441_055_744.0f64;
     let rounded = x * LOG2_E + rounder;
     let exponent = rounded - rounder;

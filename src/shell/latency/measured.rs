@@ -37,8 +37,8 @@ struct Sample<'a> {
     number: Option<Number>,
     /// The summary word from [`SUMMARIES`] that appears in this cell's row, if any.
     label: Option<&'static str>,
-    /// Whether this cell's row has fewer non-empty cells than the nearest earlier row that has no
-    /// summary word.
+    /// Whether this cell's row has fewer non-empty cells than the previous data row. That suggests
+    /// a summary row, such as a total. A data row is a row without a summary word.
     is_sparse: bool,
 }
 
@@ -71,7 +71,7 @@ fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, marks: &Marks) -> Resu
     })
 }
 
-/// The cells below the heading, without comments and repeated headings.
+/// Returns the cells of the column of delays. Skips comments and repeated headings.
 fn samples<'a>(text: &'a str, layout: &Layout<'_>) -> Result<Vec<Sample<'a>>> {
     let is_data =
         |row: &Row<'_>| row.line > layout.end && !row.is_comment && row.cells != layout.heading;

@@ -1,5 +1,5 @@
-//! Distributions of network latency, and the ways to name one: a known name, two rates, or a TOML
-//! file. `dynamo pbs`, `dynamo simulate` and `[faults]` of a node use them.
+//! Distributions of network latency. A user selects one by a known name, by two rates, or by a TOML
+//! file. They are used by `dynamo pbs`, `dynamo simulate` and a node's `[faults]` table.
 
 mod delay;
 mod heading;
@@ -20,7 +20,7 @@ use dynamo_protocol::names::nearest;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// The names that [`Legs::named`] knows.
+/// The names of the built-in latency distributions, which [`Legs::named`] accepts.
 pub const NAMES: [&str; 5] = ["lnkd-ssd", "lnkd-disk", "ymmr", "ymmr-code", "wan"];
 
 /// The delays of the four message legs in the WARS model: write, acknowledgement, read and
@@ -38,8 +38,9 @@ pub struct Legs {
     pub r: Delay,
     /// The delay of a replica's response to a read.
     pub s: Delay,
-    /// Extra milliseconds on each leg to a remote replica. All replicas but one are remote. The
-    /// near replica is drawn at random, separately for the write and for the read.
+    /// The extra delay of each message to or from a remote replica, in milliseconds. All replicas
+    /// except one are remote. That one is drawn at random, separately for the write and for the
+    /// read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote: Option<f64>,
     /// Whether each coordinator is itself a replica, so that messages to itself take no time. The
@@ -55,7 +56,7 @@ impl Legs {
         Ok(Legs { w, a, r, s, remote, local: false })
     }
 
-    /// Legs with the distribution `w` for writes and `ars` for the other three.
+    /// Uses the distribution `w` for writes, and `ars` for acknowledgements, reads and responses.
     pub fn of(w: Delay, ars: Delay) -> Result<Legs> {
         Legs::new(w, ars.clone(), ars.clone(), ars, None)
     }
@@ -150,21 +151,21 @@ pub fn read(path: &Path) -> Result<String> {
     text::read(path, text::MAX_BYTES)
 }
 
-/// The latency of messages, as a file specifies it.
+/// The latency of messages, as written in a configuration file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Latency {
-    /// The name of a distribution, as `dynamo pbs` accepts it. It gives each of the four WARS legs
-    /// its own delay.
+    /// The name of a distribution, as `dynamo pbs` accepts it. Writes, acknowledgements, reads and
+    /// responses may each have a different delay.
     Legs(String),
     Each(Legs),
-    /// The same distribution for all legs.
+    /// All kinds of message have the same distribution.
     All(Delay),
 }
 
 impl Latency {
-    /// The distributions of the legs W, A, R and S. Paths of measured values are relative to
-    /// `folder`.
+    /// Returns the delay distributions of writes, acknowledgements, reads and responses, in that
+    /// order. Paths of measured values are relative to `folder`.
     pub fn legs(&self, folder: &Path) -> Result<[Delay; 4]> {
         let (name, Legs { w, a, r, s, remote, .. }) = match self {
             Latency::Legs(name) => (name.as_str(), legs(name)?),

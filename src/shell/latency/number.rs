@@ -1,4 +1,4 @@
-//! Delays as people write them: with a unit, a decimal comma, or marks between thousands.
+//! Parses delays as people write them: with a unit, a decimal comma, or thousands separators.
 
 /// Each time unit, as its accepted names and its length in milliseconds.
 const UNITS: [(&[&str], f64); 4] = [
@@ -78,7 +78,8 @@ impl Marks {
         self.thousands_comma |= number.with_comma.is_none() && cell.contains(',');
     }
 
-    /// The milliseconds of a cell; `None` if it is ambiguous in this column.
+    /// Returns a cell's value in milliseconds; `None` if its decimal mark is ambiguous in this
+    /// column.
     pub(super) fn resolve(&self, cell: &str, number: Number) -> Option<f64> {
         match (number.with_point, number.with_comma) {
             (Some(point), Some(comma)) if point != comma => match cell.contains(',') {

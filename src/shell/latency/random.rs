@@ -1,10 +1,10 @@
-//! Random numbers that depend on nothing but the seed, [`LANES`] at a time.
+//! Generates random numbers, [`LANES`] at a time. The numbers depend only on the seed.
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-/// How many numbers are drawn together. Loops over arrays of a fixed length and without branches
-/// become vector instructions.
+/// How many random numbers are drawn together. The count is fixed, so that the compiler can
+/// vectorise the loops over them.
 pub const LANES: usize = 128;
 
 /// Returns the random generator for the pair `(seed, block)`. Each pair starts from a different

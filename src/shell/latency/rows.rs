@@ -30,7 +30,7 @@ pub(super) fn rows(text: &str, separator: Option<char>) -> impl Iterator<Item = 
         }
         let comment = comment(rest);
         let body = comment.unwrap_or(rest);
-        // A quote in a comment must not swallow the next lines.
+        // End a comment at its line break, even if it contains an unclosed quote.
         let limit = comment.and_then(|it| it.find('\n')).map_or(body.len(), |end| end + 1);
         let (cells, length) = cells(&body[..limit], separator);
         let line = next_line;
@@ -41,8 +41,8 @@ pub(super) fn rows(text: &str, separator: Option<char>) -> impl Iterator<Item = 
     all.filter(|row| row.filled() > 0)
 }
 
-/// The text after the comment sign, if the first line is a comment, a code fence or Excel's
-/// `sep=;`.
+/// If the first line of `text` is a comment, returns the text after the comment sign. A code fence
+/// and Excel's `sep=;` count as comments.
 fn comment(text: &str) -> Option<&str> {
     /// Spreadsheet error values such as `#N/A`. They begin with `#` but are not comments.
     const ERRORS: [&str; 7] = ["N/A", "DIV/0!", "VALUE!", "REF!", "NAME?", "NUM!", "NULL!"];

@@ -17,8 +17,8 @@ pub(super) const ENTRY_BYTES: usize = 6;
 /// A special content length, which means that the entry removes its record.
 pub(super) const REMOVED: u32 = u32::MAX;
 
-/// Identifies a generation of the log. The high bits are a random id of the store. The low 16 bits
-/// count the generations that the store has begun.
+/// Identifies a generation of the log. A new generation begins when a store continues after losing
+/// commits. The high bits are the store's random id, and the low 16 bits count its generations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Generation(pub u64);
 
@@ -103,7 +103,7 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Returns a batch's total length, as its header states it. `None` if `head` is not a header.
+/// Returns the total length of the batch whose header is `head`. `None` if `head` is not a header.
 pub(super) fn length_of(head: &[u8]) -> Option<usize> {
     (head.len() == HEAD_BYTES && head[..4] == MAGIC).then(|| HEAD_BYTES + u32_at(head, 4) as usize)
 }
@@ -134,7 +134,7 @@ pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
 /// record.
 pub(super) type Entry<'a> = (usize, &'a [u8], Option<&'a [u8]>);
 
-/// The entries of an intact batch.
+/// Iterates over the entries of an undamaged batch.
 pub(super) fn entries(all: &[u8]) -> impl Iterator<Item = Entry<'_>> {
     let mut at = 0;
     std::iter::from_fn(move || {

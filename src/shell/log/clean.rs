@@ -1,8 +1,8 @@
 //! Log compaction. Each commit copies a few live records from the oldest file to the end of the
 //! log. When no live records remain in that file, it is removed.
 //!
-//! Compaction always takes the oldest file. So removal entries need not be copied: no older file
-//! can hold the record that they remove.
+//! Entries that remove a record are not copied. Compaction always works on the oldest file, so no
+//! older file can still contain the removed record.
 
 use super::batch::{self, Batch, ENTRY_BYTES, HEAD_BYTES};
 use super::files::Files;
@@ -16,17 +16,16 @@ const SLACK_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 /// The minimum number of bytes of old files that a commit scans during compaction.
 const LEAST_STEP: usize = if cfg!(test) { 1 << 10 } else { 64 << 10 };
 
-/// The number of bytes that one step of [`Log::compact`] scans. The same number sets two more
-/// limits: a step leaves this much disk space free, and it runs only if at least this many bytes
-/// are outdated.
+/// The number of bytes that one step of [`Log::compact`] scans. A step also keeps this much disk
+/// space free, and runs only if at least this many bytes are outdated.
 const STEP_BYTES: u64 = if cfg!(test) { 1 << 12 } else { 1 << 20 };
 
-/// [`Log::compact`] copies at most this many live bytes for each byte that it frees.
+/// [`Log::compact`] copies at most this many bytes of current records for each byte that it frees.
 const WORTHWHILE: u64 = 32;
 
 #[derive(Debug, Default)]
 pub(super) struct Cleaner {
-    /// Where the next batch of the oldest file begins.
+    /// The offset in the oldest file at which compaction continues.
     at: u64,
     /// Fully compacted files. They can be removed once the last commit is on disk.
     done: Vec<u64>,
@@ -54,10 +53,11 @@ impl<F: Files> Log<F> {
         Ok(())
     }
 
-    /// Runs one step of compaction as a separate durable commit. A node needs this when its disk is
-    /// full, because it then accepts no writes that would drive compaction. Returns false and
-    /// writes nothing if too little is outdated, or if the oldest file's live records do not fit
-    /// into `free_bytes`.
+    /// Runs one step of compaction as a separate durable commit. Compaction normally runs as part
+    /// of each write, but a node with a full disk accepts no writes.
+    ///
+    /// Returns false and writes nothing if too few bytes are outdated. It does the same if the
+    /// current records of the oldest file do not fit into `free_bytes`.
     ///
     /// # Errors
     /// As [`Log::commit`].
@@ -70,8 +70,8 @@ impl<F: Files> Log<F> {
         if self.sealed.is_empty() {
             self.end_file()?;
         }
-        // Stop at the end of the file: the records of the next one may fit only after this one is
-        // removed.
+        // Stop at the end of the oldest file. The disk may have room for the next file's records
+        // only after the oldest file is removed.
         let mut left = STEP_BYTES as usize;
         while left > 0 && self.oldest() == oldest {
             left = left.saturating_sub(self.clean_batch()?);
@@ -80,7 +80,8 @@ impl<F: Files> Log<F> {
         self.append(true).map(|()| true)
     }
 
-    /// Copies the live records of the oldest file's next batch. Returns the length of that batch.
+    /// Compacts the next batch of the oldest file: copies its records that are still current.
+    /// Returns the length of that batch.
     fn clean_batch(&mut self) -> io::Result<usize> {
         let Some((&file, &length_of_file)) = self.sealed.first_key_value() else { return Ok(0) };
         let (at, rest) = (self.cleaner.at, length_of_file - self.cleaner.at);
@@ -90,7 +91,8 @@ impl<F: Files> Log<F> {
         // `rest` is 0 if recovery found no intact batch in this file. Then there is nothing to
         // copy.
         if rest > 0 {
-            // Fail on a damaged batch. After a restart, recovery keeps everything that is readable.
+            // Fail if the batch is damaged. When the node restarts, recovery keeps all readable
+            // records.
             let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the log is damaged");
             let batch = Batch::parse(&bytes).ok_or_else(damaged)?;
             self.copy(file, at + HEAD_BYTES as u64, batch.entries);

@@ -6,9 +6,9 @@ use std::io::Result;
 /// The size of a disk page, the unit in which a read succeeds or fails.
 const PAGE_BYTES: usize = 4096;
 
-/// Numbered files. A log writes at the end of the last one only.
+/// A set of numbered files. A log appends only to the file with the highest number.
 pub trait Files {
-    /// All files with their lengths.
+    /// Returns the number and the length of each file.
     fn list(&self) -> Result<BTreeMap<u64, u64>>;
 
     /// Creates a file durably, so that it still exists after a crash.
@@ -36,7 +36,7 @@ pub trait Files {
 
     fn sync(&mut self, number: u64) -> Result<()>;
 
-    /// Cuts a file off at this length.
+    /// Truncates a file to `length` bytes.
     fn cut(&mut self, number: u64, length: u64) -> Result<()>;
 
     /// Removes a file. It does not come back after a crash.

@@ -10,11 +10,12 @@ use std::ops::Bound::{Excluded, Unbounded};
 #[derive(Debug, Default)]
 pub(super) struct Index {
     places: BTreeMap<Name, Place>,
-    /// The total size of all indexed records in the log, in bytes.
+    /// The total size of the current version of all records, in bytes.
     pub(super) live: u64,
     /// How many of the records are objects.
     pub(super) objects: u64,
-    /// The live bytes in each file that has live records.
+    /// For each file, the total size of its records that are not outdated. Files without such
+    /// records have no entry.
     live_by_file: BTreeMap<u32, u64>,
 }
 
@@ -24,7 +25,7 @@ const HEAD_BYTES: usize = 24;
 /// most comparisons need not follow a pointer.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Name {
-    /// The first bytes as big-endian numbers, filled up with zeros.
+    /// The first bytes of the name, as big-endian numbers padded with zeros.
     head: (u64, u64, u64),
     /// How many bytes of `head` belong to the name.
     used: u8,
@@ -32,7 +33,7 @@ pub(super) struct Name {
 }
 
 impl Name {
-    /// `bytes` must be a name that [`decode_key`] knows.
+    /// Creates a name from `bytes`, which [`decode_key`] must be able to decode.
     pub(super) fn new(bytes: &[u8]) -> Name {
         let (used, tail) = bytes.split_at(bytes.len().min(HEAD_BYTES));
         let mut head = [[0; 8]; HEAD_BYTES / 8];
@@ -94,7 +95,8 @@ impl Index {
         true
     }
 
-    /// The records after `key`, or all of them.
+    /// Iterates over the records whose names sort after `key`, or over all records if `key` is
+    /// `None`.
     pub(super) fn after(
         &self,
         key: Option<&RecordKey>,

@@ -52,7 +52,8 @@ const FILE_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 64 << 20 };
 /// soon after they were written.
 const RECENT_BYTES: usize = if cfg!(test) { 1 << 14 } else { 4 << 20 };
 
-/// `Log::take_over` commits each time that it has copied more than this many bytes.
+/// While `Log::take_over` copies another store, it commits each time that more than this many bytes
+/// are pending.
 const COPIED_TOGETHER: usize = 1 << 20;
 
 /// The position of a record in the log. `at` is the offset in `file` at which the record's name
@@ -95,7 +96,7 @@ pub struct Log<F> {
     index: Index,
     /// A cache of the records named in [`SINGLES`], because every request reads them.
     singles: BTreeMap<RecordKey, Record>,
-    /// The lengths of the files before the last one.
+    /// The length of each file except the last, by file number.
     sealed: BTreeMap<u64, u64>,
     /// The number of the last file. The next batch is written to it at offset `end`.
     current: u64,
@@ -105,7 +106,7 @@ pub struct Log<F> {
     /// A cache of the bytes just before `end` in the current file.
     recent: Vec<u8>,
     last: Commit,
-    /// Whether a crash of the machine could still undo a commit.
+    /// Whether some commit is not synced yet, so that a machine crash could undo it.
     is_buffered: bool,
     cleaner: Cleaner,
     /// The damage that `Log::open` found.
@@ -121,7 +122,8 @@ impl<F: Files> Log<F> {
         self.is_buffered
     }
 
-    /// Begins a new generation, in the same files.
+    /// Begins a new generation of the log, which marks that earlier commits may be lost. The log
+    /// keeps using the same files.
     pub fn begin_generation(&mut self, life: Generation) {
         self.last.life = life;
     }
@@ -147,12 +149,12 @@ impl<F: Files> Log<F> {
         Ok(self.commit(true)?)
     }
 
-    /// All records that can be read.
+    /// Iterates over all records, and skips those that cannot be read.
     pub fn readable(&self) -> impl Iterator<Item = (RecordKey, Record)> {
         self.index.after(None).filter_map(|(name, place)| Some((name, self.read(place).ok()?)))
     }
 
-    /// The bytes that a copy of all records needs.
+    /// Returns how many bytes a copy of all current records would need.
     pub fn live_bytes(&self) -> u64 {
         self.index.live
     }
@@ -169,12 +171,11 @@ impl<F: Files> Log<F> {
         self.index.get(&Name::of(name)).map(|place| self.read(place)).transpose()
     }
 
-    /// The first record after `name`, or the first of all.
+    /// Returns the first record after `name`, or the very first record if `name` is `None`.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
         let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
-        // Use the cached record if there is one. This matters because a search for hints in a store
-        // without hints reaches the membership record, and decoding that record takes as long as a
-        // hundred puts.
+        // Use the cached record if there is one. If the store has no hints, each search for hints
+        // ends at the membership record. Decoding that record takes as long as a hundred puts.
         let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }
@@ -208,7 +209,7 @@ impl<F: Files> Log<F> {
         }
     }
 
-    /// Appends the head of an entry and its name, and returns where the name begins.
+    /// Appends an entry's header and name to the pending batch. Returns the offset of the name.
     fn begin_entry(&mut self, name: &RecordKey) -> usize {
         let at = self.batch.len() + ENTRY_BYTES;
         self.batch.extend([0; ENTRY_BYTES]);

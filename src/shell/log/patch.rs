@@ -16,12 +16,12 @@ pub(super) struct Gaps {
     pub(super) has_unreadable_page: bool,
 }
 
-/// A run of lost commits that is followed by an intact batch.
+/// A sequence of lost commits in the log. An undamaged batch follows it.
 #[derive(Debug)]
 pub(super) struct Gap {
     pub(super) file: u64,
-    /// The range of damaged bytes in `file`, just before the intact batch. If it begins at 0, the
-    /// gap may extend into earlier files.
+    /// The damaged bytes in `file`. They end where the next undamaged batch begins. If they begin
+    /// at offset 0, the damage may extend into earlier files.
     pub(super) bytes: Range<usize>,
     /// The number of the last commit before the gap.
     pub(super) before: Option<u64>,
@@ -48,9 +48,9 @@ impl Gap {
 }
 
 impl<F: Files> Log<F> {
-    /// Closes the gaps that [`Log::open`] has found. Open the log again afterwards. Returns false
-    /// and changes nothing if a page is unreadable or the batches are out of order. Such a log must
-    /// be copied instead.
+    /// Writes an empty batch in place of each lost commit that [`Log::open`] has found. Open the
+    /// log again afterwards. Returns false and changes nothing if a page is unreadable or the
+    /// batches are out of order. Such a log must be copied instead.
     ///
     /// The patched log no longer shows that commits were lost, so the caller must first record the
     /// loss on disk. Otherwise the node would count towards read quorums although it lacks writes
@@ -79,9 +79,9 @@ impl<F: Files> Log<F> {
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
         let first = gap.before.map_or(end.checked_sub(1), |before| before.checked_add(1))?;
-        // Each lost commit needs an empty batch, but the damaged bytes may be too few for all.
-        // Batches from number `middle` on overwrite the damaged bytes. Batches with lower numbers
-        // are appended to the previous file.
+        // Each lost commit is replaced by an empty batch, but not all of these may fit into the
+        // damaged bytes. Batches from number `middle` on are written there. Batches with lower
+        // numbers are appended to the previous file.
         let middle = end - end.checked_sub(first)?.min(room);
         let mut patches = Vec::new();
         if first < middle {

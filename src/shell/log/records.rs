@@ -57,7 +57,7 @@ pub(super) fn spell(key: &RecordKey, mut write: impl FnMut(&[u8])) {
         RecordKey::MarkFor(node) => named(12, &[&node.0.to_be_bytes()]),
         RecordKey::MarkOf(node) => named(13, &[&node.0.to_be_bytes()]),
         RecordKey::Tree { range, path } => {
-            // One byte a nibble keeps the order of paths.
+            // Write each nibble as a whole byte, so that the encoded paths sort like the paths.
             let nibbles: Vec<u8> = path.nibbles().collect();
             named(8, &[&range.0.to_be_bytes(), &nibbles]);
         }

@@ -1,11 +1,12 @@
 //! Recovery: reads the log when a node starts.
 //!
-//! A crash can tear only unsynced data, which is at the end of the last file. Recovery cuts that
-//! data off, because no answer depended on it. Any other missing batch was once on disk, and is
-//! called a *gap*. The store is then *older* than what the node has acknowledged, and the node must
-//! handle that. Intact batches after a gap are still used. A log with a gap is never continued
-//! unchanged, because the old gap could hide a new one. It is first copied ([`Log::take_over`]) or
-//! patched ([`Log::patch`]).
+//! A crash can damage only unsynced data, which is at the end of the last file. Recovery removes
+//! that data. This is safe, because no answer depended on it.
+//!
+//! Any other missing batch was once on disk, and is called a *gap*. The store then lacks writes
+//! that the node has acknowledged, and the node must handle that. Undamaged batches after a gap are
+//! still used. Before the node appends to a log with a gap, it copies the log ([`Log::take_over`])
+//! or patches it ([`Log::patch`]). Otherwise the old gap could hide a new one.
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::clean::Cleaner;
@@ -22,7 +23,7 @@ pub struct Opened<F> {
     pub log: Log<F>,
     /// The last commit that was found; `None` if the log is new.
     pub last: Option<Commit>,
-    /// Whether a batch is missing that was on disk once.
+    /// Whether the log has lost a batch that was already synced to disk.
     pub has_gap: bool,
     /// Whether the log has records that this version of the program cannot decode.
     pub is_foreign: bool,
@@ -63,7 +64,8 @@ impl<F: Files> Log<F> {
             log.current = number;
             log.end = log.load(&bytes, durable, &mut survey);
             if Some(number) != last_file {
-                // Every finished file had at least one batch, so a file without any is damaged.
+                // The log writes at least one batch to a file before it starts the next file. So a
+                // file without a readable batch is damaged.
                 survey.has_skipped |= log.end == 0;
                 log.sealed.insert(number, log.end);
             } else if bytes[log.end as usize..].iter().any(|byte| *byte != 0) {
@@ -138,10 +140,10 @@ impl<F: Files> Log<F> {
 #[derive(Default)]
 struct Survey {
     last: Option<Commit>,
-    /// The first file that the last commit needs.
+    /// The number of the oldest file that the log still needed at its last commit.
     oldest: u64,
-    /// One of this store's generations. Only the store id in it matters: recovery searches for that
-    /// id to find the next batch after damaged bytes.
+    /// A value that contains this store's random id. After damaged bytes, recovery searches for
+    /// that id to find the next batch. The generation count in this value is not used.
     life: Generation,
     has_gap: bool,
     /// Whether some file contained no intact batch at all.
@@ -150,8 +152,9 @@ struct Survey {
 }
 
 impl Survey {
-    /// Decides whether to keep `batch`. Returns false if it follows a lost commit that was never
-    /// synced: that is the torn end of the log. Losing a synced commit sets `has_gap` instead.
+    /// Decides whether to keep `batch`. Returns false if an earlier commit is missing and was never
+    /// synced, because the log then ends before that commit. If the missing commit was synced, sets
+    /// `has_gap` instead.
     fn takes(&mut self, batch: &Batch<'_>, is_after_damage: bool, durable: u64) -> bool {
         let commit = batch.commit;
         match self.last {
@@ -167,8 +170,8 @@ impl Survey {
     }
 }
 
-/// Returns the highest commit number known to have been synced. The evidence is `answered`, and the
-/// batch headers in `bytes`, the last file.
+/// Returns the highest commit number known to have been synced. It is computed from `answered`, the
+/// last acknowledged commit, and from the batch headers in `bytes`, the log's last file.
 fn durable_in(bytes: &[u8], answered: Option<(Generation, u64)>) -> u64 {
     let (mut life, mut durable) = answered.unwrap_or_default();
     let mut at = 0;

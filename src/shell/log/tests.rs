@@ -1,4 +1,5 @@
-//! Random histories of a log on a simulated disk, with power cuts that tear pages, and with damage.
+//! Tests a log with random operations on a simulated disk. The tests damage the files, and simulate
+//! power cuts that leave only some pages written.
 
 use super::files::Files;
 use super::{Commit, Failure, Generation, Log};
@@ -21,7 +22,7 @@ const GENERATION: Generation = Generation(7 << 16);
 struct File {
     synced: Vec<u8>,
     written: Vec<u8>,
-    /// A byte whose page cannot be read.
+    /// The offset of a byte on a page that cannot be read.
     unreadable: Option<usize>,
 }
 
@@ -174,7 +175,7 @@ impl History {
         self.states.push(now);
     }
 
-    /// The log after a restart, as a node opens it.
+    /// Opens the log again, as a node does after a restart.
     fn open(&self) -> super::Opened<Disk> {
         let Commit { life, durable, .. } = self.log.last();
         Log::open(self.disk.clone(), (durable > 0).then_some((life, durable))).unwrap()
@@ -240,8 +241,8 @@ fn damage_is_noticed_or_harms_nothing() {
             noticed += usize::from(is_older);
             let left: Records = opened.log.readable().collect();
             assert!(is_older || left == *history.states.last().unwrap(), "{seed}");
-            // Recover from the damage as a node does, and begin a new generation. The log must then
-            // detect the next damage too.
+            // Recover from the damage as a node does, which begins a new generation of the log. The
+            // log must then detect further damage too.
             let life = answered.life.after(answered.life);
             history.log = opened.log;
             if opened.has_gap {

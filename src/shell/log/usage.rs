@@ -2,13 +2,13 @@
 
 use super::Log;
 
-/// How much a log holds.
+/// The size of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
     pub(crate) objects: u64,
     /// The length of all files.
     pub(crate) bytes: u64,
-    /// The part of `bytes` that is not outdated.
+    /// The size of the records that are still current. It is a part of `bytes`.
     pub(crate) live_bytes: u64,
 }
 

@@ -17,12 +17,12 @@ impl Shell {
         if !span.values {
             copies.objects.values_mut().for_each(|object| _ = object.replace_values(Vec::new()));
         }
-        // Set `lacks` only if the node is refilling all its data. If it only fetches copies that it
-        // gains in a layout change, the scan still gets those from the old owners.
+        // Set `lacks` only if the node is fetching all its data again. If it fetches just the keys
+        // that it gains in a layout change, the scan gets those keys from their old owners.
         let refill = self.node.store().get(&RecordKey::Refill);
         let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
-        // `holders` is the number of nodes sure to hold an acknowledged write. It is W only with
-        // durable commits. Otherwise a power cut may have left a write on just one node.
+        // `holders` is the number of nodes that certainly store an acknowledged write. With durable
+        // commits it is W. Otherwise it is 1, because a power cut may have erased the other copies.
         let (settings, versioning) = (self.config.settings(), self.config.versioning());
         // While W changes, use the old layout's W: an earlier write may be on only that many nodes.
         let changed = self.node.membership().and_then(|known| known.current().replication());
@@ -31,7 +31,8 @@ impl Shell {
         Page { node: self.node.id(), view: self.node.view(), lacks, holders, versioning, copies }
     }
 
-    /// Returns one page of this node's own copies or, if `home` is set, of its hints for that node.
+    /// Returns one page of the objects that this node stores. If `home` is set, returns a page of
+    /// the hints for that node instead.
     fn copies(&self, home: Option<NodeId>, span: &Span) -> Copies {
         let key = (&span.from).max(&span.prefix).clone();
         let first = match home {
@@ -65,9 +66,10 @@ impl Shell {
     }
 
     /// Whether merging `object` into the stored copy would exceed the size limits of a put. Without
-    /// this check, imports could grow an object until no message can carry it. A result no larger
-    /// than one of the two inputs is allowed, so any object that a cluster has held can be
-    /// imported.
+    /// this check, imports could grow an object until no message can carry it.
+    ///
+    /// The merged object may exceed the limits if it is no larger than one of the two inputs. Any
+    /// object that a cluster has stored can therefore be imported.
     fn outgrows_limits(&self, key: &Key, object: &Object) -> bool {
         let name = RecordKey::Object(key.clone());
         let Some(Record::Object(copy)) = self.node.store().get(&name) else { return false };

@@ -1,7 +1,7 @@
-//! Requests of clients, and the answers to them.
+//! Handles the requests of clients, and sends the answers.
 //!
-//! The id of a client's session holds the time at which it began, by the client's clock, which may
-//! be wrong.
+//! A client's session id contains the time at which the session began. That time comes from the
+//! client's clock, which may be wrong.
 
 use super::Shell;
 use crate::admission::large::{Queued, is_large};
@@ -15,7 +15,7 @@ use dynamo_protocol::message::{Answer, Message, Operation, Refusal, Request, Sam
 use std::net::SocketAddr;
 
 impl Shell {
-    /// Serves a client's request. A large one waits for admission first.
+    /// Serves a client's request. A large request first waits until admission control lets it in.
     pub(super) fn request(&mut self, address: SocketAddr, request: Request) {
         let bytes = self.admission.large.bytes_of(&request);
         if !is_large(bytes) || self.admission.large.has_arrived(request.id, self.now.at) {
@@ -70,8 +70,9 @@ impl Shell {
         }
     }
 
-    /// Passes a request to the core. If `has_room` is false, the core refuses it as busy. If the
-    /// same request arrives again while it is pending, the answer still goes to the first address.
+    /// Passes a request to the core. If `has_room` is false, the core refuses it as busy. If a
+    /// duplicate of a pending request arrives from a different address, the answer goes to the
+    /// original address.
     fn serve(&mut self, address: SocketAddr, request: Request, has_room: bool) {
         let id = request.id;
         let is_put = request.operation != Operation::Get;
@@ -134,10 +135,11 @@ impl Shell {
         }
     }
 
-    /// Refuses a put if its session's start time is more than [`MAX_SESSION_LEAD_MS`] in the
-    /// future. Session ids grow with the start time, and a node keeps only the sessions with the
-    /// highest ids. So sessions from the future would permanently displace all other sessions. The
+    /// Refuses a put if its session starts more than [`MAX_SESSION_LEAD_MS`] in the future. The
     /// answer tells the client which session ids are accepted.
+    ///
+    /// A node remembers only the sessions that started latest. Sessions from the future would
+    /// therefore push out all other sessions.
     pub(super) fn refuses_session(&mut self, address: SocketAddr, id: RequestId) -> bool {
         let now_ms = self.now.clock_us / 1000;
         let is_refused = session_started_ms(id.client) > now_ms + MAX_SESSION_LEAD_MS;
@@ -150,10 +152,11 @@ impl Shell {
         is_refused
     }
 
-    /// Makes the core accept new client sessions again after the clock was set back. The core
-    /// refuses puts from every session that started no later than the last session it forgot. If
-    /// the clock was ahead, that start time is now in the future. Without this correction, the node
-    /// would refuse all puts until that time.
+    /// Makes the core accept new client sessions again after the clock was set back.
+    ///
+    /// When the core forgets a session, it refuses all sessions that started at that time or
+    /// earlier. If the clock was ahead, that time is now in the future. Without this correction,
+    /// the node would refuse all puts until then.
     pub(super) fn correct_forgotten_sessions(&mut self) {
         let now_ms = self.now.clock_us / 1000;
         if self.node.forgotten_sessions() > Some(last_session_of(now_ms + MAX_SESSION_LEAD_MS)) {

@@ -15,8 +15,8 @@ use std::sync::Arc;
 /// The maximum number of remembered answers. The oldest is dropped first.
 const MAX_ANSWERS: usize = 256;
 
-/// The latest answers, by the nonce of their command. The network or the client may repeat a
-/// command; a repeated one gets the same answer and is not carried out again.
+/// The answers to the latest commands, each with its command's nonce. If a command arrives twice,
+/// the node repeats the stored answer and does not execute the command again.
 #[derive(Debug, Default)]
 pub(super) struct Answers(VecDeque<(u64, Result<(), String>)>);
 
@@ -80,10 +80,10 @@ fn check(node: &Node, command: &Command) -> Result<(), String> {
     Ok(())
 }
 
-/// The core's reason for a refusal, with names in place of ids.
+/// Formats the reason why the core refused a command. Node ids are replaced by node names.
 fn refusal(error: &CommandError, known: Option<&Arc<Membership>>) -> String {
     match (error, known) {
-        // The operator has to change the id, so the id is shown beside the name.
+        // Print the duplicate id as well as the name, because the operator must change the id.
         (CommandError::Layout(LayoutError::DuplicateId(id)), Some(membership)) => {
             let name = name_of(membership, *id);
             format!("{} is the id of {name} already; give each node its own", id.0)

@@ -18,11 +18,12 @@ use std::time::Duration;
 /// dropped.
 const MAX_WAITING: usize = 1024;
 
-/// The number of subtrees compared between two pauses. They cover about as many keys as one page of
-/// a refill.
+/// The number of Merkle subtrees that the node compares before it pauses. Together they contain
+/// about as many keys as one page of a refill (a node's fetch of its missing data).
 const BATCH: usize = 8;
 
-/// How often to recheck comparisons that are blocked while another member sends objects.
+/// Merkle tree comparisons are blocked while another member sends objects. This is the interval at
+/// which the node checks whether they may continue.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// The longest time that a comparison stays blocked while another member sends objects. That member
@@ -37,7 +38,7 @@ pub(super) struct Comparisons {
     waiting: BTreeMap<(usize, u64), (SocketAddr, Frame)>,
     arrivals: u64,
     due: Duration,
-    /// Since when the queued comparisons have been blocked by another member's transfer of objects.
+    /// When the queued tree comparisons became blocked because another member is sending objects.
     blocked: Option<Duration>,
 }
 
@@ -70,9 +71,9 @@ impl Comparisons {
 }
 
 impl Shell {
-    /// Paces a member's anti-entropy frame: a tree comparison, or a request for an object. Returns
-    /// `None` if the frame was handled, queued or dropped here. Otherwise returns the frame for
-    /// normal handling.
+    /// Decides whether to delay a member's anti-entropy frame, which is a tree comparison or a
+    /// request for an object. Returns the frame if the caller must handle it. Returns `None` if
+    /// this function has handled, queued or dropped it.
     pub(super) fn pace_comparison(&mut self, from: SocketAddr, frame: Frame) -> Option<Frame> {
         match bound_message(&frame).filter(|_| self.trusts(from)) {
             Some(SameLayout::Subtree { path, .. })

@@ -25,11 +25,11 @@ const SHORTEST_ROUND: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(super) struct Detector {
     round: Duration,
-    /// The end of the present round.
+    /// When the current heartbeat round ends.
     pub(super) deadline: Duration,
-    /// The nonce in the detector's pings, which the answering pongs repeat.
+    /// The nonce that the detector sends in its pings. Each reply (pong) repeats it.
     pub(super) nonce: u64,
-    /// For each member, the number of full rounds since its last message.
+    /// For each member, how many full heartbeat rounds have passed since its last message.
     silent: BTreeMap<NodeId, u32>,
     /// The members that have been logged as not answering, so that each is logged only once.
     reported: BTreeSet<NodeId>,
@@ -89,8 +89,8 @@ impl Shell {
         if !is_suspect {
             self.step(Input::Suspect(node));
         }
-        // Time out the puts that were forwarded to this node now, so that their clients get "maybe
-        // applied" without further waiting.
+        // Some puts were forwarded to the suspected node. Make them time out now, so that their
+        // clients get "maybe applied" without further waiting.
         for id in Vec::from_iter(self.node.forwarded_to(node)) {
             self.timers.bring_forward(Timer::Request(id), self.now.at);
         }

@@ -1,4 +1,5 @@
-//! Carries out the effects of the core: queues frames, sets timers, counts notes.
+//! Carries out the effects that the protocol core returns: queues frames, sets timers, and counts
+//! the events that the core reports.
 
 use super::{Shell, chance};
 use crate::counters;
@@ -9,8 +10,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
-/// Events that the shell or its driver acts on. They are kept apart from the counters, which are
-/// only for display and which a driver may reset.
+/// Events that the shell or its driver must react to. The counters cannot be used for this, because
+/// they are only for display and a driver may reset them.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
     old_disk: bool,
@@ -23,8 +24,9 @@ pub(super) struct Observed {
 }
 
 impl Shell {
-    /// Whether the driver must stop before it commits or sends. This is so if the disk is an old
-    /// backup and `reap = "on"`, because deleted values could then come back.
+    /// Whether the node must stop before it commits or sends anything more. It must stop if its
+    /// disk is an old backup and tombstones are removed (`reap = "on"`). Otherwise deleted values
+    /// could come back.
     #[doc(hidden)]
     pub fn must_stop(&self) -> bool {
         self.observed.old_disk && self.config.settings().reap
@@ -39,9 +41,9 @@ impl Shell {
     pub(super) fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
-                // Send each membership to each node at most once per event-loop iteration. It takes
-                // some kilobytes, and the core sends it in reply to every message with an outdated
-                // layout.
+                // Send a membership to the same node at most once per event-loop iteration. A
+                // membership has several kilobytes, and the core sends one in reply to every
+                // outdated message.
                 Effect::Send { to, message: Message::AnyLayout(AnyLayout::News(news)), .. }
                     if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {
@@ -63,7 +65,8 @@ impl Shell {
     pub(super) fn set_timer(&mut self, timer: Timer, delay: Delay) {
         let random = &mut self.random;
         let mut length = self.delays.of(&self.node, timer, delay, || chance(random));
-        // Cleanup after a layout change reads all records, so pace it as bulk work.
+        // The cleanup after a layout change reads all records. Pause between its batches, as for
+        // other background work, so that clients are not slowed down.
         if delay == Delay::Settle && self.node.is_settling() {
             self.admission.has_backlog();
             length += self.admission.pause;

@@ -21,9 +21,11 @@ const HINTS_A_TURN: usize = 4096;
 
 const OBJECTS_A_TURN: usize = 256;
 
-/// How many layout-only status requests one event-loop iteration answers. The limit is high because
-/// these requests read no records, and all partition-aware clients ask at once after a layout
-/// change. A client whose request is dropped waits half a second.
+/// The maximum number of requests for the layout that one event-loop iteration answers.
+///
+/// The limit is high because all partition-aware clients ask at the same time after a layout
+/// change, and a dropped request delays its client by half a second. The requests are cheap: they
+/// read no records.
 const LAYOUTS_A_TURN: usize = 256;
 
 /// Counts the status requests started in the current event-loop iteration.
@@ -33,8 +35,8 @@ pub(super) struct Examined {
     others: usize,
 }
 
-/// Status requests that are in progress across event-loop iterations. A request that reads all
-/// objects can take minutes, so it has its own slot, `deep`, and does not block the others.
+/// Status requests that need several event-loop iterations. A request that reads all objects can
+/// take minutes. It is kept separately, in `deep`, so that it does not block other requests.
 #[derive(Debug, Default)]
 pub(super) struct Examinations {
     deep: Option<Examination>,
@@ -58,7 +60,8 @@ struct Examination {
     digests: Digests,
     /// The hints counted so far, for each node that they are meant for.
     hints: BTreeMap<NodeId, u64>,
-    /// Counting of hints resumes after this record name. `None` when all hints are counted.
+    /// The name of the record after which the counting of hints continues. `None` when all hints
+    /// are counted.
     after: Option<RecordKey>,
     objects: Objects,
 }
@@ -96,11 +99,12 @@ impl Shell {
         Metrics { unready, gauges, requests: self.requests, counters: self.counters().clone() }
     }
 
-    /// Starts to answer a status request. Drops the request if another of its kind is in progress,
-    /// or if this event-loop iteration has started too many. The client then asks again.
+    /// Starts to answer a status request. The request is dropped if another of the same kind is in
+    /// progress, or if this event-loop iteration has started too many. The client then asks again.
     pub(super) fn examine(&mut self, address: SocketAddr, nonce: u64, digests: Digests) {
         let running = self.examinations.slot(digests).as_ref();
-        // A client repeats its request while it waits.
+        // Ignore a duplicate of the request in progress. A client repeats its request while it
+        // waits.
         if running.is_some_and(|it| (it.address, it.nonce) == (address, nonce)) {
             return;
         }
@@ -196,8 +200,8 @@ impl Shell {
         }
     }
 
-    /// Returns a hash for each range that the node owns, including empty ranges. Without those, a
-    /// node that lacks a whole range would not appear to differ from the other owners.
+    /// Returns a hash for each range that the node owns. Empty ranges get a hash too. Otherwise a
+    /// node that has lost a whole range would seem to agree with the other owners.
     fn hashes(&self, asked: &Examination) -> BTreeMap<RangeId, Hash> {
         let node = &self.node;
         let found: Vec<(RangeId, Hash)> = match asked.digests {
@@ -216,10 +220,10 @@ impl Shell {
     }
 }
 
-/// Hashes over the objects that a node owns, computed batch by batch.
+/// The state of a job that hashes all objects that a node owns, a few objects at a time.
 #[derive(Debug, Default)]
 struct Objects {
-    /// The key to continue with.
+    /// The key at which hashing continues.
     next: Key,
     /// One hash for each range, over its objects in the order of their keys.
     hashers: BTreeMap<RangeId, blake3::Hasher>,
@@ -243,7 +247,7 @@ impl Objects {
                 hasher.update(&Hash::of_object(&key, &object).0);
             }
             self.next = key;
-            // The smallest key after this one.
+            // Append a zero byte, which gives the smallest key after this one.
             self.next.0.push(0);
         }
         seen < OBJECTS_A_TURN

@@ -1,5 +1,5 @@
-//! Dispatches each received frame to its handler. A frame that asks for bulk work first waits for
-//! the pause set by [`crate::admission`].
+//! Passes each received frame to its handler. A frame that asks for heavy background work (*bulk
+//! work*) is deferred until [`crate::admission`] allows more of that work.
 
 use super::Shell;
 use crate::wire::codec::Frame;
@@ -7,20 +7,21 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use std::net::SocketAddr;
 
-/// The maximum number of deferred bulk frames. Above it, the oldest is served at once.
+/// The maximum number of frames that wait to start background work. If one more arrives, the oldest
+/// frame is served immediately.
 const MAX_DEFERRED: usize = 8;
 
-/// Whether the frame asks for bulk work, and may therefore be deferred. Never defer a frame that
-/// carries a peer's object: a query of the tombstone-removal protocol must not overtake that
-/// object.
+/// Whether the frame asks for heavy background work, and may be deferred.
+///
+/// Never defer a frame that carries a peer's object. A later query of the tombstone-removal
+/// protocol could then be handled before that object.
 fn is_bulk(frame: &Frame) -> bool {
     match frame {
         Frame::Peer { message, .. } => {
             matches!(message, Message::SameLayout(SameLayout::RefillAsk { .. }))
         }
-        // A scan of hints need not wait, because there are usually no hints. The scan as a whole is
-        // still slowed down, because each page of hints is followed by a page of objects, which
-        // does wait.
+        // Do not defer a scan of hints: there are usually none to read. Each page of hints is
+        // followed by a page of objects, and deferring that page slows the whole scan enough.
         Frame::Scan { scan, .. } => !scan.hints,
         Frame::Import { .. } | Frame::AskWhole { .. } => true,
         _ => false,
@@ -33,8 +34,8 @@ impl Shell {
         if !is_bulk(&frame) {
             return self.frame(from, frame);
         }
-        // Drop duplicates. The sender repeats a request if the answer is late, and serving each
-        // duplicate would delay the other pages by one pause.
+        // Drop a duplicate of a deferred request. The sender repeats a request if the answer is
+        // late. Serving each duplicate would delay the other deferred requests.
         if self.deferred.iter().any(|(at, waiting)| (at, waiting) == (&from, &frame)) {
             return;
         }

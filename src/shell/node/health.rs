@@ -4,9 +4,9 @@
 //! In anti-entropy, a node receives the Merkle roots of each neighbour with a lower id. So in each
 //! pair only the node with the higher id compares, and the cluster's health needs the results of
 //! all nodes. An equal root *confirms* a range: both nodes held the same data at that moment. Under
-//! load some roots differ in every exchange, so a range stays confirmed until it has differed
-//! [`MAX_DIFFERENCES`] times in a row. The confirmation also ends when either node may have missed
-//! writes, after a restart, a stall or a suspicion.
+//! load, puts in flight make some roots differ in every comparison. So a range stays confirmed
+//! until its roots have differed [`MAX_DIFFERENCES`] times in a row. The confirmation also ends
+//! when either node may have missed writes, after a restart, a stall or a suspicion.
 
 use super::Shell;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -19,8 +19,8 @@ use dynamo_protocol::store::{RecordKey, first_from};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A range stops being confirmed when its Merkle roots differ in this many exchanges in a row. That
-/// takes about half a minute with the default `exchange-ms`.
+/// A range no longer counts as equal on two nodes after its Merkle roots differ in this many
+/// anti-entropy exchanges in a row. That takes about half a minute with the default `exchange-ms`.
 const MAX_DIFFERENCES: u8 = 16;
 
 /// A node that misses a deadline by more than this has stalled: its process was paused, or its disk
@@ -29,10 +29,10 @@ const STALL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Confirmations {
-    /// The view that the range ids in `ranges` refer to.
+    /// The layouts that were in use when `ranges` was filled. Its range ids refer to these layouts.
     view: View,
-    /// The confirmed ranges, by neighbour. A range is confirmed when both nodes have the same
-    /// Merkle root for it. The number counts the exchanges with different roots since then.
+    /// The ranges for which this node and a neighbour were seen to have equal Merkle roots. The
+    /// value counts the later comparisons in which the roots differed.
     ranges: BTreeMap<(NodeId, RangeId), u8>,
 }
 
@@ -48,15 +48,16 @@ impl Confirmations {
         }
     }
 
-    /// Marks all ranges shared with `neighbour` as unconfirmed, because it may have missed writes.
+    /// Stops counting the ranges shared with `neighbour` as equal, because the neighbour may have
+    /// missed writes.
     pub(super) fn take_back(&mut self, neighbour: NodeId) {
         self.ranges.retain(|(peer, _), _| *peer != neighbour);
     }
 }
 
 impl Shell {
-    /// Marks all ranges as unconfirmed if this node has stalled, because it may have missed writes.
-    /// `at` is the start of the new event-loop iteration.
+    /// If this node has stalled, stops counting any range as equal, because the node may have
+    /// missed writes. `at` is the start of the new event-loop iteration.
     pub(super) fn notice_stall(&mut self, at: Duration) {
         if at > self.began + STALL && self.next_deadline().is_some_and(|due| at > due + STALL) {
             self.confirmations.ranges.clear();
@@ -89,13 +90,14 @@ impl Shell {
         }
     }
 
-    /// Whether the Merkle trees cover all objects. After a start the node rebuilds them.
+    /// Whether the Merkle trees include all objects. False while the node rebuilds them after a
+    /// start.
     pub(super) fn has_trees(&self) -> bool {
         self.config.settings().anti_entropy && !self.node.is_sweeping()
     }
 
-    /// Counts the pairs of a range and a co-owner for which equal Merkle roots are not confirmed.
-    /// Only co-owners with a lower id than this node count.
+    /// Counts the ranges that are not known to be equal on this node and on another owner. A range
+    /// counts once for each such owner. Owners with a higher id than this node are left out.
     pub(super) fn unconfirmed_ranges(&self) -> usize {
         let me = self.node.id();
         let owners = own_lists(self.node.ring(), me).flat_map(PreferenceList::primaries);
@@ -122,17 +124,18 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
-            // A node stays ready if it only fetches copies that it gains in a layout change. When
-            // N, R or W change, all members fetch at the same time, so a load balancer would
-            // otherwise drop them all.
+            // Refilling (fetching data) makes a node unready, unless it fetches only the keys that
+            // it gains in a layout change. When N, R or W change, all members fetch such keys at
+            // the same time. If they were unready, a load balancer would drop them all.
             (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
             (self.node.store().is_full(), "disk full"),
         ];
         reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why)
     }
 
-    /// Whether the cluster is fully healthy as far as this node knows. The node must be ready, with
-    /// no suspects, layout change, hints, index rebuild or unconfirmed ranges.
+    /// Whether the cluster is fully healthy as far as this node knows. The node must be ready, and
+    /// must have no suspects and no hints. No layout change or Merkle tree rebuild may be in
+    /// progress, and all ranges must be known to be equal on their owners.
     pub(super) fn is_whole(&self) -> bool {
         let is_changing = self.node.membership().is_some_and(|known| known.change().is_some());
         self.unready().is_none()
@@ -147,9 +150,10 @@ fn own_lists(ring: &Ring, me: NodeId) -> impl Iterator<Item = PreferenceList<'_>
     ring.ranges().map(|(_, list)| list).filter(move |list| list.contains_primary(me))
 }
 
-/// Whether none of the ranges that `me` owns has enough reachable nodes for both R and W. One range
-/// without a quorum does not count as cut off. Otherwise two dead nodes could make a load balancer
-/// drop all the healthy ones.
+/// Whether `me` reaches too few nodes for R or W in every range that it owns.
+///
+/// One range without a quorum is not enough. If it were, two dead nodes could make all healthy
+/// nodes unready, and a load balancer would drop them.
 fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<NodeId>) -> bool {
     let reached = |nodes: &[NodeId]| nodes.iter().filter(|node| !suspects.contains(node)).count();
     let most = match settings.quorum {
@@ -159,7 +163,7 @@ fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<
         // With a sloppy quorum any node can be a fallback, so count all reachable nodes.
         Quorum::Sloppy => reached(ring.nodes()),
     };
-    // If `most` is 0, the node owns no range, and does not count as cut off.
+    // `most` is 0 only if the node owns no range. Such a node does not count as cut off.
     (1..usize::from(settings.r.max(settings.w))).contains(&most)
 }
 

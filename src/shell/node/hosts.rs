@@ -1,4 +1,5 @@
-//! Follows members whose host names resolve to new addresses. The driver resolves the names.
+//! Updates the address of a member whose host name resolves to a new address. The driver resolves
+//! the names.
 
 use super::Shell;
 use crate::addresses::AddressBook;

@@ -1,13 +1,14 @@
 //! Keeps the link to a recovering replica busy, and avoids sending the same object twice.
 //!
-//! Every other owner holds the objects that the replica lacks. If the replica compared trees with
-//! two owners at once, both would send the same objects. So while one member, the *source*, sends
-//! large objects, comparisons with other members wait. When the source has sent everything that it
-//! had queued, the next exchange begins at once. Both nodes watch for that moment, because only the
-//! node with the lower id can begin an exchange.
+//! Every other owner has the objects that the replica lacks. If the replica compared Merkle trees
+//! with two owners at once, both would send the same objects. So while one member, the *source*,
+//! sends large objects, the replica delays its comparisons with other members. Small objects never
+//! delay a comparison.
 //!
-//! Small objects never make a comparison wait. All this only delays messages and fires timers
-//! early, as the model allows.
+//! When the source has emptied its queue, the next anti-entropy exchange begins immediately. Both
+//! nodes watch for that moment, because only the node with the lower id can begin an exchange.
+//!
+//! This module only delays messages and fires timers early. The checked model allows both.
 
 use super::Shell;
 use crate::admission::large::is_large;
@@ -19,23 +20,24 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// A member remains the source of objects for this long after its last comparison, object or
-/// fragment.
+/// The node accepts large repairs from one member at a time, the *source*. A member stays the
+/// source for this long after its last tree comparison, object or fragment.
 const LINGER: Duration = Duration::from_millis(300);
 
-/// Fragments from the source count as repair traffic for this long after its last comparison or
-/// complete object. Later fragments probably belong to puts.
+/// Fragments from the member that sends repairs count as repair traffic for this long after its
+/// last tree comparison or complete object. Later fragments probably belong to puts.
 const MAX_PIECES_ONLY: Duration = Duration::from_secs(4);
 
-/// For this long after receiving a large object, the node expects more. It then compares with one
-/// member at a time, even before that member has sent a fragment.
+/// After receiving a large object, the node expects more of them for this long. During this time it
+/// compares Merkle trees with only one member at a time.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
-/// A source that sends no fragment for this long is assumed to have emptied its queue.
+/// If the member that sends repairs sends no fragment for this long, its queue is assumed to be
+/// empty.
 const DRAINED: Duration = Duration::from_millis(5);
 
-/// For this long after a large put, no anti-entropy exchange starts early. The exchange would
-/// mostly find puts that are still being replicated.
+/// For this long after a large put, the node does not start an anti-entropy exchange ahead of
+/// schedule. The exchange would mostly find puts that are still being replicated.
 const AFTER_PUT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
@@ -43,10 +45,11 @@ pub(super) struct Inflow {
     /// When this node last sent or received a large object as part of a put.
     last_put: Option<Duration>,
     source: Option<Source>,
-    /// When this node last received a large object from a repair, handoff or refill.
+    /// When this node last received a large object from a repair, a hinted handoff, or a refill
+    /// (the fetch of its missing data).
     last_object: Option<Duration>,
-    /// The member that is sending repairs to this node, as `(id, address, time of the next check)`.
-    /// When a check finds that it has finished, the next anti-entropy exchange starts early.
+    /// The member that is sending repairs to this node: its id, its address, and when to check
+    /// whether it has finished. Once it has finished, the next anti-entropy exchange starts early.
     next_exchange: Option<(NodeId, SocketAddr, Duration)>,
     /// The members for which this node has queued large repairs.
     repaired: BTreeMap<NodeId, SocketAddr>,
@@ -57,12 +60,13 @@ struct Source {
     address: SocketAddr,
     /// When this member last took part in a tree comparison or sent a large object.
     active: Duration,
-    /// Whether the source sends hints or refill pages. If so, even comparisons with the source
-    /// wait, because they would find the same objects again.
+    /// Whether this member sends hints, or pages of data for a refill. If so, tree comparisons with
+    /// this member are delayed too, because they would find the same objects again.
     sends_batches: bool,
 }
 
-/// The members whose comparisons need not wait.
+/// The members with which this node may compare Merkle trees now. Comparisons with other members
+/// are delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Partners {
     All,
@@ -97,8 +101,8 @@ impl Shell {
         }
     }
 
-    /// Makes the member at `address` the current source of objects, because a tree comparison with
-    /// it may cause it to send some.
+    /// Records that the member at `address` may send objects soon, as the result of a Merkle tree
+    /// comparison. That member becomes the current source of objects.
     pub(super) fn expect_objects(&mut self, address: SocketAddr) {
         self.inflow.source = Some(Source { address, active: self.now.at, sends_batches: false });
     }
@@ -110,9 +114,8 @@ impl Shell {
         if large_background(message).is_none() {
             return;
         }
-        // If the disk is full, set `sends_batches` even for a repair, so that no anti-entropy
-        // exchange starts early. A full node drops the objects, so the exchange would only fetch
-        // them again.
+        // Also set `sends_batches` if the disk is full, because that flag prevents an early
+        // anti-entropy exchange. A full node drops the objects, and would only fetch them again.
         let (now, sends_batches) =
             (self.now.at, !is_repair(message) || self.node.store().is_full());
         if sends_batches || self.partners().include(address) {
@@ -129,9 +132,9 @@ impl Shell {
     pub(super) fn watch_outflow(&mut self, to: NodeId, message: &Message) {
         self.watch_puts(message);
         if is_repair(message) && large_background(message).is_some() && self.is_quiet() {
-            // Start no early exchange with a node that runs an earlier release. If its disk were
-            // full, it would drop the objects and immediately ask for them again. Such a node is
-            // recognised because it does not support outlines.
+            // Do not start an early anti-entropy exchange with a node that runs an earlier release.
+            // If its disk were full, it would drop the objects and immediately ask for them again.
+            // Earlier releases are those that cannot read `Frame::Outline`.
             let address =
                 self.book.of(to).first().copied().filter(|it| self.endpoint.reads_outlines(*it));
             self.inflow.repaired.extend(address.map(|address| (to, address)));
@@ -151,8 +154,8 @@ impl Shell {
             && self.inflow.last_put.is_none_or(|at| at + AFTER_PUT <= self.now.at)
     }
 
-    /// Starts the next anti-entropy exchange early with each member whose transfer of repairs, in
-    /// either direction, has finished.
+    /// Finds the members that have finished sending or receiving large repairs, and starts the next
+    /// anti-entropy exchange with each of them early.
     pub(super) fn exchange_again(&mut self) {
         let now = self.now.at;
         self.inflow.repaired.retain(|member, address| {
@@ -164,8 +167,8 @@ impl Shell {
         });
         let due = self.inflow.next_exchange.take_if(|(_, _, due)| *due <= now);
         let Some((member, address, _)) = due else { return };
-        // Start the exchange only if no object is still arriving. If one is, its completion
-        // schedules this check again.
+        // Do not start the anti-entropy exchange while an object is still arriving. This check runs
+        // again when that object is complete.
         if self.endpoint.last_piece_from(address).is_none_or(|at| at + LINGER < now) {
             self.timers.bring_forward(Timer::Exchange(member), now);
         }

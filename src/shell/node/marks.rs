@@ -6,23 +6,24 @@ use dynamo_protocol::door::Input;
 use std::time::Duration;
 
 /// The interval between increments of the rollback counters while the disk keeps changing. It is
-/// multiplied by the number of members, because every member may have to store the new value. After
-/// a quiet period, the first change increments the counters immediately. So peers detect a restored
-/// backup, unless it was made within one interval before the node stopped.
+/// multiplied by the number of members, because every member may have to store the new value.
+///
+/// After a quiet period, the first change increments the counters immediately. Peers can detect any
+/// restored backup that was made more than one interval before the node stopped.
 const MARK_EVERY: Duration = Duration::from_millis(50);
 
-/// The interval between increments of the rollback counters while the disk does not change. They
-/// are repeated because a neighbour may have missed the last value.
+/// The interval between increments of the rollback counters while the disk does not change. These
+/// increments are needed because a neighbour may have missed the last value.
 const REPEAT_EVERY: Duration = Duration::from_secs(60);
 
 /// The schedule for incrementing the disk's rollback counters.
 #[derive(Debug)]
 pub(super) struct Marks {
-    /// The time of the next increment if the disk has changed.
+    /// When to increment the rollback counters next if the disk has changed.
     if_changed: Duration,
-    /// The time of the next increment if the disk has not changed.
+    /// When to increment the rollback counters next if the disk has not changed.
     repeat: Duration,
-    /// Whether the disk has changed since the last increment.
+    /// Whether the disk has changed since the rollback counters were last incremented.
     pub(super) is_behind: bool,
 }
 
@@ -41,7 +42,7 @@ impl Marks {
 
 impl Shell {
     /// Increments the disk's rollback counters if they are due. Call this before the commit, so
-    /// that a counter reaches the disk together with the changes that it covers.
+    /// that the new values reach the disk together with the changes that caused them.
     pub(super) fn mark(&mut self) {
         let now = self.now.at;
         if !self.node.is_verifying() && (now >= self.marks.deadline() || self.closes.is_some()) {

@@ -67,7 +67,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the reap timer is postponed while the socket still has unread datagrams.
+/// How long the timer for tombstone removal is postponed while the socket has unread datagrams.
 const READ_FIRST: Duration = Duration::from_millis(1);
 
 /// The longest time that a node keeps answering after it is told to stop.
@@ -82,10 +82,10 @@ pub struct Now {
     pub clock_us: u64,
 }
 
-/// The configuration of a node, as its driver gives it.
+/// The configuration that the driver passes to a new `Shell`.
 #[derive(Clone, Debug)]
 pub struct About {
-    /// The node as its configuration describes it. It need not be a member yet.
+    /// This node's entry in its configuration. The node may not have joined the cluster yet.
     pub me: Member,
     pub config: Arc<Config>,
     pub founders: BTreeMap<NodeId, SocketAddr>,
@@ -104,14 +104,14 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// Frames that were received in this event-loop iteration and are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
-    /// Frames that ask for bulk work, held back until the pause in such work is over.
+    /// Frames that ask for heavy background work, and wait while that work is paused.
     deferred: VecDeque<(SocketAddr, Frame)>,
     comparisons: Comparisons,
     inflow: Inflow,
     outlines: Outlines,
     /// Admission control, which also tracks the pending requests of clients.
     admission: Admission,
-    /// Requests whose answers wait for the commit.
+    /// Client requests whose answers are ready, but may be sent only after the commit.
     answered: Vec<Waiting>,
     /// Metrics of answered requests: gets at index 0, puts at index 1.
     requests: [Requests; 2],
@@ -120,13 +120,13 @@ pub struct Shell<S: ?Sized = dyn Store> {
     gossip: GossipClock<Duration>,
     /// The time of the current event-loop iteration.
     now: Now,
-    /// When this event-loop iteration began. Only timers due by then fire in it, because datagrams
-    /// that arrived later have not been read yet.
+    /// When this event-loop iteration began. A timer that becomes due later must not fire in this
+    /// iteration, because the answer that it waits for may still be unread in the socket.
     began: Duration,
     /// The latest time given to the core, in microseconds since 1970. It never goes back.
     latest_us: u64,
     random: Xoshiro256PlusPlus,
-    /// If set, replaces the timestamp and fresh epoch that the core gets. Trace replay uses it.
+    /// For trace replay: values that the core gets instead of the real time and a random epoch.
     pub ambient: Option<Ambient>,
     /// Whether the driver injects faults. Reported in status answers.
     pub is_faulty: bool,
@@ -135,7 +135,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     examined: Examined,
     examinations: Examinations,
     confirmations: Confirmations,
-    /// For each owner of hints, how many of the hints sent to it are still unconfirmed.
+    /// For each node to which this node has handed off hints, how many it has not confirmed yet.
     offers: Offers,
     /// The memberships already sent in this event-loop iteration, as `(receiver, digest)`.
     told: BTreeSet<(NodeId, LayoutHash)>,
@@ -145,7 +145,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     answers: Answers,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
     marks: Marks,
-    /// Set when the node is told to stop: the deadline for finishing its pending requests.
+    /// The deadline for finishing pending requests. `None` until the node is told to stop.
     closes: Option<Duration>,
     /// How many inputs the core has handled.
     inputs: u64,
@@ -300,14 +300,14 @@ impl Shell {
         }
     }
 
-    /// Handles the oldest frame in the inbox; false if it is empty. Keep this order: a query of the
-    /// tombstone-removal protocol must not overtake an object.
+    /// Handles the oldest frame in the inbox. Returns false if the inbox is empty. Frames must be
+    /// handled in order, so that a query about tombstone removal never overtakes an object.
     pub fn handle_next(&mut self) -> bool {
         self.inbox.pop_front().map(|(from, frame)| self.admit(from, frame)).is_some()
     }
 
-    /// Fires due timers and does periodic work. Call it after receiving, so that an answer that has
-    /// arrived counts even after its timeout. `is_drained` says that no datagram is left unread.
+    /// Fires due timers and does periodic work. Call it after receiving, so that answers that have
+    /// arrived are handled before their timeouts. `is_drained` says that no datagram is unread.
     pub fn tick(&mut self, is_drained: bool) {
         while self.handle_next() {}
         let is_changing = self.node.view().phase != Phase::Settled || self.node.is_settling();
@@ -333,7 +333,7 @@ impl Shell {
         self.endpoint.release(at);
     }
 
-    /// The next datagram that may leave now.
+    /// Returns the next datagram that may be sent now.
     pub fn next_datagram(&mut self) -> Option<Datagram> {
         self.endpoint.next(self.now.at)
     }
@@ -365,7 +365,7 @@ impl Shell {
     /// Whether a graceful shutdown has finished or timed out. [`Shell::tick`] explains
     /// `is_drained`.
     pub fn has_closed(&self, is_drained: bool) -> bool {
-        // The pending requests include puts that other nodes have forwarded to this node.
+        // This also waits for the puts that other nodes have forwarded to this node.
         let is_idle = || self.node.pending().all(|id| self.node.is_answered(id));
         let is_done = || is_drained && !self.endpoint.is_answering() && is_idle();
         self.closes.is_some_and(|end| is_done() || self.now.at >= end)
@@ -383,15 +383,15 @@ impl Shell {
         while let Some(timer) = self.timers.pop_due(self.began) {
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
-                // Tombstone removal requires that messages sent before this timer was set are
-                // handled before it fires. So read the socket first (`reap.rs` in the core).
+                // Postpone the timer until the socket is empty. Tombstone removal is safe only if
+                // earlier messages are handled before its timer fires (`reap.rs` in the core).
                 Timer::Reap if !is_drained => self.timers.set(timer, self.now.at + READ_FIRST),
                 _ => self.step(Input::Timer(timer)),
             }
         }
     }
 
-    /// Gossips with one peer if the gossip clock is due. The clock picks the peer at random.
+    /// Gossips with one random peer if it is time to gossip.
     fn gossip(&mut self) {
         let change = self.node.membership().and_then(|membership| membership.change());
         let random = &mut self.random;
@@ -419,7 +419,7 @@ impl Shell {
         }
     }
 
-    /// Returns the current timestamp and a fresh random epoch, which the core needs as input.
+    /// Returns the core's non-deterministic input: the current timestamp and a new random epoch.
     fn ambient(&mut self) -> Ambient {
         if let Some(chosen) = self.ambient {
             return chosen;
@@ -432,7 +432,7 @@ impl Shell {
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
         let effects = self.node.handle(input);
-        // Read `has_news` after every input, because a commit in mid-iteration would reset it.
+        // Check for new writes after every input, because an early commit resets `has_news`.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);
@@ -444,7 +444,7 @@ impl Shell {
     }
 }
 
-/// A number from [0, 1).
+/// Returns a random number from [0, 1).
 fn chance(random: &mut Xoshiro256PlusPlus) -> f64 {
     (random.next_u64() >> 11) as f64 / (1_u64 << 53) as f64
 }

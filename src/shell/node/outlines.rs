@@ -1,11 +1,12 @@
-//! Avoids transferring a large object more than once during a refill, in which the core fetches the
-//! same object from every other owner.
+//! Avoids transferring a large object more than once during a refill. In a refill, a node fetches
+//! its missing data, and gets the same object from every other owner.
 //!
 //! Instead of a page with one large object, a node sends an [`Outline`], which has only the
-//! object's hash. If the receiver already holds an object with this hash, it rebuilds the page, so
-//! its core gets exactly what the sender's core sent. Otherwise the receiver repeats its request as
-//! [`Frame::AskWhole`]. To the model, that is just a lost page and a duplicated request. An outline
-//! waits while the same object is being fetched from another member.
+//! object's hash. If the receiver already stores an object with this hash, it rebuilds the original
+//! page for its core. Otherwise the receiver repeats its request as [`Frame::AskWhole`]. In the
+//! checked model, that is just a lost page and a duplicated request.
+//!
+//! The receiver delays an outline while it is fetching the same object from another member.
 
 use super::Shell;
 use crate::wire::codec::{Frame, Outline};
@@ -19,29 +20,31 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Only objects above this size are sent as outlines. Each of them fills a refill page alone.
+/// When a node fetches missing data, an object above this size may be sent as just its hash (an
+/// *outline*). Such an object fills a whole page of the transfer.
 const MIN_OBJECT_BYTES: usize = MAX_PAGE_BYTES / 2;
 
-/// The assumed link speed, 10 Mbit/s. An outline can cost an extra round trip, so it is used only
-/// if sending the object at this speed would take longer than a round trip.
+/// The assumed link speed, 10 Mbit/s. Sending only an object's hash can cost an extra round trip.
+/// The node does so only if the object would take longer than a round trip at this speed.
 const BYTES_PER_MS: u128 = 1_250;
 
-/// How long an outline waits while its object is being fetched from another member. The wait
-/// restarts when that member sends an outline again.
+/// How long the node delays a page that has only an object's hash, while it fetches that object
+/// from another member. The time starts again when that member sends another such page.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Outlines {
     /// Whether the core is answering a [`Frame::AskWhole`].
     sends_whole: bool,
-    /// The object that each member was last asked for, and when.
+    /// For each member, the hash of the object that this node last requested from it, and when.
     asked: BTreeMap<NodeId, (Hash, Duration)>,
     waiting: BTreeMap<NodeId, (SocketAddr, Box<Outline>)>,
 }
 
 impl Shell {
-    /// Wraps a message of the core in a frame. A refill page with one large object becomes an
-    /// `Outline` if that is likely to save time.
+    /// Wraps a message of the core in a frame. If the message is a page with one large object, the
+    /// frame may be an `Outline`, with only the object's hash. That is done if it is likely to save
+    /// time.
     pub(super) fn frame_for(&self, to: NodeId, view: View, message: Message) -> Frame {
         let from = self.node.id();
         if let Message::SameLayout(SameLayout::RefillPage { refill, after, objects, next, lost }) =
@@ -101,8 +104,8 @@ impl Shell {
         self.send_to(address, &Frame::AskWhole { from: self.node.id(), view, refill, after });
     }
 
-    /// Retries the waiting outlines after the core has handled a refill page from `member`. That
-    /// page may have brought the object that they wait for.
+    /// Retries the delayed outlines (pages with only an object's hash). Call it after the core has
+    /// handled a page from `member`, which may have contained the missing object.
     pub(super) fn retry_outlines(&mut self, member: NodeId) {
         if self.outlines.asked.remove(&member).is_some() {
             for (address, outline) in std::mem::take(&mut self.outlines.waiting).into_values() {

@@ -1,4 +1,4 @@
-//! What the node does about peers that may be down.
+//! Handles peers that may be down.
 
 use super::Shell;
 use crate::wire::codec::Frame;
@@ -11,8 +11,8 @@ use std::net::SocketAddr;
 
 impl Shell {
     /// Drops a message that claims to be from a member but comes from the wrong address. Logs a
-    /// warning the first time, because the member may really be at that address, and then all its
-    /// messages are lost.
+    /// warning the first time. The member may really have moved to that address, and all its
+    /// messages are then lost.
     pub(super) fn refuse_address(&mut self, from: NodeId, address: SocketAddr) {
         let is_first = !std::mem::replace(&mut self.observed.wrong_address, true);
         self.endpoint.counters.count("refused-spoofed");
@@ -28,9 +28,9 @@ impl Shell {
         }
     }
 
-    /// Pings a suspected node, and sets the timer for the next ping. The core uses the node again
-    /// only after it answers. Without the ping, each retry would make client requests time out
-    /// while the node is still down.
+    /// Pings a suspected node, and sets the timer for the next ping. The core sends requests to
+    /// that node again only after it answers. If the core retried with client requests instead,
+    /// they would time out while the node is still down.
     pub(super) fn ask_suspect(&mut self, node: NodeId) {
         let nonce = self.random.next_u64();
         self.retries.insert(node, nonce);
@@ -44,8 +44,8 @@ impl Shell {
             return self.endpoint.counters.count("refused-unexpected");
         }
         self.heard(node);
-        // Only the answer to a retry ping ends a suspicion. The answer to a heartbeat does not,
-        // because the suspect may still be too slow, or its disk too full, to serve requests.
+        // Stop suspecting the node only if it answers a retry ping, not a heartbeat. A node that
+        // answers heartbeats may still be too slow, or its disk too full, to serve requests.
         if nonce != self.detector.nonce {
             self.retries.remove(&node);
             self.timers.cancel(Timer::Retry(node));
@@ -54,12 +54,12 @@ impl Shell {
     }
 }
 
-/// For each owner of hints (*home*), the number of hints in the latest handoff batch that it has
-/// not confirmed yet.
+/// For each node to which hints were handed off, how many hints of the latest batch it has not
+/// confirmed yet.
 ///
-/// The core offers a home one batch of hints at each tick of its handoff timer. The node brings the
-/// timer forward as soon as the home has merged a whole batch. So the timer's normal length only
-/// matters for a home that does not answer, and for lost messages.
+/// The core sends a node one batch of hints each time the handoff timer fires. Once that node has
+/// confirmed the whole batch, the shell fires the timer early. The timer runs to its normal end
+/// only if the node does not answer or a message is lost.
 #[derive(Debug, Default)]
 pub(super) struct Offers(BTreeMap<NodeId, usize>);
 

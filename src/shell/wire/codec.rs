@@ -53,7 +53,8 @@ pub const MAX_PEER_FRAME_BYTES: usize = 32 * 1024 * 1024;
 /// The largest frame from a client, in bytes. Key, value and context at their limits fit.
 pub const MAX_CLIENT_FRAME_BYTES: usize = 2 * 1024 * 1024;
 
-/// How many pieces after the first missing one an acknowledgement can name.
+/// The size of an acknowledgement's bitmap: how many datagrams after the first missing one it can
+/// report as received.
 pub const ACKNOWLEDGED_AHEAD: u16 = 256;
 
 /// A sender sets this bit in its message ids to announce that it can read datagrams with several
@@ -67,7 +68,8 @@ pub(super) const OUTLINES: u64 = 1 << 62;
 /// datagram can trigger only this many answers.
 const MAX_SHARED: usize = 16;
 
-/// The `index` of an acknowledgement that refuses the whole frame.
+/// A special value of an acknowledgement's `index`. It means that the receiver refuses the whole
+/// frame.
 const REFUSAL: u16 = u16::MAX;
 
 const _: () = assert!(MAX_PEER_FRAME_BYTES.div_ceil(MAX_PIECE_BYTES) < REFUSAL as usize);
@@ -127,17 +129,19 @@ pub enum Frame {
         nonce: u64,
         page: Page,
     },
-    /// Asks a node to merge objects that it owns in `view`. The answer is [`Frame::Obeyed`].
+    /// Asks a node to merge imported objects, which it must own in the layouts of `view`. The
+    /// answer is [`Frame::Obeyed`].
     Import {
         nonce: u64,
         view: View,
         objects: Vec<(Key, Object)>,
     },
-    /// A refill page with a hash in place of its object. Sent only to a receiver that has announced
-    /// support by setting bit 62 of its message ids.
+    /// A page of data for a node that fetches its missing objects, with a hash in place of the
+    /// page's one object. A receiver announces that it supports this frame by setting bit 62 of its
+    /// message ids.
     Outline(Box<Outline>),
-    /// Asks for a refill page like `RefillAsk`, but requires the whole object instead of an
-    /// outline.
+    /// Asks for a page of missing data, like `RefillAsk`. The answer must contain the whole object,
+    /// not just its hash.
     AskWhole {
         from: NodeId,
         view: View,
@@ -190,7 +194,7 @@ pub struct Datagram {
 }
 
 named! {
-    /// Why a datagram or frame was refused. The names are those of the counters.
+    /// Why a datagram or frame was refused. Each variant's text is the name of its counter.
     pub enum Refused: "reason" {
         /// The datagram is shorter than a header.
         Truncated = "refused-truncated",
@@ -201,17 +205,18 @@ named! {
         Version = "refused-version",
         /// The datagram's checksum is wrong.
         Damaged = "refused-damaged",
-        /// Index, count and length contradict each other or earlier pieces.
+        /// The datagram's index, count and length contradict each other, or contradict earlier
+        /// datagrams of the same frame.
         BadFragment = "refused-bad-fragment",
-        /// This piece has arrived before.
+        /// This part of the frame has already arrived.
         DuplicateFragment = "refused-duplicate-fragment",
-        /// There is no room for another incomplete frame.
+        /// The receiver has no room to reassemble another frame.
         TooManyFragments = "refused-too-many-fragments",
-        /// Too many bytes wait to be sent.
+        /// The send queue is full.
         QueueFull = "queue-full",
         /// The acknowledgement does not match any frame that is being sent.
         UnknownTransfer = "refused-unknown-transfer",
-        /// The bytes are not exactly one frame.
+        /// The bytes cannot be decoded as a frame, or bytes remain after the frame.
         Malformed = "refused-malformed",
         /// The receiver requires encryption, and the datagram is not encrypted.
         Unsealed = "refused-unsealed",
@@ -222,9 +227,10 @@ named! {
         Replayed = "refused-replayed",
         /// The datagram was sent by the receiver itself, and has been reflected back to it.
         Reflected = "refused-reflected",
-        /// The datagram was encrypted for a different address, or for an earlier process.
+        /// The datagram was encrypted for a different address, or for the receiver's process before
+        /// a restart.
         OldChannel = "refused-old-channel",
-        /// The sender's secret or id is not allowed at this address, or not for these frames.
+        /// The sender may not use its secret or id at this address, or may not send these frames.
         Forbidden = "refused-forbidden",
     }
 }
@@ -233,9 +239,9 @@ named! {
 pub struct Header {
     /// The id of the frame. The sender never reuses an id.
     pub message: u64,
-    /// The number of this piece, from 0.
+    /// The position of this datagram within its frame, counted from 0.
     pub index: u16,
-    /// The number of pieces; 0 in an acknowledgement.
+    /// The number of datagrams of the frame; 0 in an acknowledgement.
     pub count: u16,
 }
 
@@ -269,8 +275,8 @@ impl Header {
         Ok((header, piece))
     }
 
-    /// Checks that every piece but the last is full, and that the last is not empty unless it is
-    /// the only one.
+    /// Checks the length of a frame's piece. All pieces except the last must be full. The last
+    /// piece may be empty only if the frame has no other piece.
     fn check(self, piece_bytes: usize) -> Result<(), Refused> {
         if self.is_acknowledgement() {
             let fits = piece_bytes <= usize::from(ACKNOWLEDGED_AHEAD / 8);
@@ -319,7 +325,7 @@ impl Packed {
         self.leg
     }
 
-    /// Takes another frame into the same datagram. Returns false if there is no room for it.
+    /// Adds the frame `other` to this datagram. Returns false if it does not fit.
     pub fn share(&mut self, other: &Packed) -> bool {
         let fits =
             self.frames < MAX_SHARED && self.bytes.len() + other.bytes() <= MAX_DATAGRAM_BYTES;
@@ -350,7 +356,7 @@ impl Packed {
         datagram
     }
 
-    /// Converts a frame that fits into one datagram into that datagram.
+    /// Returns the datagram for this frame. The frame must fit into one datagram.
     pub fn into_datagram(mut self, message: u64) -> Vec<u8> {
         Header { message, index: 0, count: self.count() }.write(&mut self.bytes);
         self.bytes
@@ -368,7 +374,7 @@ pub fn encode(frame: &Frame, message: u64) -> Result<Vec<Vec<u8>>, Refused> {
 pub struct Acknowledgement<'a> {
     /// The id of the acknowledged frame.
     pub message: u64,
-    /// All pieces before this one have arrived.
+    /// The index of the first missing piece of the frame. All earlier pieces have arrived.
     pub before: u16,
     /// Bit `i` is set if piece `before + 1 + i` has arrived.
     pub ahead: &'a [u8],
@@ -414,7 +420,7 @@ pub fn decode_all(mut piece: &[u8]) -> Result<Vec<Frame>, Refused> {
     let mut frames = Vec::new();
     loop {
         let (frame, rest) = postcard::take_from_bytes(piece).map_err(|_| Refused::Malformed)?;
-        // Estimate the number of frames from the first one: they usually have equal lengths.
+        // Reserve space for all frames, assuming that they are as long as the first frame.
         if frames.is_empty() {
             frames.reserve_exact(MAX_SHARED.min(piece.len() / (piece.len() - rest.len())));
         }

@@ -30,7 +30,7 @@ pub struct Limits {
     /// The maximum number of incomplete frames from one sender.
     pub max_frames_of_one: usize,
     pub max_bytes: usize,
-    /// How long a frame may stay without a new piece.
+    /// An incomplete frame is dropped if no new piece of it arrives for this long.
     pub max_age: Duration,
 }
 
@@ -47,19 +47,19 @@ pub struct Fragments<T = Duration> {
     complete: BTreeMap<Name, u16>,
     /// The frames in `complete` with their completion times, oldest first.
     completed: VecDeque<(T, Name)>,
-    /// Frames with pieces that are not acknowledged yet. The value is the bytes received, which
-    /// limits the size of the acknowledgement.
+    /// The frames that have received pieces since their last acknowledgement. The value is the size
+    /// of those pieces in bytes. The next acknowledgement may not be larger than that.
     unacknowledged: BTreeMap<Name, usize>,
 }
 
 #[derive(Debug)]
 struct Incomplete<T> {
     since: T,
-    /// When the last new piece came.
+    /// When the most recent new piece of this frame arrived.
     progressed: T,
     count: u16,
-    /// Whether the transfer is paused. Then no piece is acknowledged, so the sender waits, and only
-    /// the first `SHORT_PIECES` pieces are kept.
+    /// Whether the transfer is paused. While it is paused, the receiver acknowledges nothing, which
+    /// makes the sender wait. It keeps only the first `SHORT_PIECES` pieces.
     is_paused: bool,
     pieces: BTreeMap<u16, Vec<u8>>,
     /// The first missing piece.
@@ -187,7 +187,7 @@ impl<T: Moment> Fragments<T> {
         *self.unacknowledged.entry(name).or_default() += HEADER_BYTES + piece.len();
     }
 
-    /// When the last new piece of an incomplete frame came from `from`.
+    /// Returns when `from` last sent a new piece of a frame that is still incomplete.
     pub(super) fn last_progress(&self, from: SocketAddr) -> Option<T> {
         self.frames.range((from, 0)..=(from, u64::MAX)).map(|(_, frame)| frame.progressed).max()
     }
@@ -216,7 +216,7 @@ impl<T: Moment> Fragments<T> {
         old.len()
     }
 
-    /// Remembers a complete frame for as long as its sender may repeat pieces.
+    /// Remembers that a frame is complete, so that repeated pieces do not deliver it a second time.
     fn remember(&mut self, name: Name, count: u16, now: T) {
         let is_old = |at: T| now.since(at) > 2 * self.limits.max_age;
         while let Some((at, oldest)) = self.completed.front().copied()

@@ -32,8 +32,10 @@ use dynamo_protocol::membership::Membership;
 pub const SESSION_RANDOM_BITS: u32 = 22;
 
 /// How far a client's clock may be ahead of a node's clock, in milliseconds. A node refuses a
-/// session whose start time is further in the future. So if a node has forgotten a session that
-/// starts further in the future, the node's own clock must have been set back.
+/// session whose start time is further in the future.
+///
+/// If a session that the node once accepted now exceeds this limit, the node's own clock was set
+/// back.
 pub const MAX_SESSION_LEAD_MS: u64 = 15_000;
 
 /// When a client session began, by the client's clock, in milliseconds since 1970.
@@ -41,12 +43,12 @@ pub fn session_started_ms(client: ClientId) -> u64 {
     client.0 >> SESSION_RANDOM_BITS
 }
 
-/// The highest id of a session that begins at `ms` since 1970.
+/// Returns the highest possible id of a session that begins at `ms`, in milliseconds since 1970.
 pub fn last_session_of(ms: u64) -> ClientId {
     ClientId(((ms + 1) << SESSION_RANDOM_BITS) - 1)
 }
 
-/// The name of `node` if a layout of `membership` has it, otherwise its id.
+/// Returns the name of `node`, or its id if no layout in `membership` lists the node.
 pub(crate) fn name_of(membership: &Membership, node: NodeId) -> String {
     let member = membership.members().find(|member| member.id == node);
     member.map_or_else(|| node.to_string(), |member| member.name.clone())

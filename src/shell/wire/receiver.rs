@@ -1,5 +1,5 @@
-//! The transfers to one receiver: which piece leaves next, which pieces are lost, and when a
-//! transfer ends.
+//! Sends large frames to one receiver, in pieces of one datagram each. Decides which piece to send
+//! next, which pieces are lost, and when to abandon a transfer.
 //!
 //! Frames wait in three queues, called lanes: short frames, long frames, and background work. A
 //! lane starts its next transfer only when its started transfers have no piece to send. Started
@@ -17,7 +17,8 @@ use crate::recent::RecentBytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-/// A piece counts as lost when a piece sent this many transmissions later has arrived.
+/// A datagram counts as lost once the receiver acknowledges one that was sent this many datagrams
+/// later.
 const OVERTAKEN: u64 = 3;
 
 /// How long a receiver's congestion window is remembered after its last transfer.
@@ -27,11 +28,11 @@ const REMEMBERED: Duration = Duration::from_secs(5);
 /// receiver needs this time to commit and answer.
 const NOT_REPEATED: Duration = Duration::from_millis(500);
 
-/// Background work may queue as many bytes as the link has recently carried in a period of this
-/// length.
+/// Limits the send queue of background work. The queue may contain as many bytes as the link has
+/// recently carried in a period of this length.
 const BACKGROUND_QUEUE: Duration = Duration::from_secs(1);
 
-/// Bytes that background work may queue for an idle link.
+/// Background work may always queue this many bytes, even if the link has been idle.
 const MIN_BACKGROUND_BYTES: usize = 512 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +48,8 @@ const LANES: [Lane; 3] = [Lane::Short, Lane::Long, Lane::Background];
 pub(super) struct Receiver<T> {
     /// All transfers, by frame id. Ids increase, so the first transfer is the oldest.
     pub(super) transfers: BTreeMap<u64, Transfer<T>>,
-    /// For each lane, the transfers that have sent nothing yet.
+    /// The transfers that have not started yet, in three queues: short frames, long frames, and
+    /// background work.
     waiting: [BTreeSet<u64>; 3],
     /// The transfers that have started sending, each with the time of its last progress.
     open: BTreeMap<u64, T>,
@@ -65,10 +67,10 @@ pub(super) struct Receiver<T> {
     /// The highest sequence number of an acknowledged transmission.
     last_arrived: u64,
     pub(super) window: Window,
-    /// Transmissions numbered below `filled` were in flight while the congestion window was full.
-    /// Only acknowledgements of those transmissions may grow the window.
+    /// Datagrams with a sequence number below `filled` were in flight while the congestion window
+    /// was full. The window grows only when such a datagram is acknowledged.
     filled: u64,
-    /// The transfer that sent the last piece.
+    /// The id of the transfer that sent the most recent datagram.
     served: u64,
     /// When a piece was last sent to this receiver or acknowledged by it.
     active: T,
@@ -82,11 +84,11 @@ pub(super) struct Transfer<T> {
     frame: Packed,
     traffic: Traffic,
     queued: T,
-    /// When the first piece may leave; `None` until the frame is released.
+    /// The earliest time at which sending may start; `None` while the frame waits for the commit.
     pub(super) begins: Option<T>,
     /// When the transfer is given up, even if it still makes progress.
     ends: T,
-    /// The first piece that was never sent.
+    /// The index of the first piece of the frame that was never sent.
     next: u16,
     /// Lost pieces that must be sent again.
     again: BTreeSet<u16>,
@@ -162,16 +164,16 @@ impl<T: Moment> Receiver<T> {
         self.background_bytes >= self.carried.get(now).max(MIN_BACKGROUND_BYTES)
     }
 
-    /// Returns how long the oldest waiting frame in `frame`'s lane has been queued. `frame` is
-    /// treated as foreground traffic.
+    /// Estimates how long `frame` would wait as foreground traffic. Returns how long the oldest
+    /// frame in the same queue has waited.
     pub(super) fn delay_of(&self, frame: &Packed, now: T) -> Duration {
         let first = self.waiting[Lane::of(frame, Traffic::Foreground) as usize].first();
         let first = first.and_then(|message| self.transfers.get(message));
         first.map_or(Duration::ZERO, |transfer| now.since(transfer.queued))
     }
 
-    /// Returns when there is next a piece to send or a timeout to handle for this receiver. `None`
-    /// if the receiver has been idle so long that its state can be dropped.
+    /// Returns the next time at which this receiver has a datagram to be sent or a timeout to be
+    /// handled. `None` if the receiver has been idle so long that its state can be dropped.
     pub(super) fn next_turn(&self, now: T) -> Option<T> {
         let Some((ends, _)) = self.next_end() else {
             let forgotten = self.active + REMEMBERED;
@@ -183,14 +185,14 @@ impl<T: Moment> Receiver<T> {
         [begins, self.overdue(), Some(ends)].into_iter().flatten().min()
     }
 
-    /// The open transfers that have a piece to send.
+    /// Returns the started transfers that have a datagram to send.
     fn senders(&self) -> impl Iterator<Item = (u64, &Transfer<T>)> {
         let open = self.open.keys().filter_map(|name| Some((*name, self.transfers.get(name)?)));
         open.filter(|(_, transfer)| transfer.has_piece())
     }
 
-    /// Returns the transfers that may start now: the first waiting one in each lane whose started
-    /// transfers have nothing to send.
+    /// Returns the transfers that may start now. The first transfer of a queue (lane) may start
+    /// once that queue's started transfers have nothing to send.
     fn next_in_lanes(&self) -> impl Iterator<Item = (u64, &Transfer<T>)> {
         LANES.into_iter().filter(|_| self.open.len() < MAX_OPEN).filter_map(|lane| {
             let message = *self.waiting[lane as usize].first()?;
@@ -291,8 +293,8 @@ impl<T: Moment> Receiver<T> {
         landed.len()
     }
 
-    /// Returns when the pieces in flight will count as lost. Any progress restarts the timeout,
-    /// because on a slow link pieces wait in a queue.
+    /// Returns when the datagrams in flight will count as lost. Any acknowledgement of new data
+    /// restarts this timeout, because on a slow link the remaining datagrams may just be queued.
     fn overdue(&self) -> Option<T> {
         let oldest = self.flights.values().next()?;
         Some(oldest.sent.max(self.progressed) + self.window.timeout())
@@ -307,9 +309,11 @@ impl<T: Moment> Receiver<T> {
         }
     }
 
-    /// Returns the earliest time at which a transfer will be given up, and that transfer's id. Each
-    /// started transfer has its own deadline for progress. That is needed because a receiver that
-    /// restarts loses the first pieces of a transfer, and can never complete that transfer.
+    /// Returns the earliest time at which a transfer will be given up, and that transfer's id.
+    ///
+    /// Each started transfer has its own deadline for progress. After a receiver restarts, new
+    /// transfers make progress, but an older transfer can never finish because its first pieces are
+    /// lost.
     fn next_end(&self) -> Option<(T, u64)> {
         let (&message, oldest) = self.transfers.first_key_value()?;
         let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);
@@ -317,7 +321,7 @@ impl<T: Moment> Receiver<T> {
         stalls.chain([(ends, message)]).min()
     }
 
-    /// Ends the transfers that are stalled or too old.
+    /// Abandons the transfers that are stalled or too old.
     pub(super) fn give_up(&mut self, now: T, tally: &mut Counters) {
         while let Some((_, message)) = self.next_end().filter(|(ends, _)| *ends <= now) {
             self.remove(message, None);
@@ -364,8 +368,8 @@ impl<T> Transfer<T> {
         Lane::of(&self.frame, self.traffic)
     }
 
-    /// Whether the transfer has a piece to send. A piece more than [`ACKNOWLEDGED_AHEAD`] after the
-    /// first missing one must wait, because no acknowledgement could name it.
+    /// Whether the transfer has a piece to send. It may not send more than [`ACKNOWLEDGED_AHEAD`]
+    /// pieces beyond the first missing one, because an acknowledgement's bitmap ends there.
     fn has_piece(&self) -> bool {
         let is_unheard = self.traffic == Traffic::Request && self.missing == 0;
         let ahead = if is_unheard { SHORT_PIECES } else { ACKNOWLEDGED_AHEAD };

@@ -7,11 +7,11 @@ use dynamo_protocol::versions::{Object, Versioning};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The maximum number of objects in a scan page or an import frame. A node needs about a
-/// millisecond for either.
+/// The maximum number of objects in one page of a scan, or in one frame of an import. A node
+/// handles this many objects in about a millisecond.
 pub const MAX_OBJECTS: usize = 256;
 
-/// A page ends once its values total this many bytes.
+/// A page of a scan is full once its values total this many bytes.
 pub const MAX_BYTES: usize = 128 * 1024;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub struct Scan {
     pub hints: bool,
 }
 
-/// The keys that a scan has yet to read.
+/// The range of keys that a scan still has to read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
     pub prefix: Key,
@@ -29,12 +29,12 @@ pub struct Span {
     pub from: Key,
     /// The number of objects to request from each node, at most [`MAX_OBJECTS`].
     pub count: usize,
-    /// If false, every value is sent empty.
+    /// Whether to send the values. If false, each value is replaced by an empty one.
     pub values: bool,
 }
 
 impl Span {
-    /// All keys that begin with `prefix`, and their values.
+    /// Returns the span of all keys that begin with `prefix`. Their values are requested too.
     pub fn of(prefix: Key) -> Span {
         Span { prefix, from: Key::default(), count: MAX_OBJECTS, values: true }
     }
@@ -44,9 +44,10 @@ impl Span {
 pub struct Page {
     pub node: NodeId,
     pub view: View,
-    /// Whether the node is refilling, and so may lack writes that it has acknowledged.
+    /// Whether the node is fetching its lost data again. If so, it may lack writes that it has
+    /// acknowledged.
     pub lacks: bool,
-    /// How many nodes certainly hold an acknowledged write.
+    /// The minimum number of nodes that store each acknowledged write.
     pub holders: u8,
     pub versioning: Versioning,
     pub copies: Copies,
@@ -56,7 +57,7 @@ pub struct Page {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Copies {
     pub objects: BTreeMap<Key, Object>,
-    /// The key to go on with; `None` at the end of the span.
+    /// The key at which the next page starts; `None` if this is the last page.
     pub next: Option<Key>,
 }
 

@@ -13,15 +13,15 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub hints: u64,
-    /// Whether the node is refilling, that is, fetching its data from the other owners. Until it
-    /// has merged their copies, it does not count towards read quorums.
+    /// Whether the node is refilling, that is, fetching its data from the other owners. While it
+    /// refills, it does not count towards read quorums.
     pub refilling: bool,
     pub suspects: Vec<NodeId>,
     /// The number of requests that the node is coordinating or has forwarded.
     pub pending: u64,
     pub faults: bool,
-    /// For each range that the node owns, in ascending order, a hash of its copies. Owners with
-    /// equal copies show equal hashes. [`Digests`] says how the hash is computed.
+    /// A hash of the node's data in each range that it owns, sorted by range. Owners with equal
+    /// data report equal hashes. [`Digests`] says how the hash is computed.
     pub ranges: Vec<(RangeId, Hash)>,
     /// The number of objects in the node's ranges, and the bytes of their values. Set only if the
     /// request asked for `Digests::Objects`.
@@ -63,14 +63,16 @@ impl Status {
     }
 }
 
-/// The counter that a node shows while its disk is full and it refuses puts.
+/// The name of a counter that appears in a node's status while its disk is full and it refuses
+/// puts.
 pub const DISK_FULL: &str = "disk-full";
 
-/// The counter that a node shows while it reaches too few nodes for its quorums.
+/// The name of a counter that appears in a node's status while it reaches too few nodes for its
+/// quorums.
 pub const CUT_OFF: &str = "cut-off";
 
-/// The counter that a node shows while it rebuilds its Merkle trees. It reports no root hashes
-/// meanwhile.
+/// The name of a counter that appears in a node's status while it rebuilds its Merkle trees. During
+/// that time the node reports no root hashes.
 pub const INDEXING: &str = "indexing";
 
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
@@ -87,22 +89,22 @@ pub const LEVELS: &str = "levels";
 /// answers to [`Digests::Layout`].
 pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 
-/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. The value is the id of a
-/// member that now sends from ADDRESS, the new address of its host name. These keys appear in
-/// answers to [`Digests::Layout`].
+/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. Such a key reports that a
+/// member's host name now resolves to ADDRESS, and that the member sends from there. Its value is
+/// the member's id. These keys appear in answers to [`Digests::Layout`].
 pub(crate) const MOVED_TO: &str = "moved-to ";
 
 impl Status {
-    /// Returns the members whose real address differs from the one in the layout. This status must
-    /// be the answer to [`Digests::Layout`] from the node at `asked`. A layout has only IP
-    /// addresses, and only the nodes know the host names.
+    /// Returns the members whose real address differs from the one in the layout. Clients cannot
+    /// find these addresses themselves, because a layout has no host names. This status must be the
+    /// answer to [`Digests::Layout`] from the node at `asked`.
     #[doc(hidden)]
     pub fn moved(&self, asked: SocketAddr) -> BTreeMap<NodeId, SocketAddr> {
         let others = self.counters.iter().filter_map(|(name, id)| {
             Some((NodeId(*id), name.strip_prefix(MOVED_TO)?.parse().ok()?))
         });
-        // For the answering node itself, use `asked`. Its own host name may resolve to an address
-        // that only its own machine can reach.
+        // For the node that answered, use the address `asked`. The address that this node resolves
+        // for its own host name may be reachable only from its own machine.
         let me = self.members.as_deref().and_then(|Members { me, membership, .. }| {
             let listed = membership.members().find(|member| member.id == me.id)?;
             (listed.address != me.address).then_some((me.id, asked))
@@ -114,18 +116,20 @@ impl Status {
 /// The membership of a cluster, as one node knows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {
-    /// The node itself as its configuration describes it, whether it is a member or not.
+    /// The answering node's own entry from its configuration. The node may not be a member.
     pub me: Member,
     pub membership: Arc<Membership>,
-    /// The steps of the plan that is staged at this node.
+    /// The membership changes that an operator has staged at this node, but not committed yet.
     pub staged: Vec<Step>,
-    /// Nodes that have not finished the current phase of the change, as far as this node has heard.
+    /// The nodes that have not finished the current phase of the layout change, as far as this node
+    /// knows.
     pub awaited: BTreeSet<NodeId>,
-    /// Whether this node has finished the current phase.
+    /// Whether this node has finished the current phase of the layout change.
     pub has_done: bool,
     /// Whether the node is still cleaning up copies and hints after the last layout change.
     pub is_settling: bool,
-    /// While the node is refilling, the nodes whose copies it has merged; otherwise `None`.
+    /// The nodes from which this node has finished fetching its missing data. `None` if it is not
+    /// fetching any (refilling).
     pub merged: Option<BTreeSet<NodeId>>,
     /// The number of hints that the node keeps for each owner.
     pub hints: BTreeMap<NodeId, u64>,
@@ -137,16 +141,16 @@ impl Members {
     }
 }
 
-/// What a status request asks for, and how [`Status::ranges`] is computed.
+/// Selects the content of a status answer, and how [`Status::ranges`] is computed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Digests {
     Nothing,
-    /// The roots of the Merkle trees. Fast; no hashes if anti-entropy is off, or while the node is
-    /// [`INDEXING`].
+    /// Reports the roots of the Merkle trees, which is fast. There are no hashes if anti-entropy is
+    /// off, or while the node rebuilds its trees ([`INDEXING`]).
     Roots,
     /// Hashes of all objects, read from the store. Slow, but independent of the Merkle trees.
     Objects,
-    /// Only the membership, which needs no counting. Partition-aware clients ask for it often.
+    /// Reports just the membership, which is cheap. Partition-aware clients ask for it often.
     Layout,
 }
 

@@ -1,30 +1,31 @@
-//! The classes of large frames. The class decides in which queue a frame waits, and when it is
+//! Classifies large frames. A frame's class decides which send queue it uses, and when it is
 //! dropped.
 
 use super::codec::{Frame, MAX_PIECE_BYTES};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use std::hash::Hash;
 
-/// A frame of at most this many pieces counts as short: it fits into the initial congestion window.
+/// A frame counts as short if it needs at most this many datagrams (pieces). Such a frame fits into
+/// the initial congestion window.
 pub(crate) const SHORT_PIECES: u16 = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Traffic {
-    /// A client's request. Only the first [`SHORT_PIECES`] pieces are sent before the first
-    /// acknowledgement, because the node may have no room for the request.
+    /// A client's request. The sender sends only the first [`SHORT_PIECES`] datagrams of it, and
+    /// then waits for an acknowledgement, because the node may have no room for the request.
     Request,
     /// Any other frame that a client or an operator waits for.
     Foreground,
-    /// A hint, or a page of a refill. The sender waits for the answer before it sends the next
-    /// batch.
+    /// A hint, or a page of data for a node that fetches its missing objects. The sender waits for
+    /// the answer before it sends more.
     Batch(Fingerprint),
-    /// An object sent by anti-entropy or read repair. It is safe to drop, because the next exchange
+    /// An object sent by anti-entropy or read repair. It is safe to drop, because anti-entropy
     /// finds the difference again.
     Repair(Fingerprint),
 }
 
-/// A checksum and size by which a duplicate frame is recognised and dropped. A collision only
-/// delays a frame until the core sends it again.
+/// The checksum and size of a frame, used to recognise and drop duplicates. If two different frames
+/// have the same fingerprint, the second is only delayed, because the core sends it again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fingerprint {
     checksum: u32,
@@ -66,8 +67,8 @@ pub(crate) fn is_repair(message: &Message) -> bool {
     )
 }
 
-/// Returns the total size of the values in a handoff, refill or repair message, if they exceed one
-/// datagram. Otherwise returns `None`.
+/// Returns the total size of the values in a large background message: a hint, a page of missing
+/// data, or a repair. Returns `None` for other messages, and if the values fit into one datagram.
 pub(crate) fn large_background(message: &Message) -> Option<usize> {
     let is_batch = matches!(
         message,

@@ -1,5 +1,5 @@
-//! The sending half of a transfer: queues large frames, and sends their pieces to each receiver in
-//! turn.
+//! The sending half of a transfer: queues large frames, and sends them in pieces of one datagram
+//! each. The receivers are served round-robin.
 //!
 //! This is a state machine without a socket or a clock. Its caller passes in the time and the
 //! acknowledgements, and sends what [`Transfers::next`] returns. `receiver.rs` has the queues and
@@ -18,16 +18,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// A transfer ends after this time without progress.
+/// The sender abandons a transfer that makes no progress for this long.
 pub const MAX_AGE: Duration = Duration::from_secs(2);
 
-/// The longest lifetime of a transfer. The largest object takes 34 s at 1 Mbit/s.
+/// The maximum duration of a transfer. For comparison, the largest object takes 34 s at 1 Mbit/s.
 pub(crate) const MAX_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The maximum number of concurrent transfers to one receiver. Further transfers wait.
 pub const MAX_OPEN: usize = 64;
 
-/// How many bytes may wait to be sent.
+/// The limits on the bytes in the send queues.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Room {
     /// The limit for one receiver. A single frame may exceed it if nothing else is queued.
@@ -39,12 +39,13 @@ pub struct Room {
 #[derive(Debug)]
 pub struct Transfers<T = Duration> {
     room: Room,
-    /// How long after queueing a frame its pieces may still be sent.
+    /// The maximum time from queueing a frame to sending its last datagram.
     pub(super) lifetime: Duration,
     receivers: BTreeMap<SocketAddr, Receiver<T>>,
-    /// When [`Transfers::next`] must look at each receiver again.
+    /// For each receiver, the next time at which [`Transfers::next`] must process its transfers.
     turns: BTreeSet<(T, SocketAddr)>,
-    /// Frames queued since the last release, as `(receiver, frame id, injected latency)`.
+    /// Frames that wait for the commit, as `(receiver, frame id, injected latency)`. `release` lets
+    /// them be sent.
     held: Vec<(SocketAddr, u64, Duration)>,
     bytes: usize,
     /// Counts of events since the last [`Transfers::take_tally`].
@@ -90,7 +91,7 @@ impl<T: Moment> Transfers<T> {
         true
     }
 
-    /// Releases the queued frames. The caller must have committed first.
+    /// Allows the queued frames to be sent. The caller must commit its writes first.
     pub fn release(&mut self, now: T) {
         for (to, message, latency) in std::mem::take(&mut self.held) {
             if let Some(receiver) = self.receivers.get_mut(&to)
@@ -106,7 +107,8 @@ impl<T: Moment> Transfers<T> {
         self.receivers.get(&to).map_or(0, |receiver| receiver.bytes)
     }
 
-    /// The queues of `to`, if it was sent a large frame lately.
+    /// Returns the send state for the receiver `to`. `None` if no large frame was sent to it
+    /// recently.
     pub(super) fn receiver(&self, to: SocketAddr) -> Option<&Receiver<T>> {
         self.receivers.get(&to)
     }

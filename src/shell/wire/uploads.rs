@@ -1,5 +1,5 @@
-//! Recognises a client's large put from its first piece, so that a node can pause or refuse it
-//! before the value has been sent.
+//! Recognises a client's large put from its first datagram, so that a node can pause or refuse the
+//! put before the whole value is sent.
 
 use super::codec::{Header, MAX_PIECE_BYTES};
 use super::traffic::SHORT_PIECES;
@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 const REQUEST: u32 = 0;
 const PUT: u32 = 1;
 
-/// A put whose first piece has come.
+/// A large put whose first datagram has arrived.
 #[derive(Debug)]
 pub(crate) struct Upload {
     pub(crate) from: SocketAddr,
@@ -24,8 +24,8 @@ pub(crate) struct Upload {
 }
 
 impl Upload {
-    /// Recognises the first piece of a put that has more than `SHORT_PIECES` pieces. Returns `None`
-    /// for any other piece.
+    /// Parses the first datagram (piece) of a put that needs more than `SHORT_PIECES` datagrams.
+    /// Returns `None` for any other datagram.
     pub(super) fn of(from: SocketAddr, header: Header, piece: &[u8]) -> Option<Upload> {
         if header.index > 0 || header.count <= SHORT_PIECES {
             return None;

@@ -1,4 +1,5 @@
-//! Congestion control: how many pieces may be in flight to one receiver.
+//! Congestion control: limits how many pieces (datagrams of large frames) may be in flight to one
+//! receiver.
 //!
 //! At first the window grows by one for each acknowledged piece (slow start), and later by one for
 //! each full window. It shrinks by 30 % when a piece is lost. This is a simplified form of RFC 5681
@@ -7,24 +8,24 @@
 
 use std::time::Duration;
 
-/// The window at first contact, in pieces.
+/// The initial congestion window, in datagrams.
 const FIRST: f64 = 16.0;
 
-/// Where slow start ends at first contact, in pieces.
+/// The initial slow-start threshold, in datagrams.
 const FIRST_THRESHOLD: f64 = 64.0;
 
-/// The smallest window after a loss, and the largest one, in pieces.
+/// The smallest congestion window after a loss, in datagrams. `MOST` is the largest window.
 const LEAST: f64 = 4.0;
 const MOST: f64 = 256.0;
 
-/// The congestion window after a timeout, in pieces. A request that waits for admission gets no
-/// acknowledgement, so its sender repeats this many pieces at each timeout.
+/// The congestion window after a timeout, in datagrams. It is also how many datagrams a client
+/// resends at each timeout while the node has not admitted its request.
 const AFTER_TIMEOUT: f64 = 2.0;
 
 /// The factor by which the window shrinks after a loss.
 const AFTER_LOSS: f64 = 0.7;
 
-/// The timeout before a round trip was measured.
+/// The retransmission timeout that is used until the first round trip is measured.
 const FIRST_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Bounds on the retransmission timeout. It cannot be very short, because a receiver answers only
@@ -43,8 +44,8 @@ pub(super) struct Window {
     timeouts: u32,
     /// The window size and the slow-start threshold before the current series of timeouts.
     before_timeouts: (f64, f64),
-    /// The number of the first transmission after the window last shrank. The loss of an earlier
-    /// transmission does not shrink the window again.
+    /// The sequence number of the first datagram that was sent after the window last shrank. The
+    /// loss of an earlier datagram does not shrink the window again.
     answered: u64,
 }
 
@@ -74,8 +75,8 @@ impl Window {
         usual.saturating_mul(1 << self.timeouts.min(8)).min(LONGEST_TIMEOUT)
     }
 
-    /// Records that an acknowledgement has arrived. If it covers pieces that a timeout declared
-    /// lost, the receiver was only slow, and the window returns to its former size.
+    /// Records that an acknowledgement has arrived. If it acknowledges datagrams that had timed
+    /// out, the receiver was only slow, so the window returns to its former size.
     pub(super) fn heard(&mut self, names_lost_pieces: bool) {
         if self.timeouts > 0 && names_lost_pieces {
             (self.pieces, self.threshold) = self.before_timeouts;
@@ -83,8 +84,9 @@ impl Window {
         self.timeouts = 0;
     }
 
-    /// Grows the window for `pieces` acknowledged pieces. Count only pieces that were in flight
-    /// while the window was full: otherwise the window was not the limit.
+    /// Grows the congestion window after `pieces` datagrams were acknowledged. The caller must
+    /// count only datagrams that were in flight while the window was full. A window that was not
+    /// full need not grow.
     pub(super) fn arrived(&mut self, pieces: usize) {
         let slowly = if self.pieces < self.threshold { 1.0 } else { self.pieces };
         self.pieces = (self.pieces + pieces as f64 / slowly).min(MOST);
@@ -102,8 +104,8 @@ impl Window {
         });
     }
 
-    /// Shrinks the window because transmission `lost` did not arrive. `next` is the number of the
-    /// next transmission.
+    /// Shrinks the congestion window because the datagram with sequence number `lost` did not
+    /// arrive. `next` is the sequence number of the next datagram to be sent.
     pub(super) fn lost(&mut self, lost: u64, next: u64) {
         if lost >= self.answered {
             self.pieces = (self.pieces * AFTER_LOSS).max(LEAST);

@@ -25,8 +25,7 @@ use std::collections::BTreeMap;
 pub(super) struct Clients {
     judge: Judge,
     latest: BTreeMap<ClientId, Latest>,
-    /// Has an entry for each node with a journal. The value says whether the node's very first
-    /// start has appeared in the journal.
+    /// For each node that has a journal, whether the journal includes the node's very first start.
     nodes: BTreeMap<NodeId, bool>,
     /// The number of steps so far.
     steps: u64,
@@ -84,8 +83,8 @@ impl ClientVerdicts {
         })
     }
 
-    /// Describes the first violated property as input for `--minimise`. Returns `None` if no answer
-    /// to a client violated a property.
+    /// Describes the first violated property as input for `--minimise`. Returns `None` if the
+    /// clients' history violates no property.
     pub(super) fn incident(&self) -> Option<Incident> {
         let property = self.broken().next()?;
         let operations: Vec<_> = Op::ALL.iter().map(|op| (*op, true)).collect();
@@ -97,8 +96,8 @@ impl ClientVerdicts {
         broken.map(|finding| finding.property)
     }
 
-    /// Returns a sentence that says how `property` is known to break under this cluster's settings.
-    /// Returns `None` if the property is guaranteed, or if nothing is known.
+    /// Returns a sentence that explains why this cluster's settings do not guarantee `property`.
+    /// Returns `None` if they guarantee it, or if the answer is not known.
     fn known(&self, property: Property) -> Option<String> {
         let cluster = small(self.cluster.0, self.cluster.1);
         let promise = *Promise::ALL.iter().find(|promise| promise.property() == property)?;
@@ -203,9 +202,9 @@ impl Clients {
         };
         let is_get = matches!(request.operation, Asked::Get);
         let before = self.latest.insert(client, Latest { sequence, is_get, is_open: true });
-        // If the client's previous get is unanswered, report it as refused, so that the session
-        // continues. An unanswered put stays open, because it may still be applied. The history
-        // checker then treats the client's next call as the end of the session.
+        // If the client's previous get is unanswered, report it as refused, so that the session can
+        // continue. Do not do this for a put, because it may still be applied. After an unanswered
+        // put, the history checker ends the session at the client's next call.
         if before.is_some_and(|before| before.is_open && before.is_get) {
             self.tell(client, EventKind::Refused)?;
         }

@@ -1,5 +1,5 @@
-//! `dynamo audit --coverage`: which situations of a scenario's state space a run of real nodes has
-//! reached.
+//! `dynamo audit --coverage`: shows which kinds of step in a scenario's state space also occurred
+//! in a run of real nodes.
 
 use crate::lab::check::progress::Meters;
 use crate::lab::{columns, interruptible, scenarios};
@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// Compares the situations that a real run reached with those in a scenario's state space. A
-/// situation classifies a node's step by its input and its effects.
+/// Compares the kinds of step (*situations*) in a real run with those in a scenario's state space.
+/// Steps are classified by their input and their effects.
 pub(super) struct Coverage {
     scenario: String,
     states: u64,
@@ -23,8 +23,8 @@ pub(super) struct Coverage {
 }
 
 impl Coverage {
-    /// Searches the scenario called `name`, and collects all situations in its state space. `name`
-    /// is resolved as in `dynamo trace`.
+    /// Searches the scenario called `name`, and collects all kinds of step that occur in its state
+    /// space. `name` is resolved as in `dynamo trace`.
     pub(super) fn of(name: &Path) -> Result<Coverage> {
         let file = scenarios::file(name)?;
         let scenario = scenarios::load(&file)?;

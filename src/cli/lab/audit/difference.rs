@@ -7,7 +7,7 @@ use dynamo_protocol::store::RecordKey;
 use humantime::format_rfc3339_millis;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// The longest text of a value or a record, in characters.
+/// The maximum number of characters that are printed for one value or record.
 const MAX_TEXT: usize = 300;
 
 /// Describes the step in which node `name` differed from the protocol core. After a heading, each
@@ -63,7 +63,7 @@ pub(super) fn short(text: String) -> String {
     columns::shortened(&text, MAX_TEXT)
 }
 
-/// A time in UTC, from microseconds since 1970.
+/// Formats microseconds since 1970 as a time in UTC.
 pub(super) fn time(us: u64) -> String {
     let time = UNIX_EPOCH + Duration::from_micros(us);
     format_rfc3339_millis(time).to_string().replace('T', " ").replace('Z', "")

@@ -22,7 +22,8 @@ pub(super) enum Kind {
     Set,
     /// Each write adds a number
     Counter,
-    /// A write replaces the versions that its context covers. Concurrent writes are all kept
+    /// A write replaces the versions that its client has read (its context). Concurrent writes are
+    /// all kept
     Siblings,
 }
 

@@ -33,7 +33,7 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The longest text of an input or an effect in a line of `--steps`, in characters.
+/// The maximum number of characters that `--steps` prints for one input or effect.
 const MAX_STEP_TEXT: usize = 10_000;
 
 struct Journal {
@@ -82,8 +82,8 @@ pub(super) fn run(args: &AuditArgs) -> Result<ExitCode> {
     Ok(judged(audit.is_wrong(), !audit.nodes.iter().any(Verdict::is_partial)))
 }
 
-/// Re-executes all nodes whose journals are in `folder`. Returns whether all conform, and the
-/// result as JSON or text.
+/// Re-executes all nodes whose journals are in `folder`. Returns whether all nodes behaved like the
+/// protocol core, and a report as JSON or text.
 pub(in crate::lab) fn conform(folder: &Path, json: bool) -> Result<(bool, Value)> {
     let audit = judge(&journals(&[folder.into()])?, false, true, None)?;
     Ok((!audit.is_wrong(), if json { as_json(&audit) } else { as_text(&audit).into() }))
@@ -144,8 +144,9 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
 }
 
 /// Merges the events of all journals, ordered so that each message is sent before it is received.
-/// Each event comes with its node's index in `journals`. Shows a progress bar. `refiners` compare
-/// the steps with the proved model: pass one for each journal, or none.
+/// Each event is paired with its node's index in `journals`. Shows a progress bar.
+///
+/// `refiners` compare the steps with the proved model. Pass one for each journal, or none.
 fn joined<'a>(
     journals: &[Journal],
     refiners: &'a [RefCell<Refiner>],
@@ -158,8 +159,9 @@ fn joined<'a>(
     let runs = journals.iter().enumerate().map(|(at, Journal { header, segments })| {
         let progress = progress.clone();
         let open = move |path: PathBuf| {
-            // Count progress below the buffer, once for each buffer that is read. Updating the
-            // progress bar for each journal frame would take a tenth of the run time.
+            // Put the progress counter inside the `BufReader`, so that it is updated only when the
+            // buffer is refilled. Updating it for each journal frame would take a tenth of the run
+            // time.
             let file = File::open(&path).map(|file| BufReader::new(progress.wrap_read(file)));
             (path.display().to_string(), file)
         };

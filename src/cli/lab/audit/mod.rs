@@ -16,9 +16,9 @@ use std::process::ExitCode;
 ///
 /// A node that keeps a journal (`dynamo node --journal DIR`) records its inputs and its store's
 /// answers. The command gives the same inputs to the protocol core, and compares every effect and
-/// every write. It names the first step that differs, and finds a store that has lost or changed a
-/// record. It also compares each step with the model that `dynamo prove` proves. Then it checks the
-/// answers to clients.
+/// every write. It reports the first step that differs. It also detects a disk that has lost or
+/// changed a record. It also compares each step with the model that `dynamo prove` proves. Then it
+/// checks the answers to clients.
 ///
 /// --history reads the calls and answers of all clients, from `dynamo torture --history`, from
 /// Jepsen (EDN), or from your own program (JSON lines). The store is a black box: its clocks are
@@ -49,11 +49,11 @@ pub(crate) struct AuditArgs {
     /// and write that run to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["json", "history"])]
     minimise: Option<PathBuf>,
-    /// List the situations that occur in this scenario's state space but not in the journals
+    /// List the kinds of step that occur in this scenario's state space but not in the journals
     #[arg(long, value_name = "SCENARIO", conflicts_with = "history")]
     coverage: Option<PathBuf>,
-    /// Model-check from a recorded state: the nodes' copies of one key (--key) after this step.
-    /// --steps shows the step numbers
+    /// Start a model check from the recorded copies of one key (--key) after this step. Use --steps
+    /// to see the step numbers
     #[arg(long, value_name = "STEP", requires_all = ["key", "save"], conflicts_with_all = ["json", "steps", "minimise", "coverage", "history"])]
     from: Option<u64>,
     /// The key for --from

@@ -8,7 +8,7 @@ pub(super) fn this_and(options: &str) -> String {
     format!("{} {options}", command(std::env::args().skip(1)))
 }
 
-/// Returns this process's command line with `--seed` set to `seed`. Drops the flags that name
+/// Returns this process's command line with `--seed` set to `seed`. Removes the flags that specify
 /// output files or folders.
 pub(in crate::lab) fn again(seed: u64) -> String {
     let words = ["--seed", "--data", "--history", "--minimise"]

@@ -7,7 +7,7 @@ use dynamo_models::scenario::{Property, Scenario};
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(in crate::lab) struct Search {
-    /// How the cluster is modelled. Both encodings have the same runs and give the same verdicts
+    /// How the cluster is modelled. Both models have the same runs and give the same verdicts
     #[arg(long, value_enum, default_value_t)]
     pub(in crate::lab) encoding: Encoding,
     /// The search engine. dynamo and dynamo-dfs are this project's; the other two are Stateright's
@@ -27,7 +27,8 @@ pub(in crate::lab) enum Encoding {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(in crate::lab) enum Engine {
-    /// This project's breadth-first engine. It tries the cheapest search first
+    /// This project's breadth-first engine. If it can search a scenario in several ways, it tries
+    /// the cheapest way first
     Dynamo,
     /// This project's depth-first engine. It needs much less memory, and uses one thread per
     /// scenario
@@ -95,8 +96,8 @@ impl Search {
         check::Engine::from(self.engine()).can_judge(self.encoding.into(), property)
     }
 
-    /// Returns a paragraph that says which checker decided which properties in the actor encoding.
-    /// Returns `None` if the search used the cluster model.
+    /// Returns a paragraph that says which properties Stateright decided, and which this project's
+    /// engine decided. Returns `None` if the search did not use Stateright's actor model.
     pub(super) fn about_actors(self, properties: &[Property]) -> Option<String> {
         let has = |property| self.is_stateright() && properties.contains(&property);
         let ahead = properties.iter().filter(|it| it.is_about_continuations() && has(**it));

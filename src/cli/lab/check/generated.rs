@@ -1,4 +1,5 @@
-//! Tests generated scenarios with random runs for `dynamo check`, and prints the results.
+//! The part of `dynamo check` that generates scenarios, tests them with random runs, and prints the
+//! results.
 
 use super::{CheckArgs, json};
 use crate::lab::colour::say_findings;
@@ -33,8 +34,8 @@ pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(tried.is_refuted(), tried.is_whole))
 }
 
-/// Tests the generated scenarios after the suite. Does so only if the command checks the whole
-/// suite with the default search and limits.
+/// Tests the generated scenarios, after the hand-written ones. Does nothing unless the command
+/// checks all default scenarios with the default search and limits.
 pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>> {
     let is_suite = args.paths.is_empty() && args.question.scenario()?.is_none();
     let is_whole = args.shard.is_none() && args.max_states.is_none() && args.timeout.is_none();

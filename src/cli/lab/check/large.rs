@@ -51,8 +51,8 @@ impl Large {
         self.spill.is_some() || self.workers.is_some()
     }
 
-    /// The number of worker processes that share this machine's memory. It is 1 for workers from a
-    /// host file, because their placement is not known here.
+    /// Returns the number of worker processes that share this machine's memory. For workers from a
+    /// host file it returns 1, because this process does not know where they run.
     pub(super) fn processes_here(&self) -> u64 {
         if let Some(Workers::Here(count)) = self.workers { count as u64 } else { 1 }
     }
@@ -122,8 +122,8 @@ impl Large {
                 let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &mut report)?;
-                // Use the report to decide whether to stop, because all workers have the same
-                // report. The Ctrl-C signal itself may not have reached every worker yet.
+                // Decide from the report whether Ctrl-C stopped the search. All workers have the
+                // same report, but the signal may not have reached all of them yet.
                 let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));
                 reports.push((named, report));
                 if is_last {

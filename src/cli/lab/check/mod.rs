@@ -45,7 +45,7 @@ use std::time::{Duration, Instant};
 /// tests larger, generated scenarios with random runs; the name `generated` selects only these.
 /// With --n, or with --config and a node's file, it checks a cluster of your own with two clients.
 /// One client writes a key and reads it. The other reads the key twice, each time from a different
-/// node. A property either holds in every run within the printed bounds, or is refuted by a
+/// node. A property either holds in every run within the printed limits, or is refuted by a
 /// counterexample.
 #[derive(Args, Default)]
 #[command(after_help = "\
@@ -57,8 +57,8 @@ Examples:
   dynamo check --n 3 --r 2 --w 2 --faults crashes=1
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
-    /// What to check: scenario files, folders, or scenarios and topics of the suite, given as NAME
-    /// or TOPIC/NAME [default: the whole suite]
+    /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
+    /// TOPIC/NAME [default: the whole suite]
     #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
     paths: Vec<PathBuf>,
     /// List the scenarios of the suite by topic, and check nothing
@@ -67,19 +67,19 @@ pub(crate) struct CheckArgs {
     #[command(flatten)]
     question: Question,
     /// Leave out parts of the scenario: a client (c1), its second step (c1.2), a fault (crash), and
-    /// so on. If a limit stops the search, the output names parts that make it large
+    /// so on. If a limit stops the search, the output lists the parts that make the scenario large
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     without: Vec<Part>,
     #[command(flatten)]
     search: Search,
-    /// Use state-space reductions, and search an abstraction of each large scenario. `off` explores
-    /// every run: it gives the same verdicts, but visits many more states [default: on]
+    /// Use state-space reductions, and search a simplified model of each large scenario. `off`
+    /// explores every run: it gives the same verdicts, but visits many more states [default: on]
     #[arg(long, value_name = "on|off")]
     reductions: Option<Switch>,
     /// Also count how often each kind of action was taken, and how many new states it led to
     #[arg(long)]
     coverage: bool,
-    /// Also check the scenarios with `tier = "long"`
+    /// Also check the slow scenarios, which are marked `tier = "long"`
     #[arg(long)]
     all: bool,
     /// Seed for the generated scenarios. Each seed gives a different sample [default: 0]
@@ -98,8 +98,8 @@ pub(crate) struct CheckArgs {
     /// and stops if that is not enough [default: three quarters of the available memory]
     #[arg(long, value_name = "SIZE", value_parser = question::bytes)]
     max_memory: Option<u64>,
-    /// Time limit for each scenario, such as 30s, 5m or 1h. If only one scenario is checked and its
-    /// search does not finish, part of this time is used to check smaller variants of it
+    /// Time limit for each scenario, such as 30s, 5m or 1h. When a single scenario is too large to
+    /// finish, part of this time is used to check smaller variants of it
     #[arg(long, value_name = "TIME", value_parser = question::duration)]
     timeout: Option<Duration>,
     /// Save checkpoints of an in-memory search in this folder, once a minute and when it stops
@@ -263,8 +263,8 @@ impl CheckArgs {
     }
 
     /// Whether to try smaller variants of a scenario after a limit has stopped its check. This is
-    /// done only for a single scenario, because other scenarios, shards or workers would have to
-    /// wait.
+    /// done only if the command checks one scenario by itself. Otherwise it would delay other
+    /// scenarios, shards or workers.
     fn tries_smaller(&self, scenarios: usize) -> bool {
         scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
     }

@@ -20,8 +20,8 @@ pub(in crate::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
     SETTINGS.iter().map(|setting| setting.key).chain(others)
 }
 
-/// Command-line flags that describe a cluster, which is checked in the standard two-client
-/// scenario.
+/// Command-line flags that describe a cluster. The command checks that cluster in a standard
+/// scenario with two clients.
 #[derive(Args, Default)]
 #[group(id = "Question", multiple = true)]
 pub(crate) struct Question {
@@ -98,8 +98,8 @@ impl Question {
         Ok(Some(scenario))
     }
 
-    /// Returns the scenario file that `--print` should print. `named` holds the command's scenario
-    /// arguments. The result is empty if flags describe the scenario instead of a file.
+    /// Returns the scenario file that `--print` should print, chosen from the command's arguments
+    /// `named`. The result is empty if the user described the scenario with flags.
     pub(super) fn file_to_print(&self, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
         match named {
             [] if self.scenario()?.is_some() => Ok(Vec::new()),
@@ -110,8 +110,8 @@ impl Question {
         }
     }
 
-    /// Returns a note that the check assumes strict quorums. The note is empty unless the user gave
-    /// `--n` without `--quorum` or `--config`.
+    /// Returns a note that the check assumes strict quorums. The note is needed if the user gave
+    /// `--n`, but neither `--quorum` nor `--config`. Otherwise the result is empty.
     pub(super) fn assumption(&self) -> &'static str {
         let is_given = |setting| self.settings.keys().any(|key| key == setting);
         match self.config.is_none() && is_given("n") && !is_given("quorum") {
@@ -151,8 +151,8 @@ impl Question {
         if let Some(file) = &self.config {
             let config = NodeConfig::read(file)?;
             let settings = self.settings.over(config.cluster.settings, nodes)?;
-            // Use N+1 nodes if the cluster is large enough. The extra node is not an owner, so it
-            // coordinates requests differently and can be a fallback.
+            // Use N+1 nodes if the cluster is large enough. The extra node does not own the key,
+            // which adds two cases to check: a non-owner as coordinator, and a fallback.
             let members = config.nodes.len() + usize::from(config.joiner.is_some());
             let members = u8::try_from(members).unwrap_or(u8::MAX);
             return Ok(Some((
@@ -182,8 +182,8 @@ impl Question {
 }
 
 /// Builds the standard scenario with one writer and one reader. If quorums are strict and some node
-/// is not an owner, the reader's first get may go to any node. A get at a non-owner can violate
-/// properties that hold for gets at owners.
+/// does not own the key, the reader's first get may go to any node. This matters because some
+/// properties break only when a non-owner coordinates the get.
 fn standard(cluster: Cluster, faults: Faults) -> Scenario {
     let mut scenario = Scenario::standard(cluster, faults);
     if cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n {

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 const FOLLOWS: &str =
     "The core follows the model that `dynamo prove` proves, in every step explored";
 
-/// Returns a paragraph that says in how many scenarios the core followed the proved model, and why
-/// others were not compared. Returns `None` if the core deviated in every scenario, because a
-/// deviation is printed as a separate verdict.
+/// Returns a paragraph that says in how many scenarios the core's steps matched the proved model,
+/// and why the other scenarios were not compared. Returns `None` if the core deviated in every
+/// scenario, because a deviation is printed as a separate verdict.
 pub(super) fn text(reports: &[Checked]) -> Option<String> {
     let (mut following, mut outside) = (0, BTreeMap::<String, usize>::new());
     for (_, report) in reports {

@@ -1,5 +1,5 @@
-//! After a limit has stopped a check: searches for smaller scenarios that can be explored
-//! completely, and for the parts that make the original one large.
+//! Helps the user after a limit has stopped a check. Finds smaller scenarios that can be explored
+//! completely, and the parts that make the original scenario large.
 
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
@@ -19,9 +19,9 @@ const LONGEST: Duration = Duration::from_secs(30);
 /// The minimum time allowed for finding smaller scenarios, even if the original check was shorter.
 const SHORTEST: Duration = Duration::from_secs(2);
 /// Each candidate scenario gets at most `1 / TRIALS` of the time for finding a smaller scenario.
-/// One candidate that is too large therefore cannot use up all of that time.
+/// This keeps one large candidate from using up all of that time.
 const TRIALS: u32 = 5;
-/// The output names at most this many scenario parts: those that add the most states.
+/// The maximum number of scenario parts that the output lists as causes of a large state space.
 const TOLD: usize = 3;
 
 /// Smaller variants of a scenario that can be searched completely. There are at most two: one keeps
@@ -33,7 +33,8 @@ pub(super) struct Answerable<'a> {
     found: Vec<Smaller>,
 }
 
-/// The part of `--timeout` for the check itself. The rest is reserved for smaller scenarios.
+/// Returns the part of `--timeout` that the main check may use. The rest is kept for checking
+/// smaller scenarios if the main check does not finish.
 pub(super) fn time_of_the_check(timeout: Duration) -> Duration {
     timeout - (timeout / 5).min(LONGEST)
 }
@@ -85,8 +86,8 @@ pub(super) fn answerable<'a>(
             let mut known = answerable.found.iter();
             !known.any(|old| answerable.without(old) == answerable.without(new))
         };
-        // Reject a smaller scenario that has lost all its gets: most properties would hold
-        // vacuously.
+        // Reject a smaller scenario that has no gets left. Most properties are about gets, so they
+        // would hold trivially.
         let reads =
             |scenario: &Scenario| scenario.clients.iter().flatten().any(|step| step.op == Op::Get);
         let still_asks = |new: &Smaller| {
@@ -187,8 +188,8 @@ impl Answerable<'_> {
         costly
     }
 
-    /// Returns the parts that `smaller` omits, in an order in which `--without` can remove them one
-    /// by one. Later steps and clients come first, because removing one renumbers those after it.
+    /// Returns the parts of the scenario that `smaller` omits, as arguments for `--without`. Later
+    /// steps and clients come first, because removing one renumbers those after it.
     fn without(&self, smaller: &Smaller) -> Vec<Part> {
         let is_out = |part| smaller.left_out.iter().any(|costly| costly.part == part);
         let left_out = smaller.left_out.iter().map(|costly| costly.part);

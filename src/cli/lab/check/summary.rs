@@ -1,5 +1,5 @@
-//! Prints the verdicts on many scenarios: first the unexpected ones, then a line for each topic,
-//! then what to do next.
+//! Prints a summary of many scenarios. It lists the unexpected verdicts, then one line for each
+//! folder of scenarios (topic), and then suggests a next command.
 
 use super::generated::Tried;
 use super::verdicts::{block, unjudged, unreached};
@@ -74,8 +74,8 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     }
 }
 
-/// Describes what was unexpected in a scenario: wrong verdicts, and required mechanisms that no run
-/// reached. Returns `None` if everything was as expected.
+/// Describes what was unexpected in a scenario: wrong verdicts, and required protocol events
+/// (mechanisms) that no run reached. Returns `None` if everything was as expected.
 fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
     let different = report.judgements.iter().filter(|one| one.outcome() == Outcome::Different);
     let mut lines: Vec<String> =
@@ -111,8 +111,8 @@ fn topics(reports: &[Checked]) -> String {
         let tally = judgements.fold(Tally::default(), Tally::with);
         let topic = topic(folder);
         let title = topic.map_or(folder, |topic| topic.title);
-        // Each topic has a lesson and an example scenario that demonstrates it. Print the lesson
-        // only if this check refuted the example's property, as expected.
+        // Each topic (folder of scenarios) has a one-sentence lesson, and a counterexample that
+        // demonstrates it. Print the lesson only if this check found that counterexample.
         let is_shown = |topic: &&Topic| {
             let example = reports.iter().filter(|(named, _)| named.name == topic.example.0);
             example.flat_map(|(_, report)| &report.judgements).any(|one| {

@@ -54,7 +54,8 @@ fn tables(reports: &[Checked]) -> Vec<String> {
     parts.iter().map(|columns| table(&names, columns)).collect()
 }
 
-/// A table with these columns. It leaves out a scenario if all of its cells are empty (`-`).
+/// Formats a table of `columns`, with one row for each scenario in `names`. Omits a row if all its
+/// cells are `-`.
 fn table(names: &Column, columns: &[Column]) -> String {
     let columns: Vec<&Column> = once(names).chain(columns).collect();
     let mut table = Table::new();

@@ -40,7 +40,8 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
         let judgements = report.judgements.iter().filter(|one| Group::of(report, one) == group);
         let blocks: Vec<String> = judgements
             .map(|one| match group {
-                // The headline already names the limit that stopped the search.
+                // Print just the property. The headline already says which limit stopped the
+                // search.
                 Group::Inconclusive => promise(one.property),
                 _ => block(args, named, report, one),
             })
@@ -128,8 +129,8 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
         (Outcome::Different, Some(Expectation::Holds)) => "; expected: it holds",
         (Outcome::Different, Some(Expectation::Refuted)) => "; expected: it is refuted",
     };
-    // Name the search method only for an unexpected verdict. Expected verdicts are printed under
-    // headings that already name it.
+    // Print the search method only if the verdict is unexpected. For expected verdicts, the heading
+    // above them already states the method.
     let method =
         report.method(*property).filter(|it| *it != Method::Exhaustive && !expected.is_empty());
     let how = method.map_or(String::new(), |method| format!(" ({})", place(method)));
@@ -169,8 +170,8 @@ fn promise(property: Property) -> String {
     paragraph(&format!("  {property:22}"), property.meaning())
 }
 
-/// Returns a warning that lists the scenario's required mechanisms that no run reached, or `None`
-/// if all were reached. A `holds` verdict proves little if those mechanisms never ran.
+/// Returns a warning that lists the required protocol events (mechanisms) that no run reached, or
+/// `None` if all were reached. A `holds` verdict proves little if those events never happened.
 pub(super) fn unreached(report: &Report) -> Option<String> {
     let unreached = names(report.unreached());
     let text = format!("{unreached}. The scenario demands it; without it, what holds says little.");
@@ -216,8 +217,8 @@ fn is_f_asked(report: &Report) -> bool {
     report.judgements.iter().any(|judgement| counted.contains(&judgement.property))
 }
 
-/// Returns a line that counts the states in which all replicas agree, and those in which they agree
-/// on a write. The counts reveal whether `converges` holds only because nothing is stored.
+/// Returns a line with two counts: the states in which all replicas agree, and the states in which
+/// they agree and store a write. If the second count is 0, `converges` holds trivially.
 fn agreement(report: &Report) -> Option<String> {
     let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
     let Progress { agreed, agreed_on_something, .. } =

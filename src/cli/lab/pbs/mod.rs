@@ -65,7 +65,7 @@ pub(crate) struct PbsArgs {
     /// Acknowledgements that a write waits for
     #[arg(long, default_value_t = 1)]
     w: usize,
-    /// Times between the acknowledgement of the write and the read, in milliseconds
+    /// Delays from a write's acknowledgement to the following read, in milliseconds
     #[arg(long, value_name = "MS", num_args = 1.., allow_negative_numbers = true,
         default_values_t = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0])]
     t: Vec<f64>,

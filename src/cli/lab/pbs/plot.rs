@@ -6,8 +6,8 @@ use plotters::prelude::*;
 
 const SIZE: (u32, u32) = (800, 500);
 
-/// Plots the probability of a consistent read against the time t since the write, as SVG. The axis
-/// extends until it includes all of `times` and the probability reaches 99.9 %. Circles mark
+/// Plots the probability of a consistent read against the time t since the write, as SVG. The time
+/// axis includes all of `times`, and the time at which the probability reaches 99.9 %. Circles mark
 /// `times`.
 pub(super) fn svg(title: &str, times: &[f64], outcome: &Outcome) -> anyhow::Result<String> {
     plot::svg(SIZE, |area| draw(area, title, times, outcome))

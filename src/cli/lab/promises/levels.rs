@@ -16,7 +16,7 @@ pub(super) struct OwnerFlags {
     /// one, quorum or all
     #[arg(long, value_name = "LEVEL", requires = "pw", conflicts_with_all = ["show", "every"])]
     pr: Option<Count>,
-    /// With --pr: the number of owners that writes wait for (like Riak's pw)
+    /// With --pr: the number of a key's owners that writes wait for (like Riak's pw)
     #[arg(long, value_name = "LEVEL", requires = "pr")]
     pw: Option<Count>,
 }

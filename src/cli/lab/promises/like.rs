@@ -57,7 +57,7 @@ impl Like {
         }
     }
 
-    /// When the store removes tombstones by default.
+    /// Returns the rule by which this database removes tombstones by default.
     pub(super) fn removal(self) -> Removal {
         match self {
             Like::CassandraQuorum | Like::CassandraOne => Removal::GracePeriod,

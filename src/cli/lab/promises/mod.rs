@@ -1,4 +1,4 @@
-//! `dynamo promises`: what a cluster promises its clients.
+//! `dynamo promises`: shows which guarantees a cluster gives its clients.
 
 mod every;
 mod levels;
@@ -76,8 +76,8 @@ pub(crate) struct PromisesArgs {
     /// Stop looking for one answer after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// Run a search for every answer, even if a proof, the table of theorems or a rule already
-    /// gives it
+    /// Run a search for every answer, even if the answer is already known from a proof, a saved
+    /// result or a rule
     #[arg(long)]
     search: bool,
     /// Print a table with a row for each value of these settings
@@ -136,8 +136,8 @@ pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(false, is_whole && rows.len() == mine.len()))
 }
 
-/// The cluster for these settings. By default it has N nodes, or with sloppy quorums enough nodes
-/// for fallbacks.
+/// Returns the cluster to check for these settings. By default it has N nodes. With sloppy quorums
+/// it has more, so that there are fallbacks.
 fn cluster(settings: Settings, nodes: Option<u8>) -> anyhow::Result<Cluster> {
     let nodes = nodes.unwrap_or(enough_nodes(&settings));
     let cluster = Cluster { nodes, settings, policy: Policy::default() };
@@ -161,17 +161,18 @@ impl PromisesArgs {
         let is_known = |it: &&Promise| !self.search && is_settled(cluster, **it, self.faults);
         let (known, mut open): (Vec<Promise>, Vec<Promise>) =
             Promise::ALL.iter().partition(is_known);
-        // Search the guarantees about reads first: their counterexamples are found quickly.
+        // Search for the guarantees about reads first, because their counterexamples are found
+        // quickly.
         open.sort_by_key(|promise| !promise.is_about_reads());
         let meters = Meters::new(Promise::ALL.len());
         let (mut answers, mut last): (Vec<Answer>, _) = (Vec::new(), None);
-        // Searches are slow, so print the known answers first, and then each searched answer as it
-        // arrives.
+        // Searches are slow, so print the known answers first. Then print each further answer when
+        // its search finishes.
         for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
             let before = answers.len();
             for promise in promises {
-                // Skip `durable-f` if `no-lost-write` is already refuted: if one fault can lose a
-                // write, then the disk losses of `durable-f` can lose one too.
+                // Skip `durable-f` (writes survive f lost disks) if `no-lost-write` is already
+                // refuted. If one fault can lose a write, then those disk losses can lose one too.
                 let is_lost =
                     |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
                 if promise != Promise::DurableF || !answers.iter().any(is_lost) {
@@ -214,7 +215,8 @@ impl PromisesArgs {
         format!("{}\n{}", title(cluster), if is_chosen { "" } else { assumed })
     }
 
-    /// Whether deleted values stay deleted in the store of `--like`; `None` without one.
+    /// Decides whether deleted values stay deleted in the database that `--like` names, and
+    /// explains why. Returns `None` without `--like`.
     fn deletes(&self, cluster: &Cluster) -> anyhow::Result<Option<(Option<bool>, String)>> {
         let Some(like) = self.like else { return Ok(None) };
         let found = deletes(cluster, like.removal(), self.faults, self.limits(), &mut |_| {
@@ -337,8 +339,8 @@ impl PromisesArgs {
     }
 
     /// Formats `answers` in three groups: guarantees that hold, that break, and that are undecided.
-    /// `last` tracks the most recently printed verdict, so that consecutive "Yes" answers have no
-    /// blank line between them.
+    /// `last` is the verdict that was printed last. It is used to omit the blank line between two
+    /// "Yes" answers.
     fn list(
         &self,
         cluster: &Cluster,
@@ -395,7 +397,8 @@ impl PromisesArgs {
     }
 }
 
-/// Formats the notes that follow the answers: how many nodes may be down, and the search bounds.
+/// Formats the notes that follow the answers: how many nodes may be down, and the size limits of
+/// the search.
 fn end(cluster: &Cluster, most: u8, bounds: &str, down: &str) -> String {
     let mut text = format!("\n{}\n", paragraph("", down));
     for note in notes(cluster) {

@@ -1,4 +1,4 @@
-//! `dynamo promises --config`: the answers about the loss of a zone.
+//! `dynamo promises --config`: says which guarantees survive the loss of a whole zone.
 
 use crate::lab::check::commands::quoted;
 use crate::lab::columns::paragraph;
@@ -38,8 +38,8 @@ impl Zones {
         Ok(Zones { file, answers: answers(cluster, &cluster.layout(members)?), note })
     }
 
-    /// Formats the answers about zones. `flags` holds the command-line settings that override the
-    /// file; the suggested commands repeat them.
+    /// Formats the answers about zones. `flags` contains the user's command-line settings, which
+    /// are copied into the suggested commands.
     pub(super) fn text(&self, flags: &str) -> String {
         let answer = |answer: &ZoneAnswer| {
             let sentence = visible(&answer.sentence());

@@ -1,4 +1,4 @@
-//! `dynamo simulate --minimise`.
+//! `dynamo simulate --minimise`: finds a short run with the same violation as a long simulation.
 
 use super::{smaller, violated};
 use crate::lab::incident::{incident, minimise as shortest};
@@ -27,7 +27,7 @@ pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<
             outcome.faults(FaultKind::Partition) + outcome.faults(FaultKind::OneWayPartition),
         ),
         (Fault::Timeout, outcome.faults(FaultKind::Clog) + outcome.faults(FaultKind::SlowNode)),
-        // If the setup loses or duplicates messages at all, treat these faults as unlimited.
+        // If the setup can lose or duplicate messages, allow any number of these faults.
         (Fault::Drop, if setup.network.loss > 0.0 { u64::MAX } else { 0 }),
         (Fault::Duplicate, if setup.network.duplicate > 0.0 { u64::MAX } else { 0 }),
     ];

@@ -42,16 +42,16 @@ pub(crate) struct SimulateArgs {
     /// Threads [default: one per core]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
-    /// The steps to compare with the model that `dynamo prove` proves: off, sample (the first
-    /// 20,000 steps of every 100th run) or all (several times slower)
+    /// Which steps to compare with the proved model (`dynamo prove`): off, sample (the first 20,000
+    /// steps of every 100th run) or all (several times slower)
     #[arg(long, value_name = "STEPS", default_value = "sample", conflicts_with_all = ["shrink", "minimise"])]
     refine: Refine,
-    /// Search for a smaller setup that violates the same property, and write the smallest one found
-    /// to this file
+    /// If the run of --seed violates a property, search for a smaller setup that violates it too.
+    /// Write the smallest one found to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json"])]
     shrink: Option<PathBuf>,
-    /// Search for the shortest run of the model that violates the same property, and write it to
-    /// this file
+    /// If the run of --seed violates a property, search the model for the shortest run that
+    /// violates it too. Write that run to this file
     #[arg(long, value_name = "FILE", conflicts_with_all = ["runs", "shard", "json", "shrink"])]
     minimise: Option<PathBuf>,
     /// Print one JSON object, as `dynamo merge` reads it
@@ -93,7 +93,7 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
 /// `texts`, because a file may be a pipe, which can be read only once.
 ///
 /// # Errors
-/// Fails with a one-sentence message if a file does not fit the other files.
+/// Fails with a one-sentence message if the files do not belong to the same simulation.
 pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
     let mut whole: Option<Sum> = None;
     for (file, text) in files.iter().zip(texts) {

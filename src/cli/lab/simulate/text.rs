@@ -50,8 +50,8 @@ fn head(sum: &Sum) -> String {
 fn properties(sum: &Sum) -> String {
     let judged = Property::ALL.iter().copied();
     let judged = judged.filter(|property| judgement(*property) != Judgement::Unjudged);
-    // Hide `only-merges`. A setup may list this property, but simulated runs do not evaluate it.
-    // The comparison with the proved model checks it instead.
+    // Do not list the property `only-merges`. A setup may name it, but the simulator does not
+    // evaluate it directly. It is checked when the steps are compared with the proved model.
     let judged = judged.filter(|property| *property != Property::OnlyMerges);
     let rows = judged.map(|property| {
         let violation = sum.outcome.violations.get(&property);
@@ -154,8 +154,8 @@ fn probes(outcome: &Outcome) -> String {
     )
 }
 
-/// Returns a sentence that states the largest number of actors in any key's context, measured after
-/// the replicas have converged.
+/// Returns a sentence that states the largest number of entries in any key's version vector,
+/// measured after the replicas have converged.
 fn contexts(outcome: &Outcome) -> String {
     match outcome.actors.0.len() {
         0 => String::new(),
@@ -175,7 +175,7 @@ fn counts(outcome: &Outcome) -> String {
     format!("Counts of answers, node actions and faults:\n {}", lines.join("\n "))
 }
 
-/// The commands that repeat the first violation.
+/// Returns the commands that reproduce the first violation.
 fn again(sum: &Sum, file: Option<&Path>) -> Option<String> {
     let (property, violation) = sum.wrongs().next()?;
     let file = file.map_or(String::new(), |file| format!(" {}", file.display()));
@@ -187,7 +187,7 @@ fn again(sum: &Sum, file: Option<&Path>) -> Option<String> {
     ))
 }
 
-/// Formats a fraction as a percentage. Only exactly 0 and 1 are shown as `0 %` and `100 %`.
+/// Formats a fraction as a percentage. A value near 0 or 1 is never rounded to `0 %` or `100 %`.
 fn percent(share: f64) -> String {
     match format!("{:.2} %", 100.0 * share).as_str() {
         "0.00 %" if share > 0.0 => "< 0.01 %".into(),

@@ -6,7 +6,7 @@ use std::process::Command;
 
 const TARGET: &str = "wasm32-unknown-unknown";
 
-/// Compiles the WebAssembly module from the clone in `root`, and returns its file.
+/// Compiles the WebAssembly module in the repository at `root`, and returns the path of the result.
 pub(crate) fn build(root: &Path, target_folder: &Path) -> Result<PathBuf, String> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     cargo.args(["build", "--package", "dynamo-wasm", "--profile", "wasm", "--target", TARGET]);

@@ -82,7 +82,7 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The engine as a WebAssembly module, if it is part of this program.
+/// The WebAssembly module that answers the web page's queries, if this build embeds it.
 #[cfg(feature = "page")]
 const ENGINE: Option<&[u8]> = Some(include_bytes!(env!("DYNAMO_ENGINE")));
 #[cfg(not(feature = "page"))]
@@ -123,8 +123,9 @@ struct Site {
     address: SocketAddr,
     page: String,
     clusters: Clusters,
-    /// The highest navigation number seen from each open browser page, by page id. A page raises
-    /// its number when the user navigates, which cancels its queries with lower numbers.
+    /// For each open browser page, the highest navigation counter that it has sent. A page
+    /// increments its counter when the user navigates. The server then cancels that page's queries
+    /// with a lower counter.
     turns: Mutex<BTreeMap<String, u64>>,
 }
 

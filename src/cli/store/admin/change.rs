@@ -1,4 +1,4 @@
-//! The verbs that stage a change of the layout, and those that control a change under way.
+//! The `dynamo admin` subcommands that stage a layout change, or control a change in progress.
 
 use super::{Admin, find, member_called};
 use crate::store::connect::address;
@@ -34,7 +34,7 @@ pub(super) struct JoinArgs {
 
 #[derive(clap::Args)]
 pub(super) struct ReplaceArgs {
-    /// The member that leaves
+    /// The member to be replaced
     old: String,
     #[command(flatten)]
     new: JoinArgs,
@@ -123,7 +123,8 @@ impl Admin {
         find(layout.members().iter(), name).map(|member| member.id)
     }
 
-    /// Describes a new node. Values that the arguments leave out are fetched from the node itself.
+    /// Builds the description of a joining node. Asks that node for any values that the arguments
+    /// omit.
     pub(super) fn newcomer(&self, args: JoinArgs) -> Result<Member> {
         let JoinArgs { name, address, id, weight, zone } = args;
         let members = self.members()?;

@@ -92,7 +92,7 @@ enum Verb {
         /// The member's new zone. Omit it to put the member in no zone
         zone: Option<String>,
     },
-    /// Change a member's address to one where it already listens (staged until `commit`)
+    /// Change a member's address. It must already listen at the new one (staged until `commit`)
     Address {
         /// The member's name
         name: String,
@@ -183,7 +183,7 @@ impl Admin {
         }
     }
 
-    /// The status of the node at `--node`, and the membership that it knows.
+    /// Fetches the status of the node at `--node`, and the membership that this node knows.
     fn asked(&self, digests: Digests) -> Result<(Status, Members)> {
         let status =
             self.sealing.examine(self.node, digests, self.timeout)?.with_context(|| {

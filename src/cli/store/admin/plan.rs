@@ -60,9 +60,9 @@ impl Plan {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// Returns a lower bound on the data that the plan transfers. The unit is the size of one full
-    /// copy of all keys. If N, R or W changes, each new owner of a key fetches the key from every
-    /// other current owner.
+    /// Returns a lower bound on the data that the plan transfers. A result of 1 means one copy of
+    /// all keys. If N, R or W changes, each owner in the new layout fetches each of its keys from
+    /// all other current owners.
     fn volume(&self) -> f64 {
         let Some([old, new]) = self.resize else {
             return self.moves.values().map(|m| m.share).sum();

@@ -55,9 +55,9 @@ impl Admin {
         Ok((old != new).then_some([old, new]))
     }
 
-    /// Refuses a plan that sets N, R and W if any member runs a release that is too old to decode
-    /// it. The layout change would wait for that member forever. The first time a cluster sets
-    /// these values, every current member must answer this check.
+    /// Refuses a plan that sets N, R and W if a member runs a release that cannot decode such a
+    /// plan. The layout change would wait for that member forever. If the cluster has never changed
+    /// these values, all current members must be reachable for this check.
     pub(super) fn check_versions(&self, members: &Members, after: &Layout) -> Result<()> {
         if after.replication().is_none() {
             return Ok(());

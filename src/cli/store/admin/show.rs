@@ -1,4 +1,4 @@
-//! The read-only verbs of `dynamo admin`.
+//! The read-only subcommands of `dynamo admin`.
 
 use super::Admin;
 use super::plan::{name_of, owned, waits_for};

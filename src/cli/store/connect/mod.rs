@@ -22,8 +22,8 @@ pub(super) const NODES: [&str; 5] =
 
 pub(super) const TIMEOUT_MS: &str = "3000";
 
-/// How long to wait for further nodes once enough have answered. A dead node delays a command by
-/// this time.
+/// Once enough nodes have answered, the command waits this long for further answers. A dead node
+/// delays the command by this time.
 const STRAGGLERS: Duration = Duration::from_millis(10);
 
 #[derive(Clone, clap::Args)]
@@ -148,8 +148,9 @@ impl ConnectArgs {
         })
     }
 
-    /// Asks all contact nodes in parallel which cluster they belong to. Once `enough` accepts the
-    /// answers so far, waits only [`STRAGGLERS`] for each further answer.
+    /// Asks all contact nodes in parallel which cluster they belong to. When the callback `enough`
+    /// returns true for the answers so far, the wait for each further answer is limited to
+    /// [`STRAGGLERS`].
     pub(super) fn origin(&self, enough: impl Fn(&Origin) -> bool) -> Origin {
         let (sender, answers) = mpsc::channel();
         for &node in &self.contact.nodes {

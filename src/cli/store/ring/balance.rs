@@ -1,4 +1,5 @@
-//! `dynamo ring --balance`: how evenly the three strategies share requests (paper §6.2, Figure 8).
+//! `dynamo ring --balance`: compares how evenly the three partitioning strategies spread the load
+//! (paper §6.2, Figure 8).
 
 use super::{RingArgs, table};
 use anyhow::Context as _;
@@ -8,8 +9,8 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The maximum for `--members`. With the largest token count that the study tries, this many
-/// members reach the limit `MAX_PREFERENCE_PLACES`.
+/// The maximum for `--members`. With more members, the ring with the most tokens would exceed
+/// `MAX_PREFERENCE_PLACES`.
 const MAX_STUDIED: i64 = 256;
 
 /// The options of `--balance`.

@@ -34,7 +34,7 @@ pub(crate) struct RingArgs {
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=3))]
     strategy: u8,
 
-    /// The nodes in the order in which they join. The default weight is 1.
+    /// The nodes, in the order in which they join the ring. The default weight is 1.
     #[arg(long = "node", value_name = "NAME[:WEIGHT[:ZONE]]", num_args = 1.., value_parser = node)]
     nodes: Vec<Member>,
 
@@ -62,8 +62,9 @@ pub(crate) struct RingArgs {
     #[arg(long, value_name = "NODE")]
     join: Option<String>,
 
-    /// For strategy 3: where to place the remaining replicas after each zone has one. `ring` uses
-    /// the next nodes on the ring, and `even` spreads them evenly over the zones [default: ring].
+    /// For strategy 3: where to place a key's further replicas once every zone has one of them.
+    /// `ring` uses the next nodes on the ring, and `even` spreads them evenly over the zones
+    /// [default: ring].
     #[arg(long, value_parser = ["ring", "even"])]
     placement: Option<String>,
 
@@ -92,7 +93,7 @@ pub(crate) struct RingArgs {
     #[arg(long)]
     json: bool,
 
-    /// Compare how evenly the three strategies share requests.
+    /// Compare how evenly the three partitioning strategies spread the load.
     #[arg(long, conflicts_with_all = ["strategy", "nodes", "tokens", "keys", "down", "given", "join", "placement"])]
     balance: bool,
 
@@ -100,7 +101,7 @@ pub(crate) struct RingArgs {
     study: balance::StudyArgs,
 }
 
-/// A ring, and what the output needs to describe it. A member's id is its index.
+/// A ring, together with the names and settings needed to print it. A member's id is its index.
 struct NamedRing {
     ring: Ring,
     members: Vec<Member>,

@@ -42,8 +42,8 @@ pub(super) fn ownership_table(named: &NamedRing) -> String {
     format!("{table}\n{legend}{}", crowding(named))
 }
 
-/// Returns a sentence that states the most replicas that any key has in a single zone, and how many
-/// keys have that many. Empty if there are no zones.
+/// Returns a sentence about the worst zone placement: the largest number of one key's replicas in
+/// the same zone, and how many keys are placed that way. Empty if there are no zones.
 fn crowding(named: &NamedRing) -> String {
     let zone = |node: &NodeId| named.members[node.0 as usize].zone.as_ref();
     let mut shares: BTreeMap<usize, f64> = BTreeMap::new();

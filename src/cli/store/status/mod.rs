@@ -1,4 +1,4 @@
-//! `dynamo status`: the state of nodes, and whether the cluster is whole.
+//! `dynamo status`: shows the state of nodes, and whether the cluster is fully healthy (*whole*).
 
 mod survey;
 
@@ -23,8 +23,8 @@ use survey::{Round, Survey, state, suspects};
 /// The exit code if every node answers, but the cluster is not fully healthy.
 const NOT_WHOLE: u8 = 2;
 
-/// The maximum number of times that Merkle roots are compared without `--wait`. One comparison is
-/// not enough, because puts in flight make some roots differ at any moment.
+/// Without `--wait`, the command compares Merkle roots at most this many times. One comparison is
+/// not enough, because at any moment puts in flight make some roots differ.
 const ROUNDS: u32 = 20;
 
 /// The pause between two status polls during the first [`ROUNDS`] polls. Later pauses are ten times
@@ -119,8 +119,8 @@ impl StatusArgs {
     }
 }
 
-/// Polls the nodes until the cluster is fully healthy, or until the allowed rounds and the `--wait`
-/// time are used up.
+/// Polls the nodes until the cluster is fully healthy. Gives up when both the maximum number of
+/// polls and the `--wait` time are used up.
 fn survey(args: &StatusArgs) -> Result<Survey> {
     let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
     let known = if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() };

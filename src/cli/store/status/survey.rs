@@ -10,7 +10,7 @@ use dynamo_protocol::ring::{RangeId, Ring};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-/// The state of a node that has not joined, or was removed.
+/// The label that `dynamo status` shows for a node that has not joined, or was removed.
 const NO_MEMBER: &str = "no member";
 
 const READY: &str = "ready";
@@ -29,8 +29,9 @@ pub(super) struct Survey {
 
 impl Survey {
     pub(super) fn add(&mut self, round: Round) {
-        // Combine this round with earlier ones only if all members were healthy and compared in
-        // both. Equal hashes prove nothing otherwise: an owner that was left out may lack writes.
+        // Combine this polling round with the previous one only if both included all members, and
+        // all were healthy. Otherwise equal hashes prove nothing, because a missing owner may lack
+        // writes.
         let was_complete = self.is_complete();
         self.nodes = round;
         let mut differ = disagreements(&Vec::from_iter(self.members().cloned()));
@@ -118,7 +119,7 @@ fn is_indexing(status: &Status) -> bool {
     status.is_indexing() && status.ranges.is_empty()
 }
 
-/// Whether a node reports no range hashes, although it replicates ranges together with other nodes.
+/// Whether a node shares ranges with other nodes, but has not reported any hashes for them.
 fn lacks_hashes(status: &Status) -> bool {
     let shares = |its: &Members| {
         let is_shared = |owners: &[NodeId]| owners.len() > 1 && owners.contains(&its.me.id);

@@ -7,9 +7,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 impl Endpoint {
-    /// Sets how long a transfer to a member may take, and how long request frames may wait for the
-    /// link. If the node removes tombstones (`reaps`), no message may outlive `reap-ms`. A transfer
-    /// then gets half of that time, and the other half is left for the network.
+    /// Sets the time limits for a transfer to a member, and for a request's wait in the send queue.
+    ///
+    /// If the node removes tombstones (`reaps`), every message must arrive within `reap-ms`. A
+    /// transfer may then use half of that time, and the network may use the other half.
     pub(crate) fn limit_delays(&mut self, lengths: &Lengths, reaps: bool) {
         self.max_delay = Duration::from_millis(lengths.request_timeout_ms);
         if reaps {
@@ -61,7 +62,7 @@ mod tests {
     use crate::wire::codec::Frame;
     use crate::wire::endpoint::QUEUE_BYTES;
 
-    /// A message that outlives `reap-ms` can bring a deleted value back.
+    /// A message that is delayed longer than `reap-ms` can bring a deleted value back.
     #[test]
     fn a_node_that_reaps_ends_its_transfers_after_half_of_the_delay() {
         for (reaps, delivered) in [(false, 1), (true, 0)] {

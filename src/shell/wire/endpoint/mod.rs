@@ -1,5 +1,5 @@
-//! One end of the wire: turns frames into datagrams and back. A node and a client have one each;
-//! their drivers carry the datagrams.
+//! Turns frames into datagrams and back. Each node and each client has one endpoint, and its driver
+//! sends and receives the datagrams.
 //!
 //! A frame that fits into one datagram is sent once, without retransmission. It shares the datagram
 //! with other frames that have the same receiver and `Leg`. A larger frame becomes a transfer,
@@ -22,10 +22,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Interval at which incomplete frames are checked for their age.
+/// How often the endpoint looks for partly received frames that are too old.
 const EXPIRE_EVERY: Duration = Duration::from_secs(1);
 
-/// Limits of incomplete frames from members, all members together.
+/// Limits on the partly received frames of all members together.
 const PEER_LIMITS: Limits = Limits {
     max_frame_bytes: codec::MAX_PEER_FRAME_BYTES,
     max_frames: 4096,
@@ -34,7 +34,7 @@ const PEER_LIMITS: Limits = Limits {
     max_age: transfers::MAX_AGE,
 };
 
-/// Limits on incomplete frames from clients and all other non-members.
+/// Limits on the partly received frames of clients and all other non-members.
 const CLIENT_LIMITS: Limits = Limits {
     max_frame_bytes: codec::MAX_CLIENT_FRAME_BYTES,
     max_frames: 1024,
@@ -52,9 +52,11 @@ pub const QUEUE_BYTES: usize = 128 * 1024 * 1024;
 struct Rooms {
     peers: Room,
     clients: Room,
-    /// Puts are refused while more than this many bytes are queued for members. Gets are refused
-    /// while more than this many are queued for clients. The value exceeds the limit for a single
-    /// member, so one unresponsive member cannot cause refusals.
+    /// The node refuses puts while more than this many bytes are queued for members. It refuses
+    /// gets while more than this many are queued for clients.
+    ///
+    /// This value exceeds the queue limit for one member, so one unresponsive member cannot cause
+    /// refusals.
     busy: usize,
 }
 
@@ -68,8 +70,8 @@ impl Rooms {
     }
 }
 
-/// The maximum number of addresses remembered as able to read shared datagrams. At the limit, all
-/// are forgotten and then learned again.
+/// The endpoint remembers which addresses can read datagrams with several frames. This is the
+/// maximum number of such addresses. At the limit, all are forgotten and then learned again.
 const MAX_SHARING: usize = 4096;
 
 /// The maximum number of addresses that may import at the same time. The oldest is dropped first.
@@ -78,18 +80,19 @@ const MAX_IMPORTERS: usize = 16;
 /// Turns frames into datagrams and back. All times are measured from the driver's start.
 #[derive(Debug)]
 pub struct Endpoint {
-    /// The addresses that may send large frames: those of the members. `None` allows every address,
-    /// and is what a client uses.
+    /// The members' addresses. Only these may send large frames. On a client this is `None`, which
+    /// allows every address.
     pub trusted: Option<BTreeSet<SocketAddr>>,
-    /// Addresses that have imported lately. They may send whole objects, as members do.
+    /// The addresses of clients that have recently imported data. Their frames may be as large as
+    /// those of members.
     importers: VecDeque<SocketAddr>,
     /// The encryption state. If set, all datagrams in both directions must be encrypted.
     pub seal: Option<Box<Seal>>,
     pub counters: Counters,
     from_peers: Fragments<Duration>,
     from_clients: Fragments<Duration>,
-    /// Large puts that were paused after their first pieces, and that the node has not yet
-    /// collected for admission control. If `None`, no put is paused.
+    /// Large puts that were paused after their first datagrams, until the node passes them to
+    /// admission control. If `None`, this endpoint never pauses puts.
     pub(crate) uploads: Option<Vec<Upload>>,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
@@ -97,10 +100,11 @@ pub struct Endpoint {
     next_message: u64,
     /// Small frames, of at most one datagram each, that wait for the commit.
     queued: Vec<(SocketAddr, Packed)>,
-    /// For each receiver and leg, the index in `queued` of the datagram that further frames may
-    /// join. Only receivers that read shared datagrams have an entry.
+    /// For each receiver and kind of message, the index in `queued` of a datagram to which more
+    /// frames can be added. Only receivers that support several frames per datagram have an entry.
     open: BTreeMap<(SocketAddr, Leg), usize>,
-    /// Receivers that read shared datagrams, and whether they read outlines too.
+    /// The receivers that can read datagrams with several frames. The value says whether the
+    /// receiver can also read `Frame::Outline`.
     sharing: BTreeMap<SocketAddr, bool>,
     /// Datagrams that may be sent now.
     ready: VecDeque<Datagram>,
@@ -298,9 +302,9 @@ impl Endpoint {
         {
             return;
         }
-        // Let later frames share this datagram if the receiver supports that. With encryption it
-        // always does, since no release has encryption without sharing. Sharing matters there,
-        // because a first burst would otherwise overflow the handshake's queue.
+        // Let later frames share this datagram if the receiver supports that. Every release with
+        // encryption supports it. Without sharing, a first burst of frames could overflow the queue
+        // that waits for the encryption handshake.
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
@@ -348,9 +352,9 @@ impl Endpoint {
         self.to_clients.release(now);
     }
 
-    /// Returns the next datagram that may be sent now. Acknowledgements of pieces promise nothing
-    /// about the disk, so they do not wait for [`Endpoint::release`]. The network may lose any
-    /// datagram.
+    /// Returns the next datagram that may be sent now. The network may lose any datagram.
+    /// Acknowledgements of datagrams do not wait for [`Endpoint::release`], because they do not
+    /// depend on the commit.
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
         loop {
             if let Some(sealed) = self.seal.as_mut().and_then(|seal| seal.next(now)) {
@@ -380,7 +384,8 @@ impl Endpoint {
         next
     }
 
-    /// Acknowledges the pieces that have come, and forgets frames that stay incomplete.
+    /// Acknowledges the received parts of large frames, and drops frames that stay incomplete too
+    /// long.
     fn acknowledge(&mut self, now: Duration) {
         let acknowledged = self.from_peers.acknowledge().into_iter();
         for (to, bytes) in acknowledged.chain(self.from_clients.acknowledge()) {

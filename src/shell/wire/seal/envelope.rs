@@ -31,8 +31,8 @@ pub(super) enum Kind {
     /// Answers a hello with a ticket, which opens the channel.
     Welcome,
     Data,
-    /// Tells the sender of data that its secret is valid, but that the receiver does not know the
-    /// channel, for example after a restart.
+    /// Tells the sender that the receiver does not know the channel, for example after a restart.
+    /// The sender's secret is valid.
     Unknown,
 }
 
@@ -53,7 +53,7 @@ impl Name {
     }
 }
 
-/// A datagram that is not authenticated yet.
+/// A received datagram whose authentication tag is not checked yet.
 pub(super) struct Envelope<'a> {
     pub(super) kind: Kind,
     pub(super) name: Name,

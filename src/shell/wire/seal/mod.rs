@@ -42,7 +42,8 @@ use std::time::Duration;
 /// and those peers must repeat the handshake.
 const MAX_CHANNELS: usize = 8192;
 
-/// How many later datagrams may overtake one before it counts as a replay.
+/// The size of the replay window. A datagram is refused as a replay if this many later datagrams
+/// have overtaken it.
 const WINDOW: usize = 1024;
 
 /// The maximum number of datagrams that wait for one channel's handshake. The oldest is dropped
@@ -53,8 +54,8 @@ const MAX_WAITING: usize = 64;
 /// because tombstone removal assumes that no message is delayed that long.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// A channel is abandoned if it gets no answer for this long. The peer may have retired the
-/// channel's secret, and then it does not answer at all.
+/// An encrypted channel is abandoned if the peer sends nothing back for this long. The peer may
+/// have removed the channel's secret, and then it cannot report the problem.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 const HELLO_EVERY: Duration = Duration::from_millis(100);
@@ -69,12 +70,12 @@ pub struct Seal {
     /// On a node, the address and id of each member. On a client, `None`.
     pub(crate) members: Option<BTreeSet<(SocketAddr, NodeId)>>,
     random: blake3::OutputReader,
-    /// The secret salt from which tickets are computed. It changes whenever channels are dropped,
-    /// because a reopened channel would reuse its nonces.
+    /// The secret salt from which handshake tickets are computed. It changes whenever channels are
+    /// dropped. Otherwise an old ticket could reopen a channel, which would then reuse its nonces.
     salt: [u8; 32],
     /// The open channels, keyed by the name of their incoming direction.
     channels: BTreeMap<Name, Channel>,
-    /// The channel in which to send to each address.
+    /// For each address, the encrypted channel that is used to send to it.
     current: BTreeMap<SocketAddr, Name>,
     greetings: BTreeMap<SocketAddr, Greeting>,
     ready: VecDeque<Datagram>,
@@ -87,26 +88,27 @@ struct Channel {
     seen: Seen,
     sent: u64,
     heard: Duration,
-    /// When the first datagram was sent since the peer was last heard. `None` if none was sent.
+    /// When this end sent the oldest datagram that the peer has not answered. `None` if nothing was
+    /// sent since the peer's last datagram.
     unanswered: Option<Duration>,
-    /// The last datagram sent, and when. It is resent if the peer reports the channel as unknown,
-    /// so an idle client loses no request when a node restarts. Its content may then arrive twice,
-    /// which can also happen without encryption.
+    /// The last datagram sent, and when. It is resent if the peer reports that it does not know the
+    /// channel. This saves a client's first request after a node restarts. The content may then
+    /// arrive twice, as any datagram may.
     last: Option<(Duration, Datagram)>,
 }
 
 impl Channel {
-    /// Whether the keys are due to be replaced. Received datagrams count too, because a node cannot
-    /// start a handshake with a client, so the client must do it.
+    /// Whether the channel's keys must be replaced soon. Both sent and received datagrams count,
+    /// because the client must start the new handshake for both directions: a node cannot.
     fn is_worn(&self) -> bool {
         self.sent.max(self.seen.highest) >= REKEY_AFTER
     }
 }
 
-/// A handshake in progress: this end sends hellos, and no welcome has arrived yet.
+/// A handshake in progress. This end repeats its `Hello` until the peer answers with a `Welcome`.
 struct Greeting {
     hello: Token,
-    /// When to send the hello again.
+    /// When to send the handshake's `Hello` again.
     due: Duration,
     /// The creation time of the newest datagram that needed this channel. The handshake is given up
     /// `MAX_WAIT` after this time.
@@ -162,7 +164,7 @@ impl Seal {
         greeting
     }
 
-    /// The next datagram that may leave.
+    /// Returns the next datagram that may be sent now.
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
         if self.ready.is_empty() && self.next_deadline().is_some_and(|due| due <= now) {
             self.greet(now);
@@ -178,8 +180,9 @@ impl Seal {
         self.greetings.values().map(|greeting| greeting.due).min()
     }
 
-    /// Sends the hellos that are due, one for each secret of this end's role, newest first. During
-    /// a rotation of secrets, the peer may know only one of them.
+    /// Sends the `Hello` messages of all handshakes that are due. Each handshake tries every secret
+    /// of this end's role, newest first, because during a rotation the peer may know only one of
+    /// them.
     fn greet(&mut self, now: Duration) {
         self.greetings.retain(|_, greeting| now < greeting.wanted + MAX_WAIT);
         for (&to, greeting) in self.greetings.iter_mut().filter(|(_, it)| it.due <= now) {
@@ -249,8 +252,8 @@ impl Seal {
                 channel.seen.add(number);
                 (channel.heard, channel.unanswered) = (now, None);
                 // Reply on the channel that the peer last used, because a node cannot start a
-                // handshake with a client. But a late datagram must not reactivate keys that are
-                // due for replacement.
+                // handshake with a client. Do not switch back to a channel whose keys are due for
+                // replacement: the datagram may just be late.
                 if !channel.is_worn() || !self.current.contains_key(&from) {
                     self.current.insert(from, name);
                 }
@@ -260,7 +263,7 @@ impl Seal {
         Ok(None)
     }
 
-    /// Whether a welcome answers this end's hello.
+    /// Whether a `Welcome` from `from` answers a `Hello` that this end has sent.
     fn awaits(&self, from: SocketAddr, name: Name, role: Role) -> bool {
         let is_asked = self.greetings.get(&from).is_some_and(|it| it.hello == name.hello);
         is_asked && role == self.secrets.role() && !self.channels.contains_key(&name)
@@ -270,8 +273,8 @@ impl Seal {
     /// router could redirect one member's messages to another member.
     fn may_be_at(&self, address: SocketAddr, name: &Name) -> bool {
         let role = self.role(name);
-        // A client accepts only peers with its own role. Otherwise the holder of a client secret
-        // could pose as a node to an operator.
+        // A client accepts a peer only if both use secrets of the same role. Otherwise an attacker
+        // with a client secret could pretend to be a node when an operator connects.
         let Some(members) = &self.members else { return role == Some(self.secrets.role()) };
         let mut there = members.range((address, NodeId(0))..=(address, NodeId(u64::MAX)));
         if there.clone().next().is_none() {
@@ -293,7 +296,7 @@ impl Seal {
         draw(&mut hasher.update(&hello).update(from.to_string().as_bytes()).finalize_xof())
     }
 
-    /// Opens a channel, and sends what has waited for it.
+    /// Opens an encrypted channel, and sends the datagrams that were waiting for it.
     fn establish(&mut self, address: SocketAddr, secret: &Secret, name: Name, now: Duration) {
         if self.channels.len() >= MAX_CHANNELS {
             self.forget_half();
@@ -337,7 +340,8 @@ impl fmt::Debug for Seal {
     }
 }
 
-/// Builds a handshake datagram. It has no content, so no sealed datagram is smaller.
+/// Builds a handshake datagram. It has no content, so it is the smallest possible encrypted
+/// datagram.
 fn signal(to: SocketAddr, secret: &Secret, kind: Kind, name: Name) -> Datagram {
     Datagram { to, leg: Leg::Acknowledgement, bytes: Cipher::new(secret, kind, name).seal(0, &[]) }
 }

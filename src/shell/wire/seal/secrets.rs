@@ -9,12 +9,12 @@ use std::path::Path;
 /// The maximum number of valid secrets for one role: the old and the new one during a rotation.
 pub const MAX_LIVE: usize = 2;
 
-/// What the holder of a secret may do.
+/// The permissions that a secret gives to its holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// Read, write, list keys, and ask for the status.
+    /// May read, write, list keys, and ask for the status.
     Client,
-    /// Do everything that a client may, and also act as a node, change the layout, and import.
+    /// May do everything that a client may. May also act as a node, change the layout, and import.
     Member,
 }
 
@@ -33,7 +33,7 @@ impl Secret {
         Secret { role, id: [a, b, c, d], bytes }
     }
 
-    /// The line of this secret in a file.
+    /// Formats this secret as a line of a secrets file.
     pub fn line(&self) -> String {
         let role = if self.role == Role::Member { "member" } else { "client" };
         format!("{role} {}\n", blake3::Hash::from(self.bytes).to_hex())
@@ -47,7 +47,7 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// At least one secret, oldest first.
+/// A non-empty list of secrets, oldest first.
 #[derive(Clone, Debug)]
 pub struct Secrets(Vec<Secret>);
 
@@ -92,7 +92,7 @@ impl Secrets {
         self.0.iter().copied().filter(move |secret| secret.role == role)
     }
 
-    /// The highest role that these secrets give.
+    /// Returns `Member` if the list has a member secret, and `Client` otherwise.
     pub fn role(&self) -> Role {
         self.0.iter().map(|secret| secret.role).fold(Role::Client, Role::max)
     }

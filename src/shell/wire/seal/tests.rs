@@ -15,8 +15,8 @@ fn secrets(numbers: &[u8]) -> Secrets {
     Secrets::new(numbers.iter().map(|&n| Secret::new(role(n), [n; 32])).collect()).unwrap()
 }
 
-/// Builds one end of a channel. Ids 0 to 2 are members. A different `life` simulates a restarted
-/// process.
+/// Builds one end of an encrypted channel. Ids 0 to 2 are members. To simulate a restarted process,
+/// pass a different value of `life`.
 fn end(me: u64, life: u64, numbers: &[u8]) -> Seal {
     let seed = blake3::hash(format!("{me} {life}").as_bytes()).into();
     let members = (me < 3).then(|| (0..3).map(|node| (at(node), NodeId(node))).collect());
@@ -33,7 +33,7 @@ fn sealed(from: &mut Seal, to: u64) -> Vec<u8> {
 }
 
 /// Sends one datagram from `a` to `b`, and delivers all traffic until both are silent. Returns the
-/// sender's role for each time that the content arrived.
+/// sender's role once for each delivery of the content.
 fn tell(a: &mut Seal, b: &mut Seal) -> Vec<Role> {
     tell_at(a, b, NOW)
 }
