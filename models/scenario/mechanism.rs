@@ -35,7 +35,7 @@ named! {
         DuplicateRefused = "duplicate-refused",
         /// A fallback kept a write for a node that should have had it.
         HintKept = "hint-kept",
-        /// A fallback's hint reached its home.
+        /// A fallback delivered a hint to the owner that had missed the write.
         HintDelivered = "hint-delivered",
         /// A fallback deleted a hint after the owner had confirmed it.
         HintReleased = "hint-released",
@@ -45,7 +45,8 @@ named! {
         FallbackPut = "fallback-put",
         /// Anti-entropy moved an object.
         ObjectExchanged = "object-exchanged",
-        /// A node has merged from the others what it lost or is to own.
+        /// A node finished a refill: it copied from its peers the keys that it had lost or newly
+        /// owns.
         Refilled = "refilled",
         /// A tombstone that every replica held was removed.
         Reaped = "reaped",
@@ -53,13 +54,13 @@ named! {
         BufferLost = "buffer-lost",
         /// Data began to move to new owners.
         LayoutMoves = "layout-moves",
-        /// A change of the layout came to its end.
+        /// A layout change finished.
         LayoutChanged = "layout-changed",
         /// A node refused a request whose sender used a different layout.
         OtherViewRefused = "other-view-refused",
-        /// An old owner removed a copy that its successors hold.
+        /// After a layout change, an old owner deleted a copy that the new owners store.
         CopyDropped = "copy-dropped",
-        /// A hint went to the new owners of its key.
+        /// After a layout change, a node sent a hint to the new owners of its key.
         HintRehomed = "hint-rehomed",
         /// A layout change continued without a node that an operator had declared down.
         DeclaredDown = "declared-down",

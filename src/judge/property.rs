@@ -12,24 +12,26 @@ named! {
         NoLostWrite = "no-lost-write",
         /// No two values share a dot, the name of a write.
         UniqueDots = "unique-dots",
-        /// No sibling has replaced another one.
+        /// Siblings are really concurrent: a key never keeps a value beside the write that replaced
+        /// it.
         NoFalseConcurrency = "no-false-concurrency",
         /// A key has no more siblings than concurrent puts.
         BoundedSiblings = "bounded-siblings",
         /// A client reads its own acknowledged writes, or writes that replaced them.
         ReadYourWrites = "read-your-writes",
-        /// A client reads again what it has read before, or writes that replaced it.
+        /// A client's later get returns the values that it has already read, or writes that
+        /// replaced them.
         MonotonicReads = "monotonic-reads",
-        /// A get misses no write acknowledged before it, and returns nothing that such a write
-        /// replaced.
+        /// A get reflects every write that was acknowledged before the get began, and returns no
+        /// value that such a write replaced.
         Regular = "regular",
         /// All answers fit one order of the requests that respects real time.
         Linearizable = "linearizable",
         /// No acknowledged write is lost, even if any f replicas lose their disks after the faults
         /// of the scenario.
         DurableF = "durable-f",
-        /// What was deleted or replaced never comes back once it is gone from all replicas and
-        /// hints, or once its tombstone is removed.
+        /// A deleted or replaced value never comes back after it has left all replicas and hints,
+        /// or after its tombstone is removed.
         NoResurrection = "no-resurrection",
         /// Once faults and clients have stopped, the owners become equal and stay so, on every fair
         /// run.
@@ -41,22 +43,22 @@ named! {
         /// Every request to a member succeeds, unless a fault has happened since the exploration
         /// began.
         NoFalseFailure = "no-false-failure",
-        /// Without further faults, some run always leads to equal owners, although a fair one need
-        /// not.
+        /// From every state, at least one run without further faults makes the owners equal. This
+        /// is weaker than convergence.
         CanConverge = "can-converge",
-        /// No step takes a version from a copy, unless it is replaced, reaped, or handed to other
+        /// A replica drops a version only if the version is replaced, reaped, or handed to other
         /// nodes.
         OnlyMerges = "only-merges",
         /// Every step of a node is a step of the abstract model that `dynamo prove` proves.
         Refines = "refines",
-        /// Of two writes that did not see each other at most one succeeds, as create-if-absent and
-        /// compare-and-set need.
+        /// If two writes are concurrent, at most one succeeds. Create-if-absent and compare-and-set
+        /// need this.
         NoSiblings = "no-siblings",
         /// After an acknowledged add, the merged copies of a cart hold the item, until a client
         /// reads and removes it.
         NoLostItem = "no-lost-item",
-        /// After an acknowledged remove, the merged copies of a cart lack the item, unless the
-        /// remove had not seen an add of it.
+        /// After an acknowledged remove, the item stays out of the merged cart. Only an add that
+        /// the remove had not seen may bring it back.
         NoReturnedItem = "no-returned-item",
     }
 }

@@ -72,7 +72,7 @@ f = 1                    # stores that vanish under durable-f, nodes down under 
 
 reaches = [
   "siblings",        # A put made siblings.
-  "hint-delivered",  # A fallback's hint reached its home.
+  "hint-delivered",  # A fallback delivered a hint to the owner that had missed the write.
   "buffer-lost",     # A crash lost buffered writes.
 ]
 

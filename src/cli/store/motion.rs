@@ -50,11 +50,13 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
     let mut moved = Vec::new();
     for (index, &start) in starts.iter().enumerate() {
         let end = starts[(index + 1) % starts.len()];
+        let first = old.preference_list_at(start).primaries()[0];
         let had = owners(old.preference_list_at(start));
         let has = owners(new.preference_list_at(start));
-        // A range has N owners both before and after the change, so each owner that leaves can be
-        // paired with one that joins.
-        let pairs = had.difference(&has).zip(has.difference(&had));
+        // Pair each owner that joins with one that leaves. If N grows, more owners join than leave,
+        // and the range's first owner is shown as their source.
+        let sources = had.difference(&has).chain(std::iter::repeat(&first));
+        let pairs = sources.zip(has.difference(&had));
         moved.extend(pairs.map(|(&from, &to)| Moved { start, end, from, to }));
     }
     moved
@@ -111,6 +113,15 @@ mod tests {
             let ranges = |moves: &BTreeMap<_, Move>| moves.values().map(|m| m.ranges).sum::<u64>();
             assert_eq!(ranges(&moved), ranges(&back));
         }
+    }
+
+    #[test]
+    fn a_higher_n_moves_one_more_copy_of_every_key() {
+        let strategy = Strategy::EqualPartitions { partitions: 64 };
+        let [two, three] =
+            [2, 3].map(|n| Layout::new(strategy, n, (0..4).map(member).collect()).unwrap());
+        assert_eq!(moves(&two, &three).values().map(|it| it.share).sum::<f64>(), 1.0);
+        assert_eq!(moves(&three, &two), BTreeMap::new());
     }
 
     #[test]

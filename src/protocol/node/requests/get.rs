@@ -99,12 +99,13 @@ impl Coordinator<'_> {
                 (Standing::Reached, ReadRepair::Blocking) => get.confirm(self.base, id),
             }
         }
-        let score = get.score(self.base);
         match &get.stage {
-            Stage::Confirming { result, .. } => match score.standing {
-                Standing::Pending => {}
-                Standing::Failed => return give_up(self.base, id, score),
-                Standing::Reached => {
+            Stage::Confirming { result, .. } => match get.score(self.base) {
+                Score { standing: Standing::Pending, .. } => {}
+                score @ Score { standing: Standing::Failed, .. } => {
+                    return give_up(self.base, id, score);
+                }
+                Score { standing: Standing::Reached, .. } => {
                     self.base.cancel(Timer::Request(id));
                     return get.answer(self.base, id, Some(result.clone()));
                 }
