@@ -360,7 +360,9 @@ fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> R
 #[test]
 fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
-    for (name, scenario) in worlds() {
+    // `.ci/run` sets `THOROUGH`, to compare all scenarios.
+    let stride = if std::env::var_os("THOROUGH").is_some() { 1 } else { 4 };
+    for (name, scenario) in worlds().into_iter().step_by(stride) {
         random(&scenario, Withheld::Nothing, &mut compared)
             .unwrap_or_else(|what| panic!("{name}: {what}"));
         // Violations are rare in random runs, so also compare the checkers on the shortest
@@ -381,7 +383,10 @@ fn the_history_agrees_with_the_model() {
         }
     }
     println!("{compared:?}");
-    assert!(PROPERTIES.iter().all(|property| compared.wrong[property] > 10), "{compared:?}");
+    assert!(
+        PROPERTIES.iter().all(|property| compared.wrong[property] > 10 / stride as u64),
+        "{compared:?}"
+    );
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Tests that the commands quoted in `reports/` are valid: their subcommands, flags, packages,
-//! tests and benchmarks must exist. The commands are not run, because some take hours.
+//! tests and benchmarks must exist. The commands are not run, because some take hours. Also
+//! tests that each report names only one commit.
 #![cfg(feature = "lab")]
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -88,6 +90,29 @@ fn the_commands_of_the_reports_exist() {
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
     assert!(count > 40, "only {count} commands were found");
+}
+
+/// Returns the words of `page` that look like the short hash of a commit, each cut to seven digits.
+fn commits(page: &str) -> BTreeSet<&str> {
+    let is_hash = |word: &&str| {
+        (7..=8).contains(&word.len())
+            && word.bytes().all(|byte| byte.is_ascii_hexdigit())
+            && word.contains(char::is_alphabetic)
+            && word.contains(char::is_numeric)
+    };
+    page.split(|c: char| !c.is_alphanumeric()).filter(is_hash).map(|word| &word[..7]).collect()
+}
+
+#[test]
+fn no_report_mixes_the_figures_of_several_commits() {
+    assert_eq!(commits("5e5d68a, 5e5d68af, 10000000, defaced, (46cc41b)").len(), 2);
+    for file in fs::read_dir(root().join("reports")).unwrap() {
+        let path = file.unwrap().path();
+        if path.extension().is_some_and(|extension| extension == "md") {
+            let page = fs::read_to_string(&path).unwrap();
+            assert!(commits(&page).len() <= 1, "{}: {:?}", path.display(), commits(&page));
+        }
+    }
 }
 
 #[test]

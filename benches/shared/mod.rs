@@ -1,5 +1,5 @@
-//! Helpers for all benches. `cargo test` runs each bench in its shortest form, so that it keeps
-//! working.
+//! Helpers for all benches. `cargo test --benches` runs each bench in its shortest form, so that it
+//! keeps working.
 #![allow(dead_code, reason = "each bench uses its own part")]
 
 use std::hint::black_box;

@@ -6,7 +6,7 @@
 //! guarantee (`guarantees.rs`).
 //!
 //! The families are designed to run the branches of the protocol code that hand-written scenarios
-//! miss (`reports/mutation.md`).
+//! miss (`reports/regions.md`).
 
 mod guarantees;
 mod runs;

@@ -2,7 +2,7 @@
 //! actors, and our own cluster model. Also tests that `Check` accepts user-defined protocol
 //! variants and properties.
 
-use crate::{SCENARIOS, suite_up_to};
+use crate::{SCENARIOS, is_thorough, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
 use dynamo_models::explore::Limits;
 use dynamo_models::explore::{Marks, Space, explore};
@@ -35,7 +35,7 @@ fn the_actors_take_the_steps_of_the_cluster_model() {
     for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
         let cluster = ClusterModel::new(&scenario).unwrap();
         let actors = ActorCluster::new(cluster.clone());
-        for _ in 0..8 {
+        for _ in 0..if is_thorough() { 8 } else { 3 } {
             let (mut ours, mut theirs) = (cluster.initial(), actors.initial());
             for _ in 0..60 {
                 assert!(ours == *theirs.cluster(), "{name}:\n{ours:?}\n{theirs:?}");
@@ -83,7 +83,7 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
 #[test]
 fn both_encodings_give_the_same_verdicts_and_lengths() {
     let mut seen = BTreeSet::new();
-    for (name, scenario) in suite_up_to(1_500) {
+    for (name, scenario) in suite_up_to(if is_thorough() { 1_500 } else { 400 }) {
         let (actors, cluster) = (as_actors(&scenario), Check::new(&scenario).run().unwrap());
         assert_eq!(actors.outcome(), Outcome::AsExpected, "{name}:\n{actors}");
         assert_eq!(actors.judgements.len(), cluster.judgements.len());

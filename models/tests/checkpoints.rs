@@ -76,7 +76,7 @@ fn only_file(folder: &Path) -> PathBuf {
 #[test]
 fn whoever_is_interrupted_again_and_again_finds_the_same() {
     let mut interruptions = 0;
-    for name in SCENARIOS {
+    for name in crate::thinned(SCENARIOS) {
         for model in passes(&load(name)) {
             let asked: Vec<Property> = model.asked().collect();
             let whole = explore(&model, &asked, Limits::default(), &mut |_| true);
@@ -107,7 +107,7 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
         }
     }
     println!("{interruptions} interruptions");
-    assert!(interruptions > 30);
+    assert!(interruptions > crate::enough(30));
 }
 
 #[test]

@@ -166,7 +166,7 @@ fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
     assert_eq!(verdicts.collect::<Vec<_>>(), ["refuted", "refuted", "holds"]);
 }
 
-/// A scenario in which checking availability needs a long (look-ahead) search from each state.
+/// A scenario in which checking availability needs a long search of each state's future.
 fn long() -> Scenario {
     let cluster = "nodes=4 n=3 r=2 w=1 anti-entropy=\"on\" reap=\"on\"";
     let scripts = ["delete k sloppy", "put k@1|put k@3", "put k@1|put k@3"];
@@ -371,7 +371,7 @@ fn the_searches_ahead_find_what_a_naive_search_finds() {
     let requests =
         [(Property::AvailableWrites, "put-blind k"), (Property::AvailableReads, "get k")];
     let (mut answered, mut refused) = (0, 0);
-    for (cluster, scripts, f, crashes, timeouts) in cases {
+    for (cluster, scripts, f, crashes, timeouts) in crate::thinned(cases) {
         for (property, request) in requests {
             let nodes = usize::from(cluster.as_bytes()["nodes=".len()] - b'0');
             let fresh = vec![request; nodes].join("|");
@@ -402,5 +402,5 @@ fn the_searches_ahead_find_what_a_naive_search_finds() {
         }
     }
     println!("{answered} states with an answer, {refused} without");
-    assert!(answered > 100 && refused > 100, "{answered} {refused}");
+    assert!(answered.min(refused) > crate::enough(100), "{answered} {refused}");
 }

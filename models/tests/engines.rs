@@ -2,7 +2,7 @@
 //! They must count the same states, give the same verdicts, and see the same protocol mechanisms
 //! occur. Other tests here check the coverage counts and the limits of our engines.
 
-use crate::suite_up_to;
+use crate::{enough, suite_up_to, thinned};
 use dynamo_models::check::{Verdict, can_judge_depth_first, check_depth_first};
 use dynamo_models::explore::{Exploration, Known, Limits, Space, explore, explore_depth_first};
 use dynamo_models::scenario::{Fault, Property, Scenario};
@@ -24,7 +24,13 @@ fn whole(model: &ClusterModel) -> Option<Exploration<Action>> {
 /// Returns two models of every small scenario, one without and one with the history of operations.
 /// Each model comes with its complete exploration.
 fn passes() -> impl Iterator<Item = (String, ClusterModel, Exploration<Action>)> {
-    suite_up_to(SMALL).into_iter().flat_map(|(name, scenario)| {
+    passes_of(thinned(suite_up_to(SMALL)))
+}
+
+fn passes_of(
+    scenarios: impl IntoIterator<Item = (String, Scenario)>,
+) -> impl Iterator<Item = (String, ClusterModel, Exploration<Action>)> {
+    scenarios.into_iter().flat_map(|(name, scenario)| {
         let model = ClusterModel::new(&scenario).expect("a model");
         let history = model.clone().with_history();
         let both = [(name.clone(), model), (format!("{name}, with history"), history)];
@@ -41,7 +47,7 @@ fn passes() -> impl Iterator<Item = (String, ClusterModel, Exploration<Action>)>
 #[test]
 fn coverage_adds_up_and_keeps_to_the_budgets() {
     let mut taken = Vec::new();
-    for (name, model, found) in passes() {
+    for (name, model, found) in passes_of(suite_up_to(SMALL)) {
         let all = found.coverage.all();
         assert_eq!(all.steps, found.progress.generated, "{name}: steps");
         assert_eq!(all.new, found.progress.unique - 1, "{name}: new states");
@@ -135,7 +141,7 @@ fn depth_first_finds_what_breadth_first_finds() {
         }
     }
     println!("{held} hold, {refuted} refuted, {longer} of them by a longer trace");
-    assert!(held > 200 && refuted > 50 && longer > 10);
+    assert!(held > enough(200) && refuted > enough(50) && longer > enough(10));
 }
 
 /// A limit stops a depth-first search, and no property is then reported as `holds`.
@@ -189,7 +195,7 @@ mod stateright {
             compared += 1;
         }
         println!("{compared} passes compared");
-        assert!(compared > 80, "only {compared} passes are small");
+        assert!(compared > enough(80), "only {compared} passes are small");
     }
 
     /// Stateright's checkers give the same verdicts as our engine. Each of Stateright's traces
@@ -233,7 +239,7 @@ mod stateright {
             }
         }
         println!("{held} hold, {refuted} refuted, {longer} of them by a longer trace than ours");
-        assert!(held > 200 && refuted > 50, "{held} hold, {refuted} refuted");
+        assert!(held > enough(200) && refuted > enough(50), "{held} hold, {refuted} refuted");
         assert!(longer > 0, "its traces are the shortest now: the legend may say so");
     }
 

@@ -1,7 +1,7 @@
 //! The tests of the checker, compiled as one program.
 //!
-//! Tests that explore many scenarios use only a sample. `WHOLE=1 cargo test --test models` uses all
-//! scenarios; CONTRIBUTING.md says when to run it.
+//! Tests that explore many scenarios use only a sample. `THOROUGH=1` makes the sample larger, and
+//! `WHOLE=1` uses all scenarios; CONTRIBUTING.md says when to set them.
 
 mod actors;
 mod answers;
@@ -53,6 +53,22 @@ const GOLDEN: &str = include_str!("golden/suite.txt");
 /// Whether tests run on all scenarios, and not on a sample.
 fn is_whole() -> bool {
     std::env::var_os("WHOLE").is_some()
+}
+
+/// Whether the slowest tests use their larger sample, as they do in `.ci/run`.
+fn is_thorough() -> bool {
+    is_whole() || std::env::var_os("THOROUGH").is_some()
+}
+
+/// Returns every fourth case of a slow test, or all cases in a thorough run.
+fn thinned<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    cases.into_iter().step_by(if is_thorough() { 1 } else { 4 })
+}
+
+/// Scales a test's lower bound on a count to the cases that [`thinned`] keeps. The divisor is above
+/// four because the cases differ in size.
+fn enough(count: usize) -> usize {
+    if is_thorough() { count } else { count / 8 }
 }
 
 /// Returns `n` if the tests use a sample of every `n`-th scenario, and 1 if they use all scenarios.

@@ -15,7 +15,8 @@ use dynamo_models::explore::{Limits, Threads};
 use dynamo_models::promises::{Promise, words::Answer};
 use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Quorum, ReadRepair, Settings};
 use dynamo_protocol::policy::Policy;
-use std::collections::{HashMap, HashSet};
+use rustc_hash::FxHashSet;
+use std::collections::HashMap;
 
 /// A set of nodes or puts, as a bit mask.
 type Set = u8;
@@ -106,7 +107,7 @@ impl World {
             acknowledged: 0,
             ended: 0,
         };
-        let (mut seen, mut left) = (HashSet::from([start.clone()]), vec![start]);
+        let (mut seen, mut left) = (FxHashSet::from_iter([start.clone()]), vec![start]);
         while let Some(state) = left.pop() {
             if is_broken(self, &state) {
                 return true;

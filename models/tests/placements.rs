@@ -78,7 +78,7 @@ fn placements_that_are_left_out_change_no_verdict() {
     let asked =
         [Property::NoLostWrite, Property::Regular, Property::DurableF, Property::AvailableWrites];
     let mut depend = 0;
-    for (cluster, scripts, faults) in [
+    for (cluster, scripts, faults) in crate::thinned([
         ("nodes=4 n=3 r=2 w=2 zones=['a','b','b','a']", "put k@0", ""),
         ("nodes=4 n=2 r=1 w=2 zones=['a','a','b','c'] quorum='sloppy'", "put k@2", "timeouts=1"),
         ("nodes=5 n=4 r=2 w=3 zones=['a','b','a','b','a'] strategy=1", "put k@1", ""),
@@ -88,7 +88,7 @@ fn placements_that_are_left_out_change_no_verdict() {
             "put k@0,put k@1",
             "timeouts=1",
         ),
-    ] {
+    ]) {
         let cluster = format!("{cluster} read-repair='off'");
         let mut scenario = scenario("", &cluster, scripts, &format!("[faults] {faults}"));
         scenario.expect = asked.map(|property| (property, None)).into();
@@ -98,8 +98,8 @@ fn placements_that_are_left_out_change_no_verdict() {
             let holds = |report: &Report| report.judgements[place].verdict == Verdict::Holds;
             let about = format!("{cluster}: {}", judgement.property);
             assert_eq!(judgement.verdict == Verdict::Holds, each.iter().all(holds), "{about}");
-            depend += u8::from(each.iter().any(holds) && !each.iter().all(holds));
+            depend += usize::from(each.iter().any(holds) && !each.iter().all(holds));
         }
     }
-    assert!(depend >= 4, "{depend} verdicts depend on the placement");
+    assert!(depend > crate::enough(3), "{depend} verdicts depend on the placement");
 }

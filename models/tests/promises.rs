@@ -232,7 +232,7 @@ fn freer_worlds_break_no_more() {
     ];
     let rows = table::rows().iter().map(|row| row.configuration).filter(|it| it.n == 2);
     let (mut held, mut whole) = (0, 0);
-    for configuration in sampled(rows, 3) {
+    for configuration in crate::thinned(sampled(rows, 3)) {
         let mut cluster = configuration.scenario(0).cluster;
         cluster.nodes += 1;
         let is_sloppy = configuration.quorum == Quorum::Sloppy;
@@ -257,7 +257,7 @@ fn freer_worlds_break_no_more() {
         }
     }
     println!("{held} worlds, {whole} of them searched to the end");
-    assert!(held >= 20 && whole > 0, "{held}, {whole}");
+    assert!(held >= crate::enough(20) && whole > 0, "{held}, {whole}");
 }
 
 #[test]

@@ -104,7 +104,7 @@ const REFUTED: [(&str, &str, &str, &str); 11] = [
 
 #[test]
 fn what_a_scenario_refutes_is_not_promised() {
-    for (cluster, scripts, fault, refuted) in REFUTED {
+    for (cluster, scripts, fault, refuted) in crate::thinned(REFUTED) {
         let expect: String = refuted.split(' ').map(|name| format!(" {name}='refuted'")).collect();
         let scenario =
             scenario("", cluster, scripts, &format!("[faults] {fault} [expect]{expect}"));

@@ -167,8 +167,8 @@ impl History {
         !returned.iter().any(is_old) && self.covers(key, returned, &begun.frontier)
     }
 
-    /// Whether a read of `key` returned each of `writes`, or a write that overwrote it. A write
-    /// that a garbage-collected tombstone overwrote need not be returned.
+    /// Whether a read of `key` returned each of `writes`, or a write that overwrote it. The read
+    /// may omit a deleted write whose tombstone was garbage-collected.
     pub fn covers(&self, key: u32, returned: &[Write], writes: &[Write]) -> bool {
         self.uncovered(key, returned, writes).is_empty()
     }

@@ -43,22 +43,21 @@ named! {
         /// Every request to a member succeeds, unless a fault has happened since the exploration
         /// began.
         NoFalseFailure = "no-false-failure",
-        /// From every state, at least one run without further faults makes the owners equal. This
-        /// is weaker than convergence.
+        /// From every state, at least one run without further faults makes the owners equal.
         CanConverge = "can-converge",
         /// A replica drops a version only if the version is replaced, reaped, or handed to other
         /// nodes.
         OnlyMerges = "only-merges",
         /// Every step of a node is a step of the abstract model that `dynamo prove` proves.
         Refines = "refines",
-        /// If two writes are concurrent, at most one succeeds. Create-if-absent and compare-and-set
-        /// need this.
+        /// If two writes are concurrent, at most one succeeds (as needed for create-if-absent and
+        /// compare-and-set).
         NoSiblings = "no-siblings",
         /// After an acknowledged add, the merged copies of a cart hold the item, until a client
         /// reads and removes it.
         NoLostItem = "no-lost-item",
-        /// After an acknowledged remove, the item stays out of the merged cart. Only an add that
-        /// the remove had not seen may bring it back.
+        /// After an acknowledged remove, the item stays out of the merged cart, unless the remove
+        /// missed an add of that item.
         NoReturnedItem = "no-returned-item",
     }
 }

@@ -1,6 +1,7 @@
 //! Tests the page of `dynamo web` (with and without a server) and the Explorer in a real browser.
 //! The tests are ignored if Chromium is missing. The test without a server also needs the Rust
-//! target `wasm32-unknown-unknown`.
+//! target `wasm32-unknown-unknown`. It compiles the checker again, so it runs only if `THOROUGH` is
+//! set, as in `.ci/run`.
 
 mod chromium;
 mod explorer;
@@ -20,10 +21,11 @@ static MACHINE: RwLock<()> = RwLock::new(());
 fn main() {
     let arguments = Arguments::from_args();
     let has_browser = chromium::installed().is_some();
-    let can_be_offline = has_browser && has_target();
+    let is_thorough = ["THOROUGH", "WHOLE"].iter().any(|name| std::env::var_os(name).is_some());
+    let can_be_offline = is_thorough && has_browser && has_target();
     if !has_browser {
         eprintln!("There is no Chromium on PATH: the tests of the page are ignored.");
-    } else if !can_be_offline {
+    } else if is_thorough && !can_be_offline {
         eprintln!(
             "The target is missing (rustup target add wasm32-unknown-unknown): the page without a server is not tested."
         );

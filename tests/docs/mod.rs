@@ -11,6 +11,7 @@
 //! | `<!-- in a clone -->` | the block needs the folder `models/` of the repository |
 //! | `<!-- numbers differ -->` | numbers, and with them the widths of columns, differ from run to run |
 //! | `<!-- not compared: REASON -->` | the block is not run |
+//! | `<!-- slow -->` | the block is run only if `THOROUGH` is set, as in `.ci/run` |
 //! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
 //! | `<!-- quotes PATH -->` | the block is the whole text of this file |
 //!

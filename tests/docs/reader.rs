@@ -57,7 +57,9 @@ impl Reader {
             if let Some(file) = block.mark("file: ") {
                 fs::write(self.folder().join(file), block.lines.join("\n") + "\n").unwrap();
             }
-            if block.language != "console" || block.mark("not compared: ").is_some() {
+            let is_skipped = block.mark("not compared: ").is_some()
+                || (block.mark("slow").is_some() && std::env::var_os("THOROUGH").is_none());
+            if block.language != "console" || is_skipped {
                 continue;
             }
             let models = self.folder().join("models");

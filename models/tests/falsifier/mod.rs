@@ -11,6 +11,7 @@ mod levels;
 mod proved;
 mod zones;
 
+use crate::is_thorough;
 use draw::{Claim, Rng};
 use dynamo_models::check::{Strategy, Verdict, decide, refute_in_part};
 use dynamo_models::explore::Limits;
@@ -112,7 +113,8 @@ fn seeds() -> Range<u64> {
 #[test]
 fn no_yes_is_refuted() {
     let mut counts: BTreeMap<(Outcome, Property), usize> = BTreeMap::new();
-    for seed in seeds() {
+    let seeds = if seeds() == SAMPLE && !is_thorough() { 0..10 } else { seeds() };
+    for seed in seeds.clone() {
         let rng = &mut Rng::seed_from_u64(seed);
         let claim = draw::claim(rng);
         let mut scenario = draw::scenario(&claim, rng);
@@ -130,7 +132,7 @@ fn no_yes_is_refuted() {
     }
     let all = |outcome| counts.iter().filter(|it| it.0.0 == outcome).map(|it| it.1).sum::<usize>();
     assert_eq!(all(Outcome::Refuted), 0, "a \"Yes\" is false; its scenario is above");
-    assert!(2 * all(Outcome::Holds) > seeds().count(), "most scenarios are decided");
+    assert!(2 * all(Outcome::Holds) > seeds.count(), "most scenarios are decided");
 }
 
 /// Returns claims that are known to be false, with their conditions. The falsifier must refute

@@ -149,6 +149,7 @@ impl Copy {
     fn cargo(&self) -> Command {
         let mut cargo = Command::new(env!("CARGO"));
         cargo.current_dir(&self.0).env("CARGO_TARGET_DIR", self.0.join("target"));
+        cargo.env("THOROUGH", "1");
         cargo.env("CARGO_PROFILE_RELEASE_DEBUG", "0").env("RUSTFLAGS", "--cap-lints=allow");
         cargo
     }

@@ -1,7 +1,7 @@
 //! Tests the state-space reduction that removes messages which can no longer have any effect.
 
 use super::{Compared, MOST_STATES, is_too_bold, passes};
-use crate::suite_up_to;
+use crate::{enough, suite_up_to, thinned};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::world::{ClusterModel, State};
 
@@ -10,7 +10,7 @@ use dynamo_models::world::{ClusterModel, State};
 #[test]
 fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     let (mut compared, mut changes) = (Compared::default(), 0);
-    for (name, scenario) in suite_up_to(MOST_STATES) {
+    for (name, scenario) in thinned(suite_up_to(MOST_STATES)) {
         for usual in passes(&scenario) {
             let (whole, before) = (usual.clone().without_pruning(), compared.worlds);
             compared.compare(&whole, &usual, &usual, |all, some| {
@@ -22,7 +22,7 @@ fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     }
     compared.print();
     println!("{changes} with changes of the layout");
-    assert!(compared.worlds > 80 && compared.refuted > 50 && changes > 2);
+    assert!(compared.worlds > enough(80) && compared.refuted > enough(50) && changes > enough(2));
     assert!(compared.reduced * 3 < compared.whole * 2);
 }
 

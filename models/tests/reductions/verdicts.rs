@@ -2,7 +2,7 @@
 //! verdicts as the unreduced search.
 
 use super::{passes, random, world};
-use crate::{is_whole, museum, sampled, suite_up_to};
+use crate::{enough, is_thorough, is_whole, museum, sampled, suite_up_to, thinned};
 use dynamo_models::check::{Decision, Method, Strategy, Verdict, decide};
 use dynamo_models::explore::{Exploration, Limits};
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
@@ -80,29 +80,29 @@ fn replays(model: &ClusterModel, property: Property, run: &[Action]) -> bool {
 #[test]
 fn no_verdict_of_the_suite_differs() {
     let mut compared = Compared::default();
-    suite_up_to(most_states())
-        .iter()
-        .for_each(|(name, scenario)| compared.compare(name, scenario, most_states()));
+    for (name, scenario) in thinned(suite_up_to(most_states())) {
+        compared.compare(&name, &scenario, most_states());
+    }
     println!("suite: {compared:?}");
-    assert!(compared.abstraction > 100 && compared.narrowed > 10, "{compared:?}");
+    assert!(compared.abstraction > enough(100) && compared.narrowed > enough(10), "{compared:?}");
 }
 
 #[test]
 fn no_verdict_of_the_museum_differs() {
     let mut compared = Compared::default();
-    for exhibit in museum::short() {
+    for exhibit in thinned(museum::short()) {
         let name = exhibit.bug;
         compared.compare(&name, &exhibit.broken, most_states());
         compared.compare(&name, &exhibit.safe, most_states());
     }
     println!("museum: {compared:?}");
-    assert!(compared.abstraction > 5 && compared.narrowed > 5, "{compared:?}");
+    assert!(compared.abstraction > enough(5) && compared.narrowed > enough(5), "{compared:?}");
 }
 
 #[test]
 fn no_verdict_of_a_random_scenario_differs() {
     let (mut compared, mut seed) = (Compared::default(), 0);
-    while compared.scenarios < if is_whole() { 500 } else { 25 } {
+    while compared.scenarios < if is_whole() { 500 } else { enough(25) } {
         compared.compare(
             &format!("seed {seed}"),
             &random::scenario(seed),
@@ -169,6 +169,9 @@ fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
             assert_ne!(decision.method(Property::NoFalseFailure), Some(Method::Abstraction));
             refused.insert(name);
         }
+        if refused.len() == 2 && !is_thorough() {
+            break;
+        }
     }
     assert!(refused.len() >= 2, "{refused:?}");
 }
@@ -181,7 +184,7 @@ fn ordinary_scenarios_get_all_their_verdicts() {
         ("client-retries", "linearizable"),
         ("split-network", "regular linearizable"),
     ];
-    for (name, refuted) in sampled(scenarios, 2) {
+    for (name, refuted) in thinned(sampled(scenarios, 2)) {
         let file = format!("{}/ordinary/{name}.toml", env!("CARGO_MANIFEST_DIR"));
         for model in passes(&Scenario::load(file).expect("a scenario")) {
             let limits = Limits { states: Some(1_000_000), ..Limits::default() };

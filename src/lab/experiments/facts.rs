@@ -7,8 +7,8 @@ use anyhow::Result;
 
 type Facts = Vec<(&'static str, String)>;
 
-/// Returns the numbers, with their names, that the report's text quotes for the figure in
-/// `measurement`. `earlier` contains the tables of the figures that were measured before.
+/// Returns the named values that the report quotes in its text about one plot, `measurement`.
+/// `earlier` contains the tables of the plots that were measured before.
 pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
     let name = measurement.figure.name.as_str();
     if let "simulator-1" | "simulator-2" = name {

@@ -238,8 +238,8 @@ impl<'a> Measurement<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            // A quick run normally saves time by using fewer seeds. Below a tenth of the full
-            // sample size that is not enough, so also shorten each simulation.
+            // A quick run normally saves time by using fewer seeds. If the run is scaled below a
+            // tenth, also shorten each simulation.
             let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
             let mut sample = setup.clone();
             if setup.load.probes_ms.is_empty() {

@@ -262,7 +262,7 @@ impl Membership {
         self.with(Some(Change { declared: declared.unwrap_or_default(), ..back }))
     }
 
-    /// Whether the change under way is a withdrawal: it leads back to the present layout.
+    /// Whether the change under way cancels an unfinished change, so that the layout stays as it is.
     pub fn is_withdrawal(&self) -> bool {
         self.known.change.as_ref().is_some_and(|change| change.layout == self.known.current)
     }

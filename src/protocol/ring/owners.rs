@@ -8,9 +8,9 @@
 //! Representation*, 1982).
 //!
 //! With equal weights, each of S members owns Q/S partitions, rounded up or down. With unequal
-//! weights, moving one partition never makes two members more equal. But a large member among many
-//! small ones can be more than one partition away from its exact share; no method of this kind
-//! avoids that.
+//! weights, moving one partition never brings two members' partitions per weight closer together.
+//! But a large member among many small ones can be more than one partition away from its exact
+//! share; no method of this kind avoids that.
 
 use super::Position;
 use super::strategy::Member;

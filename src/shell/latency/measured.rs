@@ -37,8 +37,8 @@ struct Sample<'a> {
     number: Option<Number>,
     /// The summary word from [`SUMMARIES`] that appears in this cell's row, if any.
     label: Option<&'static str>,
-    /// Whether this cell's row has fewer non-empty cells than the previous data row. That suggests
-    /// a summary row, such as a total. A data row is a row without a summary word.
+    /// Whether this cell's row has fewer non-empty cells than the last row without a summary word.
+    /// That suggests a summary row, such as a total.
     is_sparse: bool,
 }
 

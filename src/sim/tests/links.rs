@@ -62,7 +62,8 @@ fn hints_are_not_repeated_while_they_are_on_their_way() {
 
 #[test]
 fn many_writers_store_as_much_as_few() {
-    for (mbit, value_bytes, many) in [(100.0, 1 << 20, 50), (10.0, 10_000, 200)] {
+    let cases = [(100.0, 1 << 20, 50), (10.0, 10_000, 200)];
+    for (mbit, value_bytes, many) in cases.into_iter().skip(crate::sample(1, 0)) {
         let [few, many] = [4, many].map(|clients| {
             let mut setup = setup("writers.toml");
             setup.network.mbit = Some(mbit);

@@ -59,7 +59,7 @@ fn equal_delays_are_always_consistent() {
 /// The test allows for sampling error.
 #[test]
 fn more_time_and_larger_quorums_are_no_less_consistent() {
-    for name in ["lnkd-ssd", "lnkd-disk", "ymmr", "wan"] {
+    for name in ["lnkd-ssd", "lnkd-disk", "ymmr", "wan"].into_iter().step_by(crate::sample(4, 1)) {
         let at = |r, w| shares(&run(&study(&named(name), (5, r, w), 200_000, 1), 2));
         for (r, w) in [(1, 1), (2, 1), (1, 2), (2, 2), (3, 1)] {
             let (here, more_r, more_w) = (at(r, w), at(r + 1, w), at(r, w + 1));

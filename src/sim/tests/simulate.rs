@@ -1,6 +1,7 @@
 //! Tests the simulator. Equal seeds must give identical results, the default faults must violate no
 //! property, and the check of each property must be able to fail.
 
+use crate::sample;
 use dynamo_sim::pbs::{Delay, Legs, Quorum, Study};
 use dynamo_sim::{Faults, Outcome, Property, Seeds, Setup, Shard, Sum, run, shrink, sweep};
 use std::num::NonZeroUsize;
@@ -37,11 +38,12 @@ fn violations(outcome: &Outcome, property: Property) -> u64 {
     outcome.violations.get(&property).map_or(0, |violation| violation.runs)
 }
 
-/// Runs only 150 seeds. `reports/simulation.md` reports on ten thousand.
+/// Runs at most 150 seeds. `reports/simulation.md` reports on ten thousand.
 #[test]
 fn the_default_faults_violate_no_property() {
     let setup = Setup::usual();
-    let outcome = all(&setup, 150);
+    let runs = sample(45, 150);
+    let outcome = all(&setup, runs);
     for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
         assert_eq!(outcome.violations.get(&property), None);
     }
@@ -73,13 +75,15 @@ fn the_default_faults_violate_no_property() {
         "trusts",
         "ignored-duplicate",
     ] {
-        assert!(outcome.counts.get(name).copied().unwrap_or(0) > 50, "{name}: {outcome:?}");
+        assert!(outcome.counts.get(name).copied().unwrap_or(0) > runs / 3, "{name}: {outcome:?}");
     }
-    assert!(outcome.settled_ms.count() == 150 && outcome.siblings.0[2..].iter().sum::<u64>() > 100);
+    assert!(
+        outcome.settled_ms.count() == runs && outcome.siblings.0[2..].iter().sum::<u64>() > 100
+    );
     // Sloppy quorums sometimes return stale values. The simulator must have detected such reads.
-    assert!(violations(&outcome, Property::Regular) > 100);
-    assert!(violations(&outcome, Property::ReadYourWrites) > 50);
-    assert!(violations(&outcome, Property::MonotonicReads) > 50);
+    assert!(violations(&outcome, Property::Regular) > runs * 2 / 3);
+    assert!(violations(&outcome, Property::ReadYourWrites) > runs / 3);
+    assert!(violations(&outcome, Property::MonotonicReads) > runs / 3);
 }
 
 /// Tests the code around the protocol core (the shell) with large objects, full queues and slow
@@ -126,8 +130,8 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
         setup.timers.reap_ms = 1_000;
         setup.load.mix.delete = 40.0;
     });
-    let outcome = all(&setup, 60);
-    assert!(outcome.counts["reaped"] > 50, "{:?}", outcome.counts);
+    let outcome = all(&setup, sample(20, 60));
+    assert!(outcome.counts["reaped"] > sample(15, 50), "{:?}", outcome.counts);
     for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
         assert_eq!(outcome.violations.get(&property), None);
     }
@@ -231,7 +235,8 @@ fn overlapping_quorums_are_never_stale_without_failures() {
     ] {
         let quorums = format!("n = {n}\nr = {r}\nw = {w}\nquorum = \"strict\"");
         let cluster = format!("{quorums}\nread-repair = \"{repair}\"");
-        let outcome = all(&calm(&cluster, BUSY, ""), 1);
+        let load = BUSY.replace("20000", sample("4000", "20000"));
+        let outcome = all(&calm(&cluster, &load, ""), 1);
         // Without blocking read repair, `monotonic-reads` may fail (museum bug C3): one get returns
         // the value of a concurrent put, and the next get misses it.
         let mut violated = outcome
@@ -240,7 +245,7 @@ fn overlapping_quorums_are_never_stale_without_failures() {
             .filter(|property| **property != Property::MonotonicReads || repair == "blocking");
         assert_eq!(violated.next(), None, "{cluster}");
         assert_eq!(outcome.staleness.stale.iter().sum::<u64>(), 0);
-        assert!(outcome.staleness.gets.iter().sum::<u64>() > 10_000);
+        assert!(outcome.staleness.gets.iter().sum::<u64>() > sample(2_000, 10_000));
     }
 }
 
@@ -259,13 +264,13 @@ fn quorums_that_do_not_overlap_are_sometimes_stale() {
 #[test]
 fn the_simulator_and_pbs_agree_on_how_stale_reads_are() {
     let times = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0];
-    for (r, w) in [(1, 1), (1, 2)] {
+    for &(r, w) in sample(&[(1, 1)][..], &[(1, 1), (1, 2)]) {
         let quorums = format!("n = 3\nr = {r}\nw = {w}\nquorum = \"strict\"");
         let cluster = format!("{quorums}\nread-repair = \"off\"\nanti-entropy = \"off\"");
         let load = "clients = 50\nkeys = 100000\ncontact = \"owner\"\nduration-ms = 20000
 think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
         let network = "[network]\nlatency = \"exponential:0.1:1\"";
-        let probes = all(&calm(&cluster, load, network), 3).probes;
+        let probes = all(&calm(&cluster, load, network), sample(1, 3)).probes;
         let legs =
             Legs::of(Delay::Exponential { rate: 0.1 }, Delay::Exponential { rate: 1.0 }).unwrap();
         let (legs, quorum) = (legs.with_local_coordinators(), Quorum::new(3, r, w).unwrap());
@@ -278,7 +283,8 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
             // Allow an error of four standard deviations, because the test makes 14 comparisons.
             // The seed is fixed, so the result does not vary.
             let most = 4.0 * (pbs.p * (1.0 - pbs.p) / n).sqrt() + (pbs.high - pbs.low);
-            assert!(n > 10_000.0 && (p - pbs.p).abs() <= most, "R={r} W={w} t={t}: {p} {pbs:?}");
+            assert!(n > sample(3_000.0, 10_000.0));
+            assert!((p - pbs.p).abs() <= most, "R={r} W={w} t={t}: {p} {pbs:?}");
             if (r, w) == (1, 1) {
                 // With R=1, the read uses only its coordinator's copy. That copy is fresh if this
                 // owner also coordinated the put (one case in three), or if the write has arrived
@@ -330,7 +336,7 @@ fn each_property_can_be_violated() {
 fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
     let setup = usual(|setup| {
         setup.cluster.w = 1;
-        setup.load.duration_ms = 8_000;
+        setup.load.duration_ms = sample(3_000, 8_000);
         let crashes = setup.faults.crashes.as_mut().unwrap();
         (crashes.erase, crashes.every_ms) = (1.0, 2_000.0);
     });

@@ -226,7 +226,7 @@ impl Seal {
             Kind::Welcome if self.awaits(from, name, secret.role) => {
                 self.establish(from, &secret, name, now);
             }
-            // Compare without the sender's id, because a different node may have this address now.
+            // Compare the channel names without `sender`: a new node may have the peer's address.
             Kind::Unknown
                 if self
                     .current
