@@ -13,8 +13,8 @@
 //! 3. Search subsets of the real runs, without a candidate as a guide.
 //! 4. Search the whole model exhaustively.
 //!
-//! Each stage has a state limit, not a time limit. So the results are the same on every machine,
-//! unless a search hits one of the caller's limits.
+//! A stage that gives up does so after a number of states, not after a time. So the results are the
+//! same on every machine, unless a search hits one of the caller's limits.
 
 use super::Verdict;
 use super::pass::{Pass, STAGES};

@@ -12,7 +12,8 @@ use crate::world::{Action, ClusterModel};
 /// Records which positions of the keys on the ring (*placements*) were checked for a report.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Placed {
-    /// The number of distinct key positions on the ring that were checked.
+    /// The number of distinct key positions on the ring. Later positions are not searched if no
+    /// property still holds.
     count: usize,
     /// The number of ring positions that were skipped, because no key name was found that hashes to
     /// them.

@@ -56,8 +56,9 @@ impl Storage<'_> {
         }))
     }
 
-    /// Runs a search without checkpoints. If memory runs out and a folder is configured, restarts
-    /// the search on disk. If that also fails, returns the partial result from memory.
+    /// Runs a search without checkpoints. If memory runs out, a folder is configured and
+    /// `every_way` is false, restarts the search on disk. If that also fails, returns the partial
+    /// result from memory.
     pub(super) fn explore<S: Space>(
         self,
         space: &S,

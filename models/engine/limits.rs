@@ -80,9 +80,9 @@ impl ProcessMemory {
         };
         let explorations = self.explorations as u64;
         match (self.taken)() {
-            // Several searches may share the limit. A search must stop if it uses at least a
-            // quarter of its share, `limit_bytes / explorations`. The threshold is low because a
-            // search's memory estimate can be wrong by a small factor.
+            // Several searches may share the limit. When the process reaches it, only the large
+            // searches stop: those that use at least a quarter of `limit_bytes / explorations`. The
+            // threshold is low because a search's memory estimate can be wrong by a small factor.
             Some(taken) => {
                 let is_large = explorations == 1 || own >= self.limit_bytes / (4 * explorations);
                 taken + growth_bytes >= self.limit_bytes && is_large

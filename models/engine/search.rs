@@ -167,9 +167,9 @@ impl<'a, Q: Query> Search<'a, Q> {
         })
     }
 
-    /// Searches breadth-first, and stores the visited states on disk. A later call with the same
-    /// number of threads resumes at the depth where this call stopped. The state limit is checked
-    /// only once for each depth, so the search may exceed it.
+    /// Searches breadth-first, with the visited states on disk and one worker for each thread. A
+    /// later call with the same number of threads resumes at the depth where this call stopped. The
+    /// state limit is checked only once for each depth, so the search may exceed it.
     pub fn on_disk(self, spill: &Spill) -> Result<Q::Answer, SpillError> {
         self.run(false, |Pass { space, asked, limits, report, name }| {
             spill::explore_in_threads(space, asked, limits, &spill.part(name), report)

@@ -3,7 +3,7 @@
 //!
 //! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
 //! happen any number of times. `tests/falsifier/` tries to refute each of these answers on the real
-//! protocol code.
+//! protocol code, with up to that many lost disks.
 
 use super::Promise;
 use crate::check::Outside;

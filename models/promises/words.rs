@@ -60,8 +60,8 @@ impl Answer {
             return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
         }
         // The precomputed table and the rules consider at most one fault. If one fault breaks the
-        // guarantee, their answer is also right for two faults. Otherwise an answer for two faults
-        // needs a search.
+        // guarantee, it is also broken with two, although they list no pairs of faults. Otherwise
+        // an answer for two faults needs a search.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {

@@ -188,9 +188,9 @@ impl Moment {
         known.iter().filter(|put| held.contains(&put.id) || is_last(put)).copied().collect()
     }
 
-    /// Builds a scenario that starts in this state and allows up to `faults` faults. `names` and
-    /// `config` describe the real nodes. `when` is a description of the step, for the scenario's
-    /// title. Fails if the state cannot be expressed as a scenario.
+    /// Builds a scenario that starts in this state and allows up to `faults` faults of the usual
+    /// kinds. `names` and `config` describe the real nodes. `when` is a description of the step,
+    /// for the scenario's title. Fails if the state cannot be expressed as a scenario.
     pub fn scenario(
         &self,
         config: &Config,

@@ -270,8 +270,8 @@ fn follow<M: Judged>(
         handle.join().unwrap_or_else(|panic| resume_unwind(panic));
     }
     let progress = progress(&checker);
-    // Clear the stop flag, which makes the model return no actions. Stateright needs the actions
-    // now, because it rebuilds each trace by replaying its path.
+    // While the stop flag is set, the model returns no actions. Clear the flag: Stateright needs
+    // the actions now, because it rebuilds each trace by replaying its path.
     let is_decided = has_ended.swap(false, Relaxed).then_some(Stopped::AllRefuted);
     let stopped = stopped.or_else(|| watch(&progress, true)).or(is_decided);
     let runs = checker.discoveries().into_iter().map(|(name, path)| (name, path.into_actions()));

@@ -35,8 +35,8 @@ pub(crate) fn on_actors(
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
     let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
-    // A property holds if at least one of the two searches was exhaustive. So report an early stop
-    // only if both searches stopped early, or if the second one hit a limit.
+    // A `holds` verdict needs only one of the two searches to be exhaustive. So report an early
+    // stop only if both searches stopped early, or if the second one hit a limit.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
     Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),

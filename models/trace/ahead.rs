@@ -1,6 +1,7 @@
 //! Explains a violation of `converges`, `can-converge` or `available-*`. Such a violation is not
-//! visible in the last state of a trace, so this module searches the states that can follow. It
-//! also finds the *point of no return*: the step after which the violation is unavoidable.
+//! visible in the last state of a trace, so this module searches the states that can follow. Trace
+//! files therefore need no stored verdict. The module also finds the *point of no return*: the step
+//! after which the violation is unavoidable.
 
 use super::Trace;
 use crate::explore::{Known, cut_off, cut_off_within};

@@ -111,7 +111,8 @@ pub struct Length {
     /// The number of client operations, including the extra read that the checker adds at the end
     /// of a run.
     pub operations: usize,
-    /// The number of injected faults.
+    /// The number of faults that count against a budget. A message loss that an earlier fault
+    /// explains is not one.
     pub faults: usize,
     /// The number of background repairs: delivered read repairs, started hinted handoffs, and
     /// started anti-entropy rounds.

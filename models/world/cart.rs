@@ -43,8 +43,8 @@ impl ClusterModel {
     }
 
     /// Finds a violation of `no-lost-item`: an item was added to a cart and acknowledged, but is
-    /// missing now. Ignores an item that a later remove has successfully removed. Returns the
-    /// number of the put that added the item.
+    /// missing now. Ignores an add if a remove or delete has overwritten it and has taken effect,
+    /// even without an acknowledgement. Returns the number of the put that added the item.
     pub(crate) fn lost_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective =
@@ -54,8 +54,8 @@ impl ClusterModel {
     }
 
     /// Finds a violation of `no-returned-item`: a removed item is in the cart again. An item counts
-    /// as removed if an acknowledged remove has overwritten every successful add of the item.
-    /// Returns the number of a put that added the item.
+    /// as removed if acknowledged removes or deletes have overwritten every add of it that took
+    /// effect, even an unacknowledged one. Returns the number of a put that added the item.
     pub(crate) fn returned_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective = ghost.covered_by(self.held(state));
@@ -68,7 +68,8 @@ impl ClusterModel {
     }
 
     /// Returns the puts in `puts` that add an item to a cart, each with its item. Skips a put if a
-    /// write in `later` has removed that item again, or has deleted the cart.
+    /// write in `later` overwrote it, and either removed that item or deleted the cart. A
+    /// concurrent remove does not count.
     fn standing(
         &self,
         ghost: &Ghost,

@@ -19,8 +19,8 @@ use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
 use std::sync::Arc;
 
-/// The model removes a message if neither it nor the replies that it causes change a node. This is
-/// the maximum number of replies that the model follows to find out.
+/// Gossip and messages with an outdated view are pruned only if neither they nor their replies
+/// change a node. This is the maximum number of replies that the model follows to find out.
 const LONGEST_CHAT: u8 = 3;
 
 impl ClusterModel {

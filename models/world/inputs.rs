@@ -25,9 +25,9 @@ impl ClusterModel {
         events.into_iter().flat_map(inputs).collect()
     }
 
-    /// Applies the part of `action` that happens outside the nodes to the state `after`. Returns
-    /// the event that a node must handle next, if any. This is a shorthand for
-    /// [`ClusterModel::tell`].
+    /// Starts `action` on the state `after`, and returns the event that a node must handle next, if
+    /// any. Some actions, such as a restart, already run a node here. This is
+    /// [`ClusterModel::tell`] with the default driver, ignoring the nodes' effects.
     pub(super) fn event_of(&self, after: &mut State, action: &Action) -> Option<(NodeId, Event)> {
         self.tell(after, action, &mut Driver::cached(&mut |_, _| {}))
     }

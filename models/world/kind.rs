@@ -170,8 +170,8 @@ impl Kind {
                 // also put hints into the initial state.
                 gives_hints && cluster.handoff && (suspects || !scenario.past.is_empty())
             }
-            // The same timer also makes a node fetch its data from its peers, after a lost disk or
-            // a membership change. So it can fire even if anti-entropy is off.
+            // The anti-entropy timer also makes a node fetch its data from its peers, after a lost
+            // disk or a membership change. So it can fire even if anti-entropy is off.
             Kind::Exchange => {
                 let refills = may(Fault::DiskLoss) || faults.restored_disks || changes;
                 cluster.anti_entropy || refills

@@ -108,8 +108,8 @@ pub const AGES_MS: [f64; 16] = [
 /// `regular`. Gets of keys without an acknowledged write are not counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Staleness {
-    /// The number of gets, grouped by the time since the key's latest write. [`AGES_MS`] defines
-    /// the groups.
+    /// The number of gets, grouped by the time since the key's latest write was acknowledged.
+    /// [`AGES_MS`] defines the groups.
     pub gets: [u64; AGES_MS.len() + 1],
     /// The number of stale gets (those that violate `regular`), in the same groups as `gets`.
     pub stale: [u64; AGES_MS.len() + 1],

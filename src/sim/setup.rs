@@ -209,7 +209,7 @@ pub struct Mix {
     /// result, as with the shopping cart in the paper's §4.4.
     #[serde(default)]
     pub update: f64,
-    /// The relative frequency of puts without a context, which replace nothing.
+    /// The relative frequency of puts without a context.
     #[serde(default)]
     pub blind: f64,
     /// The relative frequency of deletes. A delete removes the values that the session last read

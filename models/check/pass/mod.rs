@@ -52,7 +52,8 @@ pub(super) struct Pass<'a> {
     /// finished, or if the scenario has no such model.
     abstraction: Option<Abstraction>,
     no_abstraction: Option<String>,
-    /// The properties that are not decided yet.
+    /// The properties that still need searching. With `every_way`, a refuted property can stay
+    /// here, because other sets of faults may also break it.
     open: Vec<Property>,
     /// The counterexamples of the over-approximating model for which no real run was found. Each
     /// entry gives the violated property and the faults used.

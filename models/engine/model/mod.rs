@@ -78,8 +78,8 @@ where
             (0..all.len()).partition(|&place| all[place].expectation == Expectation::Eventually);
         let mut findings = Vec::from_iter(all.iter().map(Finding::undecided));
         let mut report = Report::empty();
-        // Search at least once even if there is no such property, because this search counts the
-        // states.
+        // Search at least once even without `always` or `sometimes` properties, because this search
+        // counts the states.
         for places in others.chunks(MOST_PROPERTIES).chain(others.is_empty().then_some(&[][..])) {
             let checked = Vec::from_iter(places.iter().map(|&place| all[place].clone()));
             let name = format!(" {:?}", Vec::from_iter(checked.iter().map(|it| it.name)));

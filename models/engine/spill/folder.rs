@@ -1,6 +1,6 @@
 //! Manages the files of one worker: data files (`segments.rs`), and the checkpoints (`ledger.rs`)
 //! that refer to them. Each combination of search, worker and number of workers has its own folder.
-//! Workers therefore never use the same file, even on a shared file system.
+//! So workers can use one shared file system, or separate ones.
 
 use super::SpillError;
 use super::ledger::Ledger;

@@ -112,7 +112,7 @@ impl Watch {
 /// Returns the state parts that determine whether this message has become useless (`is_dead`).
 /// Messages about the ring layout and Merkle tree comparisons depend on the full states of sender
 /// and receiver. Reads and responses depend on the receiver's full state and on the coordinator's
-/// state summary. Other messages never become useless, so they depend on nothing.
+/// state summary. Other messages are never pruned, so they depend on nothing.
 pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
     let Envelope { from, to, ref message, .. } = *envelope;
     match coordinator_of(envelope) {

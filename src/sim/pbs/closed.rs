@@ -14,9 +14,9 @@ pub fn stale(Quorum { n, r, w }: Quorum) -> f64 {
     (0..r).map(factor).product()
 }
 
-/// Returns the probability that a read misses all of the latest `k` committed versions
-/// (k-staleness). It is [`stale`] to the power of `k`. The formula assumes that a write never
-/// spreads beyond its write quorum.
+/// Returns the probability that a read misses all of the latest `k` committed versions and
+/// everything newer (k-staleness). It is [`stale`] to the power of `k`. The formula assumes that a
+/// write never spreads beyond its write quorum.
 pub fn k_stale(quorum: Quorum, k: f64) -> f64 {
     stale(quorum).powf(k)
 }

@@ -9,7 +9,8 @@
 //! **A refill request arrives as soon as it is sent.** Resending a lost request has the same effect
 //! as sending it late. The request stays in flight only if a second lost disk could make it
 //! outdated, or if it could be duplicated. The response (a page of data) also arrives immediately
-//! if it has no new data and is not the last page.
+//! if it has no new data and is not the last page, because only the timing of the last page
+//! matters.
 
 use super::roles::Role;
 use super::steps::{Meet, Packets};
