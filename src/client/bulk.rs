@@ -105,7 +105,7 @@ impl Bulk {
     }
 
     /// Returns the first objects of `span`, including tombstones. For these keys, the result
-    /// includes every write that was acknowledged before the call, unless a later write replaced
+    /// includes every write that was acknowledged before the call, or a later write that replaced
     /// it.
     ///
     /// # Errors

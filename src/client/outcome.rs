@@ -91,8 +91,8 @@ pub enum Doubt {
     /// The node forwarded the put to an owner, which did not answer in time.
     #[error("its coordinator did not answer in time")]
     TimedOut,
-    /// The node has forgotten this client's session, and refuses its puts. The client switches to a
-    /// new session.
+    /// The node does not serve this client's session: it has forgotten the session, or the
+    /// session's start time is ahead of the node's clock. The client switches to a new session.
     #[error(
         "the node has forgotten this client's session: it lost data or served many other clients, or one of \
          the two clocks is wrong"

@@ -1,8 +1,8 @@
 //! The list of suspects: nodes that recently failed to answer a ping. All clients of a process
 //! share the list, so that only the first client has to wait for a dead node.
 //!
-//! Suspicion only changes the order in which a client tries nodes. A request still succeeds if a
-//! healthy node is suspected.
+//! Suspicion only changes the order in which a client tries nodes. So suspecting a healthy node
+//! does not make a request fail.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

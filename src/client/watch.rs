@@ -136,7 +136,8 @@ impl Client {
     }
 
     /// Returns when to stop waiting for the watched node. Normally that is after the request
-    /// timeout. If the node has not answered yet, the shorter ping timeout applies.
+    /// timeout. The shorter ping timeout applies if the client has never heard from the node, or
+    /// not since a request to it timed out.
     pub(super) fn deadline(&self, watch: &Watch) -> Instant {
         let round_trips = if self.is_sealed { 2 } else { 1 };
         match self.heard.contains_key(&watch.node) {

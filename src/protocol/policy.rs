@@ -82,9 +82,10 @@ decisions! {
     "actor": "epoch", ActorNode = "node", ActorStartTime = "start-time", ActorClient = "client";
 
     // Correct: a new version's counter is this node's stored counter plus one. If the copy or the
-    // context has a higher counter, the put starts a new epoch instead. Museum bugs A3 and A4: the
-    // counter comes from the coordinator's copy, so it restarts at 1 if there is no copy. Museum
-    // bug A15: the counter comes from the client's context.
+    // context has a higher counter, the put starts a new epoch instead.
+    // Museum bugs A3 and A4: the counter comes from the coordinator's copy, so it restarts at 1 if
+    // there is no copy.
+    // Museum bug A15: the counter comes from the client's context.
     "counter": "recorded", CounterOfCopy = "of-copy", CounterOfContext = "of-context";
 
     // Correct: after a put, the version vector has the dots of the old copy, the dots of the
@@ -92,13 +93,14 @@ decisions! {
     // the coordinator's actor, even those that the coordinator's copy has not seen.
     "claims": "known", ClaimsAllBefore = "all-before";
 
-    // Correct: a put replaces the versions that its client has read. Museum bug A8: a put replaces
-    // all siblings or none, because they share one clock. Museum bug H4: a put replaces nothing,
-    // because its context is ignored.
+    // Correct: a put replaces the versions that its client has read.
+    // Museum bug A8: a put replaces all siblings or none, because they share one clock.
+    // Museum bug H4: a put replaces nothing, because its context is ignored.
     "replaces": "covered", ReplacesAllOrNothing = "all-or-nothing", ReplacesNothingRead = "nothing-read";
 
     // Correct: an oversized vector clock drops its oldest entries first, and the coordinator's
-    // entry last. Museum bug A12: the clock drops its newest entries first.
+    // entry last.
+    // Museum bug A12: the clock drops its newest entries first.
     "truncation": "oldest-first", TruncatesNewestFirst = "newest-first";
 
     // Correct: during a layout change, a coordinator sends the new object to the next owners.
@@ -164,8 +166,8 @@ decisions! {
     // Museum bug A14: the node stamps the object with its own id before merging.
     "store": "merge", StoreOverwrites = "overwrite", StoreKeepsFirstOfTie = "first-of-tie", StoreRestamps = "restamped";
 
-    // Correct: a node finds the owners of its hints by reading its disk. Museum bug D3: the list of
-    // these owners is kept only in memory, so a restart loses it.
+    // Correct: a node finds the owners of its hints by reading its disk.
+    // Museum bug D3: the list of these owners is kept only in memory, so a restart loses it.
     "hint-index": "on-disk", HintIndexInMemory = "in-memory";
 
     // Correct: a hint for a node that no longer owns the key goes to the key's new owners.

@@ -68,7 +68,8 @@ pub enum Standing {
     Failed,
 }
 
-/// A request's progress towards its quorum: how many answers it has, and how many it needs.
+/// A request's progress towards one condition of its quorum: how many answers it has, and how many
+/// it needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Score {
     pub(crate) standing: Standing,

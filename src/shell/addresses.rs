@@ -15,9 +15,9 @@
 //! such messages, except that it sends the current layout to a node that was removed without
 //! knowing it.
 //!
-//! Until this node has joined, it accepts gossip from any address, because it does not know the
-//! members yet. It accepts a layout from two kinds of sender: an initial member named in its
-//! configuration, or a node that the received layout lists with the sender's address.
+//! While this node is not a member itself, it accepts gossip from any address, because it does not
+//! know the members yet. It accepts a layout from two kinds of sender: an initial member named in
+//! its configuration, or a node that the received layout lists with the sender's address.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership};

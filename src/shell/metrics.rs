@@ -51,8 +51,8 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// Adds the disk's metrics. The driver supplies them, because the shell has no access to the
-    /// disk.
+    /// Adds the disk's metrics. The driver supplies them, because only the driver knows the size of
+    /// the log and the free space.
     #[must_use]
     pub fn with_disk(mut self, usage: Usage, free_bytes: Option<u64>) -> Metrics {
         self.gauges.extend([

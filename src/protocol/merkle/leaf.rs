@@ -74,8 +74,8 @@ impl Leaf {
         self.0.drain(old);
     }
 
-    /// Returns the same hash as a [`TreeNode::Leaf`] with these entries. The leaf must not be
-    /// empty.
+    /// Hashes the leaf. Unless the leaf is empty, the result equals the hash of a
+    /// [`TreeNode::Leaf`] with the same entries.
     pub(super) fn hash(&self) -> Hash {
         Hash::of_encoding(&self.0)
     }

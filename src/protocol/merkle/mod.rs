@@ -125,8 +125,8 @@ impl TreeNode {
     }
 
     /// Whether a well-formed Merkle tree can have this tree node at `path`. If not, the peer that
-    /// sent it is broken. The caller must check that the keys belong to the tree's range, because
-    /// that needs the ring.
+    /// sent it is broken. Does not check that the keys belong to the tree's range, because that
+    /// needs the ring.
     pub fn is_sound_at(&self, path: &Path) -> bool {
         self.is_sound_with(LEAF_MAX, path)
     }

@@ -79,10 +79,11 @@ pub enum Answer {
     /// session, and cannot tell whether the put was already applied. Or the session's id, which is
     /// based on time, is ahead of the node's clock.
     ///
-    /// The client must start a new session with an id above `after`, whatever its own clock says.
+    /// The client must start a new session with an id just above `after`, even if its own clock
+    /// suggests a different id. An id far above `after` can be ahead of the node's clock again.
     OtherSession {
-        /// The client's next session must have an id above this one. This is the highest session id
-        /// that the node has forgotten, or the highest that the node's clock allows.
+        /// The client's next session must have an id just above this one. This is the highest
+        /// session id that the node has forgotten, or the highest that the node's clock allows.
         after: ClientId,
     },
 }

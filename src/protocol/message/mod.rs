@@ -132,8 +132,8 @@ pub enum SameLayout {
         /// fetching its own data.
         lost: Option<Incarnation>,
     },
-    /// Asks the receiver to vote on removing these tombstones. The receiver votes yes if the
-    /// tombstone is the only version of the key that it stores.
+    /// Asks the receiver to vote on removing these tombstones. The receiver votes yes for a
+    /// tombstone if it stores no other version of that key.
     ReapAsk {
         /// The voting round: first, second or third.
         round: Round,
@@ -260,8 +260,8 @@ pub struct RefillId {
 /// waits longer than any message can be delayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Round {
-    /// Each voter confirms that the tombstone is the only version of the key that it stores. It
-    /// then starts to watch for other versions.
+    /// Each voter confirms that it stores no version of the key other than the tombstone. It then
+    /// starts to watch for other versions.
     First,
     /// Voters confirm that they have seen no other version since the first round.
     Second,

@@ -79,8 +79,8 @@ impl Node {
         if silent.is_empty() {
             return;
         }
-        // If this start has created the incarnation `life`, there is no older state to roll back
-        // to. So the node can serve requests without waiting for its neighbours' answers.
+        // If this start has created the incarnation `life`, the node already treats its disk as new
+        // or as restored. So it can serve requests without waiting for its neighbours' answers.
         let waits = own != life;
         if !waits && self.base.refill().is_some() {
             expect_any(&mut self.base, &silent);

@@ -287,8 +287,8 @@ impl Node {
             }
             SameLayout::Read { id, key, home } => replica::read(base, from, id, &key, home),
             SameLayout::Handoff { key, object } => hints::take(base, from, key, &object),
-            // Skip anti-entropy while this node is fetching all its data from the peer. That
-            // transfer brings most of the differing objects anyway.
+            // Skip anti-entropy while this node is in the middle of fetching data from the peer.
+            // That transfer brings most of the differing objects anyway.
             SameLayout::Roots { .. } if refiller.is_amid_pages_of(base, from) => {
                 base.ignore(Ignored::Stale);
             }

@@ -128,9 +128,8 @@ impl Reaping<'_> {
         }
     }
 
-    /// Returns the tombstones whose removal this node votes for. The node votes yes if the
-    /// tombstone is its only version of the key, and no other version has appeared since the first
-    /// round.
+    /// Returns the tombstones whose removal this node votes for. The node votes yes if it stores no
+    /// other version of the key, and has seen none since the first round.
     fn agree(&mut self, reaper: NodeId, round: Round, mut tombstones: Tombstones) -> Tombstones {
         if round == Round::First {
             // The node that leads the vote (`reaper`) runs one vote at a time. A new first round

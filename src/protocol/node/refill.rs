@@ -86,8 +86,8 @@ impl Refiller {
     }
 
     /// Merges a page of fetched objects, unless the page is unexpected or does not advance. Then
-    /// asks for the next page. If the page says that its sender has lost its disk too, restarts the
-    /// fetching from all peers instead.
+    /// asks for the next page. If the page reports a lost disk that this node did not know of,
+    /// restarts the fetching from all peers instead.
     pub(super) fn take_page(
         &mut self,
         base: &mut Base,

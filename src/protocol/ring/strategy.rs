@@ -23,7 +23,8 @@ pub enum Strategy {
     },
     /// Strategy 2: the ring is cut into equal partitions, and nodes have random tokens as in
     /// strategy 1. To find a partition's owners, walk the tokens clockwise from the partition's
-    /// end.
+    /// end, including a token exactly at that end. Strategy 1 gives the same owners to the
+    /// partition's last position.
     RandomTokensEqualPartitions {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,
@@ -79,8 +80,8 @@ pub struct Member {
     /// The member's name. Its tokens are hashes of the name, so a different name gives it different
     /// ranges.
     pub name: String,
-    /// The member's relative share of the ring, at least 1. A member of weight 2 owns about twice
-    /// as much as a member of weight 1.
+    /// The member's relative share of the ring, at least 1. A member of weight 2 gets about twice
+    /// as many tokens or partitions as a member of weight 1.
     pub weight: u32,
     /// The part of the infrastructure that fails as a whole: a rack or a data centre (paper §4.6).
     /// A member without a zone counts as a zone of its own.

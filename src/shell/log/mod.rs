@@ -122,8 +122,8 @@ impl<F: Files> Log<F> {
         self.is_buffered
     }
 
-    /// Begins a new generation of the log, which marks that earlier commits may be lost. The log
-    /// keeps using the same files.
+    /// Begins a new generation of the log, for a new store or for a store that has lost commits.
+    /// The log keeps using the same files.
     pub fn begin_generation(&mut self, life: Generation) {
         self.last.life = life;
     }

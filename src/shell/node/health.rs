@@ -135,7 +135,7 @@ impl Shell {
 
     /// Whether the cluster is fully healthy as far as this node knows. The node must be ready, and
     /// must have no suspects and no hints. No layout change or Merkle tree rebuild may be in
-    /// progress, and all ranges must be known to be equal on their owners.
+    /// progress, and its ranges must be known to be equal on all other owners with a lower id.
     pub(super) fn is_whole(&self) -> bool {
         let is_changing = self.node.membership().is_some_and(|known| known.change().is_some());
         self.unready().is_none()

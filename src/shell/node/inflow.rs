@@ -20,8 +20,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The node accepts large repairs from one member at a time, the *source*. A member stays the
-/// source for this long after its last tree comparison, object or fragment.
+/// While one member, the *source*, sends large objects, tree comparisons with other members wait. A
+/// member stays the source for this long after its last tree comparison, object or fragment.
 const LINGER: Duration = Duration::from_millis(300);
 
 /// Fragments from the member that sends repairs count as repair traffic for this long after its
@@ -29,7 +29,8 @@ const LINGER: Duration = Duration::from_millis(300);
 const MAX_PIECES_ONLY: Duration = Duration::from_secs(4);
 
 /// After receiving a large object, the node expects more of them for this long. During this time it
-/// compares Merkle trees with only one member at a time.
+/// compares Merkle trees with only one member at a time, even before that member has sent a
+/// fragment.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
 /// If the member that sends repairs sends no fragment for this long, its queue is assumed to be

@@ -383,8 +383,8 @@ impl Shell {
         while let Some(timer) = self.timers.pop_due(self.began) {
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
-                // Postpone the timer until the socket is empty. Tombstone removal is safe only if
-                // earlier messages are handled before its timer fires (`reap.rs` in the core).
+                // Read the socket first. Tombstone removal is safe only if messages sent before
+                // this timer was set are handled before it fires (`reap.rs` in the core).
                 Timer::Reap if !is_drained => self.timers.set(timer, self.now.at + READ_FIRST),
                 _ => self.step(Input::Timer(timer)),
             }

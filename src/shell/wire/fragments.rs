@@ -216,7 +216,8 @@ impl<T: Moment> Fragments<T> {
         old.len()
     }
 
-    /// Remembers that a frame is complete, so that repeated pieces do not deliver it a second time.
+    /// Remembers that a frame is complete, for as long as its sender may repeat pieces. Repeated
+    /// pieces then do not deliver the frame a second time.
     fn remember(&mut self, name: Name, count: u16, now: T) {
         let is_old = |at: T| now.since(at) > 2 * self.limits.max_age;
         while let Some((at, oldest)) = self.completed.front().copied()

@@ -13,8 +13,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub hints: u64,
-    /// Whether the node is refilling, that is, fetching its data from the other owners. While it
-    /// refills, it does not count towards read quorums.
+    /// Whether the node is refilling, that is, fetching its data from the other owners. Its copy of
+    /// a key does not count towards read quorums while that key still has to be fetched.
     pub refilling: bool,
     pub suspects: Vec<NodeId>,
     /// The number of requests that the node is coordinating or has forwarded.

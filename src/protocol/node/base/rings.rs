@@ -128,8 +128,8 @@ impl Rings {
         self.live().any(|ring| ring.contains(node))
     }
 
-    /// Whether a proposed layout change was withdrawn since `before`. In that case the layout is
-    /// unchanged, but its version is higher.
+    /// Whether the layout is the same as in `before`, but has a higher version. This happens when a
+    /// proposed layout change is withdrawn.
     pub(crate) fn is_of_the_layout_of(&self, before: &Rings) -> bool {
         let (Some(mine), Some(other)) = (&self.membership, &before.membership) else {
             return false;

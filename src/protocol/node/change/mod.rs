@@ -45,7 +45,7 @@ impl Change {
         match base.rings.view.phase {
             // Finish the cleanup of the previous layout change first, because the new change may
             // give an old key back to this node. A leftover copy of that key could then resurrect a
-            // deleted value (museum bug B12).
+            // deleted value whose tombstone is already removed (museum bug B12).
             Phase::Settled => self.settling.is_none(),
             // The layout change must wait while this node fetches data, for example after a disk
             // loss. A leaving node must also finish its requests first, because peers drop its

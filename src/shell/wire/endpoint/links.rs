@@ -9,8 +9,9 @@ use std::time::Duration;
 impl Endpoint {
     /// Sets the time limits for a transfer to a member, and for a request's wait in the send queue.
     ///
-    /// If the node removes tombstones (`reaps`), every message must arrive within `reap-ms`. A
-    /// transfer may then use half of that time, and the network may use the other half.
+    /// If the node removes tombstones (`reaps`), every message must arrive or be lost within
+    /// `reap-ms`. A transfer may then use half of that time, and the network may use the other
+    /// half.
     pub(crate) fn limit_delays(&mut self, lengths: &Lengths, reaps: bool) {
         self.max_delay = Duration::from_millis(lengths.request_timeout_ms);
         if reaps {
