@@ -43,7 +43,8 @@ named! {
         /// Every request to a member succeeds, unless a fault has happened since the exploration
         /// began.
         NoFalseFailure = "no-false-failure",
-        /// From every state, at least one run without further faults makes the owners equal.
+        /// From every state, some run without further faults makes the owners equal, even if other
+        /// fair runs never do.
         CanConverge = "can-converge",
         /// A replica drops a version only if the version is replaced, reaped, or handed to other
         /// nodes.
