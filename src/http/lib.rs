@@ -79,7 +79,7 @@ impl Request {
     }
 
     /// Returns a 403 response if the request may come from another web site. `Host`, and `Origin`
-    /// if present, must be a loopback address with `port`.
+    /// if present, must be `127.0.0.1` or `localhost`, with `port`.
     ///
     /// A page from another site can make a browser send requests to this server, even under that
     /// site's own host name (DNS rebinding).

@@ -14,9 +14,9 @@ pub struct Replayed<'a> {
     /// the journal.
     pub node: &'a Node,
     pub step: &'a Step,
-    /// Returns the content of a record before the step. A record that the replay has not cached is
-    /// reported as absent. That is safe, because the step did not read such a record, and does not
-    /// depend on it.
+    /// Returns the content of a record before the step. A record that the step did not read may be
+    /// reported as absent, if the replay has not cached it. That is safe, because the step does not
+    /// depend on such a record.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,
     /// The records that the step has written without requiring a sync. A crash can undo these
     /// writes.

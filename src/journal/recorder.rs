@@ -3,8 +3,8 @@
 //! A [`Recorder`] sits between a node and its store. It records each input, the answers of the
 //! store, and a hash of all writes and effects. [`end_turn`] writes the records of one event-loop
 //! iteration to the journal. Call it after the commit and before anything is sent: the journal then
-//! contains every write that other nodes may have seen, and nothing that a crash can undo. If an
-//! iteration has neither a put nor a write, its record is buffered for a short time
+//! contains every write that clients or other nodes may have seen, and nothing that a crash can
+//! undo. If an iteration has neither a put nor a write, its record is buffered for a short time
 //! ([`crate::files`]).
 
 use crate::files::Files;
@@ -28,8 +28,8 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The size limit for each half of the recorder's cache, as the total bytes of the cached records.
 /// The cache stores just their hashes.
 ///
-/// The journal omits the content of a cached record. The replay's cache is four times as large, so
-/// that it still has every omitted record.
+/// The journal omits the content of a cached record that is read unchanged. The replay's cache is
+/// four times as large, so that it still has every omitted record.
 pub(crate) const KNOWN_BYTES: usize = 4 << 20;
 
 /// Records larger than this many bytes are not cached.

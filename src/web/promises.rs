@@ -100,7 +100,7 @@ fn answers(query: &Query, cluster: &Cluster, faults: u8) -> Markup {
     }
 }
 
-/// Renders a note on the limits of the search. It says which situations the verdicts apply to.
+/// Renders a note on the bounds of the scenarios: which runs the verdicts cover, and which not.
 pub(crate) fn covered(faults: u8, notes: Markup) -> Markup {
     html! {
         details.small {

@@ -131,8 +131,8 @@ impl TraceArgs {
     }
 
     /// Searches for the shortest run that reaches all protocol events (mechanisms) that the
-    /// scenario requires. If there is none, tries each event alone, and returns the first run that
-    /// it finds.
+    /// scenario requires. If that search finds no run, tries each event alone, and returns the
+    /// first run that it finds.
     fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
         let all = listed(&scenario.reaches);
         eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");

@@ -71,8 +71,8 @@ impl Options {
     /// that, every `OUTAGE_EVERY`, a node is killed or paused, or the network is split. In runs of
     /// `JOINS_FROM` or more, one new node joins.
     ///
-    /// At most one node is down at a time. Only one node in the whole run loses its disk, because
-    /// with W=2 an acknowledged write survives the loss of just one disk.
+    /// At most one node is killed or paused at a time. Only one node in the whole run loses its
+    /// disk, because with W=2 an acknowledged write is sure to survive only one lost disk.
     pub fn outages(&self) -> Vec<Outage> {
         if !self.outages || self.nodes < 2 {
             return Vec::new();

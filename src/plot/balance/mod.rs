@@ -18,7 +18,7 @@ pub const PAPER_N: u8 = 3;
 /// The values were read from the figure, to within about 0.005.
 ///
 /// Two parameters were inferred from the figure, because the paper does not state them: each
-/// point's number of tokens, and the 1024 partitions of strategy 2.
+/// point's number of tokens, and the number of partitions of strategy 2 (about 1024).
 const PAPER: [[f64; 3]; 10] = [
     [0.52, 0.53, 0.86],
     [0.61, 0.61, 0.87],

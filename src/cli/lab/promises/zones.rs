@@ -38,8 +38,8 @@ impl Zones {
         Ok(Zones { file, answers: answers(cluster, &cluster.layout(members)?), note })
     }
 
-    /// Formats the answers about zones. `flags` contains the user's command-line settings, which
-    /// are copied into the suggested commands.
+    /// Formats the answers about zones. `flags` contains the command-line settings that override
+    /// the configuration file. The suggested commands must repeat them.
     pub(super) fn text(&self, flags: &str) -> String {
         let answer = |answer: &ZoneAnswer| {
             let sentence = visible(&answer.sentence());

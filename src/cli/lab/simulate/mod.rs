@@ -93,7 +93,7 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
 /// `texts`, because a file may be a pipe, which can be read only once.
 ///
 /// # Errors
-/// Fails with a one-sentence message if the files do not belong to the same simulation.
+/// Fails with a one-sentence message if a file is invalid, or cannot be merged with the others.
 pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
     let mut whole: Option<Sum> = None;
     for (file, text) in files.iter().zip(texts) {

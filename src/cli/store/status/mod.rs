@@ -119,8 +119,8 @@ impl StatusArgs {
     }
 }
 
-/// Polls the nodes until the cluster is fully healthy. Gives up when both the maximum number of
-/// polls and the `--wait` time are used up.
+/// Polls the nodes until the cluster is fully healthy. Gives up when the `--wait` time is over, but
+/// compares Merkle roots up to [`ROUNDS`] times if all members are healthy and `--deep` is off.
 fn survey(args: &StatusArgs) -> Result<Survey> {
     let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
     let known = if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() };
