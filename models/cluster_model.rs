@@ -69,7 +69,7 @@ pub enum ModelError {
     /// The cluster's settings are invalid.
     #[error(transparent)]
     Config(#[from] Problem),
-    /// A step of the scenario's `setup` is impossible, or cannot reach the phase that it names.
+    /// A step of the scenario's `setup` is impossible, or waits for a phase that never comes.
     #[error("step `{0}` of the setup cannot happen at that point, or leads to no state")]
     Setup(String),
     /// The scenario's `[past]` puts a write on a node where the protocol would never store it.
@@ -198,8 +198,8 @@ impl ClusterModel {
         self.setup.iter().fold(self.founded(), |before, action| {
             let mut after = self.step(&before, action);
             if after.spent.total() > 0 {
-                // After the setup has injected a fault, its requests may fail without violating
-                // `no-false-failure`.
+                // Ignore a failed request if the setup has already injected a fault. Such a failure
+                // does not violate `no-false-failure`.
                 after.violated.judge(Property::NoFalseFailure, true);
             }
             const STORES: Violated = Violated::all_of(Subject::Stores);
@@ -377,8 +377,8 @@ impl ClusterModel {
         Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
     }
 
-    /// Each input gives the node an unused epoch number, with which it may start a new version
-    /// counter. This function advances that number only after the node has used it. Advancing it at
+    /// Advances the node's epoch number if the node has just used it. Each input offers the node an
+    /// unused epoch number, with which it may start a new version counter. Advancing the number at
     /// every step would multiply the number of states.
     fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
         let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };

@@ -118,7 +118,7 @@ impl ActorCluster {
         self.with(UserProperty { name, is_goal: false, condition: Arc::new(condition) })
     }
 
-    /// Adds a goal: a condition that must be true in some state. It panics like
+    /// Adds a goal: a condition that must be true in some state. Panics in the same cases as
     /// [`ActorCluster::always`].
     #[must_use]
     pub fn sometimes(

@@ -64,9 +64,9 @@ pub struct Strategy {
 
 impl Strategy {
     /// Chooses the strategy for a scenario. A check first searches the whole model, up to a state
-    /// limit, and then switches to a smaller over-approximation. With anti-entropy the whole model
-    /// is large, so the check switches sooner. A scenario with expected verdicts keeps the higher
-    /// limit, because it should test the protocol code itself and not an approximation.
+    /// limit, and then switches to a smaller over-approximation. Anti-entropy makes the whole model
+    /// large, so this function lowers the limit if anti-entropy is on. The exception is a scenario
+    /// with expected verdicts: it should test the protocol code itself, and not an approximation.
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
         match scenario.cluster.anti_entropy && !is_test {
@@ -86,8 +86,9 @@ impl From<Limits> for Strategy {
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Decision {
-    /// The counterexamples and the total statistics of all searches. Only searches of the whole
-    /// model count towards the mechanisms and the kinds of action that were seen.
+    /// The counterexamples and the total statistics of all searches. The coverage data (which
+    /// protocol mechanisms and kinds of action occurred) comes only from searches of the whole
+    /// model.
     pub exploration: Exploration<Action>,
     /// The decided properties, each with the search that decided it.
     pub methods: Vec<(Property, Method)>,

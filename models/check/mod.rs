@@ -385,8 +385,8 @@ impl Report {
     }
 }
 
-/// A text for reports. It lists the things that the model cannot express, so no verdict applies to
-/// them. `docs/check.md` has the full list.
+/// A text for reports, which lists the things that the model cannot express. No verdict applies to
+/// these things. `docs/check.md` has the full list.
 #[doc(hidden)]
 pub const NEVER_COVERED: &str = "requests that are lost or late on the way to a node, real time, limits of size, and all that lies outside the protocol core (docs/check.md has the whole list)";
 

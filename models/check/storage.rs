@@ -56,9 +56,9 @@ impl Storage<'_> {
         }))
     }
 
-    /// Runs a search without checkpoints. If memory runs out, a folder is configured and
-    /// `every_way` is false, restarts the search on disk. If that also fails, returns the partial
-    /// result from memory.
+    /// Runs a search in memory, without checkpoints. If memory runs out, restarts the search on
+    /// disk, provided that a folder is configured and `every_way` is false. If the search on disk
+    /// also fails, returns the partial result from memory.
     pub(super) fn explore<S: Space>(
         self,
         space: &S,

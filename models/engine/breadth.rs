@@ -310,8 +310,9 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     fn keep(&mut self, end: bool) {
         let elapsed = self.elapsed();
         let Ledger { expanded, all_refuted, .. } = self.ledger;
-        // The progress can change even if no state was expanded. Searches that look ahead from a
-        // state may have cached new results, or every property may now be refuted.
+        // There can be something new to save even if no state was expanded since the last
+        // checkpoint. Nested searches may have cached new results, or every property may now be
+        // refuted.
         let is_more = all_refuted || self.ledger.known.gave_up().is_some();
         let is_due = |writer: &&mut CheckpointWriter| match end {
             true => is_more || writer.kept != Some(expanded),

@@ -59,13 +59,14 @@ pub struct Progress {
     /// The number of unique states that meet the goal, such as "all replicas agree". It is counted
     /// only if the search checks a liveness or reachability property.
     pub agreed: u64,
-    /// The number of goal states with `Goal::Met`. This excludes states that meet the goal only
-    /// because nothing has happened yet.
+    /// Like `agreed`, but counts only the states with `Goal::Met`. It leaves out the states that
+    /// meet the goal trivially, because nothing has happened yet.
     pub agreed_on_something: u64,
     /// The number of state fingerprints in [`crate::Known`], the cache of the searches that look
     /// ahead from a state.
     pub known: u64,
-    /// The length of a state's fingerprint (hash) in bits, minus 64.
+    /// How many bits a state's fingerprint (hash) has beyond the usual 64. Only the search on disk
+    /// uses such extra bits.
     pub extra_bits: u8,
     /// The bytes that the workers of a search on disk have sent to each other.
     pub exchanged_bytes: u64,

@@ -128,8 +128,8 @@ impl Graph {
     }
 
     /// Builds a fair cycle that begins at `start` and passes through a non-goal state. `component`
-    /// must be one of the sets from [`Graph::diverging`]. The cycle is empty if the run ends at
-    /// `start`, because no action that fairness requires is enabled there.
+    /// must be one of the sets from [`Graph::diverging`]. If `start` enables no action that
+    /// fairness requires, the run ends there, and the result is empty.
     pub(crate) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
         if self.is_final(start) {
             return Vec::new();
@@ -179,8 +179,9 @@ impl Graph {
     }
 }
 
-/// Returns the fairness constraints (duties) that a cycle through `states` would violate. A duty is
-/// violated if it is pending in every state and enabled in at least one, but is not in `taken`.
+/// Returns the fairness constraints (duties) that a cycle through `states` would violate. `taken`
+/// lists the duties that the cycle fulfils. Any other duty is violated if it is pending in every
+/// state of the cycle, and its action is enabled in at least one.
 pub(crate) fn starved<'a>(
     states: impl Iterator<Item = &'a [Edge]> + Clone,
     taken: &BTreeSet<u32>,

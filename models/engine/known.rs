@@ -79,8 +79,8 @@ impl Known {
         self.gave_up().is_none()
     }
 
-    /// The limit that a nested search has hit, if any. After a limit, the result of the nested
-    /// search is invalid.
+    /// The limit that a nested search has hit, if any. If this is `Some`, the result of that search
+    /// is invalid.
     #[inline]
     pub fn gave_up(&self) -> Option<Stopped> {
         self.gave_up.get().copied()

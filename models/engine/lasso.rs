@@ -103,8 +103,8 @@ pub(crate) fn cycle_at<S: Space>(space: &S, start: &S::State) -> Vec<S::Action> 
 /// decides whether a fair cycle that violates liveness can begin there.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// The fingerprints of the states that were already examined. The set is closed: with each
-    /// state, it contains all successors through repeatable fair actions (`Duty::Recurring`).
+    /// The fingerprints of the states that were already examined. If a state is in this set, so are
+    /// its successors through repeatable fair actions (`Duty::Recurring`).
     known: HashSet<u128>,
     diverging: HashSet<u128>,
 }
@@ -174,8 +174,9 @@ pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>>
     is_lasso.then_some(actions)
 }
 
-/// Executes one fair run from `start`, until the run ends or repeats. Each step takes the required
-/// action that has waited longest. Returns the actions, and whether the run violates liveness.
+/// Executes one fair run from `start`, until the run ends or repeats. Among the actions that
+/// fairness requires, each step takes the one that has waited longest. Returns the actions, and
+/// whether the run violates liveness.
 #[doc(hidden)]
 pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     let (mut states, mut actions) = (vec![start.clone()], Vec::new());

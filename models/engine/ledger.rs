@@ -105,9 +105,10 @@ impl Ledger {
         }
     }
 
-    /// Records a violation, unless a known violation of the same property needs only a subset of
-    /// its faults. Removes the known violations that need a superset of its faults. States arrive
-    /// in order of depth, so the first violation with a given set of faults is a shortest one.
+    /// Records the violation `new`, and keeps only violations with minimal sets of faults. Among
+    /// violations of one property, `new` is ignored if a known one needs a subset of its faults.
+    /// Otherwise `new` replaces those that need a superset. States arrive in order of depth, so the
+    /// first violation with a given set of faults is a shortest one.
     fn find(&mut self, new: Found) {
         let is_new = |old: &Found| old.property != new.property || !old.spent.is_within(new.spent);
         if self.found.iter().all(is_new) {
@@ -121,10 +122,10 @@ impl Ledger {
         }
     }
 
-    /// Removes the states of an unfinished batch. They must be numbered, but not yet counted or
-    /// recorded. `states` is the number of states before the batch. The cache of nested searches is
-    /// kept, because it is still valid. Afterwards the search cannot continue; it can only save a
-    /// checkpoint.
+    /// Undoes an unfinished batch, by removing the states that it found. These states must already
+    /// have numbers, but must not be counted or recorded yet. `states` is the number of states
+    /// before the batch. The cache of nested searches is kept, because it is still valid.
+    /// Afterwards the search cannot continue; it can only save a checkpoint.
     pub(crate) fn forget_batch(&mut self, states: u32) {
         self.visited.truncate(states);
         self.continuations.iter_mut().for_each(|graph| graph.truncate(self.expanded));

@@ -24,8 +24,8 @@ pub trait Space: Sync {
     /// the model the step has used.
     fn step(&self, state: &Self::State, action: &Self::Action, marks: &mut Marks) -> Self::State;
 
-    /// Like [`Space::step`], but overwrites `after` with the successor. `after` is a leftover
-    /// state, so parts that are already equal need no copying.
+    /// Like [`Space::step`], but writes the successor into `after`. `after` holds some earlier
+    /// state, so an implementation can skip copying the parts that are already equal.
     ///
     /// This method may omit derived data that is not part of the fingerprint. [`Space::judge`] then
     /// computes that data, for new states only. That saves time, because most successors are not
@@ -41,8 +41,8 @@ pub trait Space: Sync {
     }
 
     /// Calls `meet` for each action that is possible in `state`, in order. `meet` receives the
-    /// action and the successor state from [`Space::step_into`]. `meet` must not take steps or
-    /// evaluate properties, except through [`Space::judge`] and [`Space::duty`].
+    /// action and the successor state from [`Space::step_into`]. `meet` may call [`Space::judge`]
+    /// and [`Space::duty`]. Apart from that, it must not take steps or evaluate properties.
     fn successors(
         &self,
         state: &Self::State,

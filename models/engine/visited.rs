@@ -85,10 +85,10 @@ impl Visited {
         self.parents[index as usize]
     }
 
-    /// Returns the fingerprint of the state `index`, and the indexes of its parent's actions that
-    /// may lead to it. Normally the range has exactly one index. If no index was stored, the range
-    /// includes all actions. That happens if actions are not recorded, or if the index is 255 or
-    /// more.
+    /// Returns the fingerprint of the state `index`, and a range of positions in its parent's list
+    /// of actions. One action in that range leads to the state. Normally the position was stored,
+    /// and the range contains only that position. If actions are not recorded, or the position is
+    /// 255 or more, the range includes all actions.
     pub(crate) fn way_to(&self, index: u32) -> (u64, RangeInclusive<usize>) {
         let index = index as usize;
         let place = self.actions.as_ref().map_or(u8::MAX, |actions| actions[index]);

@@ -26,9 +26,9 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let is_told = losses == 0
         || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
     // Read and write quorums are sure to share a copy only if a node that loses data fetches it
-    // again from its peers. Two things prevent that. First, the fetch skips peers that an operator
-    // has declared down. Second, a node does not notice the loss of buffered writes, so it fetches
-    // nothing.
+    // again from its peers. That can fail in three ways. The fetch skips peers that an operator has
+    // declared down. A node does not notice the loss of buffered writes, so it fetches nothing. And
+    // a node may fail to detect that its disk was rolled back.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
         && (!faults.unnoticed || is_told);

@@ -29,7 +29,7 @@ pub struct Family {
     repairs: &'static [&'static str],
     /// The kinds of fault that this family mostly uses.
     faults: &'static [Fault],
-    /// Extra lines for `[faults]`.
+    /// Choices of extra lines for the scenario's `[faults]` table.
     disks: &'static [&'static str],
     operations: &'static [&'static str],
     keys: &'static [usize],

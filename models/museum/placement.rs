@@ -32,8 +32,8 @@ fn dealt_out(&(partitions, nodes, n): &Claim) -> Option<String> {
 }
 
 /// Tests our placement rule on a cluster, and again after each possible departure of one node. A
-/// key's copies must be on distinct nodes. No node may own more than one partition more than
-/// another node. Returns a description of the first violation.
+/// key's copies must be on distinct nodes. The numbers of partitions that any two nodes own may
+/// differ by at most one. Returns a description of the first violation.
 fn joined(&(partitions, nodes, n): &Claim) -> Option<String> {
     let zones = vec![None; nodes as usize];
     let layout = cluster(partitions, n, &zones);

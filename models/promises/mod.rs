@@ -51,7 +51,7 @@ named! {
     pub enum Promise: "promise" {
         /// An acknowledged write is not lost.
         NoLostWrite = "no-lost-write",
-        /// An acknowledged write is not lost, even if one more disk is.
+        /// An acknowledged write survives even the loss of one more disk, on top of other faults.
         DurableF = "durable-f",
         /// If two clients write a key at the same time, neither write is lost.
         ConcurrentWrites = "concurrent-writes",
@@ -118,7 +118,7 @@ fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts
         // `converges` is the only guarantee whose answer it changes.
         Promise::Converges if cluster.anti_entropy => return None,
         // The precomputed table assumes dotted versions. The versioning scheme matters only if a
-        // key is written twice, and the table does that only for `linearizable`.
+        // key is written twice. Of the table's scenarios, only those for `linearizable` do that.
         Promise::Linearizable if cluster.versioning != Versioning::Dotted => return None,
         _ => promise.property(),
     };
@@ -264,8 +264,9 @@ fn needs_fault(ways: &[FaultCounts]) -> bool {
     ways.first().is_some_and(|way| !way.is_none())
 }
 
-/// Searches the scenarios of this one guarantee. The caller, `explored`, may add the faults that
-/// break `regular`, because a stale read can also break other guarantees.
+/// Searches only the scenarios of `promise` itself. With vector clocks, a stale read can also
+/// break some other guarantees. For those, the caller (`explored`) adds the faults that break
+/// `regular`.
 fn explored_alone(
     cluster: &Cluster,
     promise: Promise,

@@ -31,8 +31,8 @@ pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
     let overlaps = is_strict && u16::from(r) + u16::from(w) > u16::from(n);
     let (theorems, lost_disks): (&[&str], _) = match promise {
         Promise::NoLostWrite => (&["no_lost_write"], Some(w.checked_sub(1)?)),
-        // `durable-f` already assumes that one more disk is lost. So it tolerates W - 2 lost disks,
-        // one fewer than `no-lost-write`.
+        // `durable-f` means that a write survives the loss of one more disk. So it tolerates only
+        // W - 2 other lost disks, where `no-lost-write` tolerates W - 1.
         Promise::DurableF => (&["no_lost_write"], Some(w.checked_sub(2)?)),
         Promise::ConcurrentWrites => {
             (&["no_lost_write", "exact_siblings", "unique_dots"], Some(w.checked_sub(1)?))

@@ -136,10 +136,10 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
         Promise::MonotonicReads => match waits || r == n {
             false => Least::Nothing,
             true if has_fallbacks => Least::Example(Fault::Timeout),
-            // With R = 1 and exactly N nodes, the coordinator of a read is an owner, and stores the
-            // value that it returns. One fault then cannot make the value disappear. In other
-            // clusters, a read may depend on a single owner's copy. That owner can lose its disk,
-            // and then fetch its data from owners that lack the write.
+            // If R = 1 and the cluster has exactly N nodes, the coordinator of a read is an owner,
+            // and stores the value that it returns. One fault then cannot make the value disappear.
+            // In other clusters, one lost disk is enough: a read may depend on a single owner's
+            // copy, and that owner can restore its data from owners that lack the write.
             true if waits && r == 1 && cluster.nodes == n && !forgets => Least::More,
             true => lost_disk,
         },

@@ -19,7 +19,7 @@ pub struct Row {
     /// The row as it is stored.
     #[doc(hidden)]
     pub record: Record,
-    /// The minimal sets of faults for each of [`PROPERTIES`].
+    /// For each of [`PROPERTIES`], the minimal sets of faults that break it.
     broken_by: Vec<Vec<FaultCounts>>,
 }
 

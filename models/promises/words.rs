@@ -59,9 +59,10 @@ impl Answer {
             let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
             return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
         }
-        // The precomputed table and the rules consider at most one fault. If one fault breaks the
-        // guarantee, it is also broken with two, although they list no pairs of faults. Otherwise
-        // an answer for two faults needs a search.
+        // The precomputed table and the rules describe runs with at most one fault. If they show
+        // that the guarantee breaks, it also breaks when two faults are allowed. Their answer is
+        // then used, although it lists no pairs of faults. If they show that the guarantee holds,
+        // the answer for two faults needs a search.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
             Some(super::Settled { by, is_example, source, states }) => {
@@ -79,8 +80,8 @@ impl Answer {
             _ => Vec::new(),
         };
         if most == 0 {
-            // The caller asks about fault-free runs, so ignore violations that need a fault. Keep
-            // the suggestions up to the first one that makes the guarantee hold.
+            // The caller asks about fault-free runs, so ignore violations that need a fault. Then
+            // find the first suggestion that makes the guarantee hold, and drop all later ones.
             remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
             let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
             remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
@@ -264,7 +265,8 @@ fn kept(promise: Promise, terms: &Terms) -> String {
 /// splits`.
 fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
     let disk = |way: &FaultCounts| way[Fault::DiskLoss] == way.total();
-    // The property `durable-f` already assumes one lost disk. Add that disk to the listed faults.
+    // `durable-f` means that a write survives the loss of one more disk. `ways` does not count that
+    // disk, so add it to the text.
     if promise == Promise::DurableF {
         return match ways {
             [way] if disk(way) && way.total() == 1 => " if two disks are lost".into(),

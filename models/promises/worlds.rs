@@ -68,8 +68,9 @@ impl Promise {
     /// The smallest scenarios in which these faults can break the guarantee.
     pub fn scenarios(self, cluster: &Cluster, faults: Faults) -> Vec<Scenario> {
         let mut worlds = self.searched_worlds(cluster, faults);
-        // Add a scenario that is used only to show a counterexample, and not to decide the verdict.
-        // Its client puts even after a failed get, which the guarantee's conditions forbid.
+        // Add a scenario whose client puts even after a failed get. The guarantee's conditions
+        // forbid that. So this scenario only serves to show a counterexample, and does not decide
+        // the verdict.
         if rules::needs_fresh_gets(cluster, self) {
             let (put, get) = (|| Step::at(Op::Put, Some(0)), || Step::at(Op::Get, None));
             let mut clients = vec![vec![put(), get(), put()]];
@@ -151,8 +152,8 @@ impl Promise {
 }
 
 /// Returns the default cluster size. With strict quorums it is N. With sloppy quorums it is at
-/// least R + W, if the checker supports that many nodes, so that a read quorum and a write quorum
-/// can be disjoint.
+/// least R + W, so that a read quorum and a write quorum can be disjoint. The size may be smaller
+/// if the checker does not support that many nodes.
 pub fn enough_nodes(settings: &Settings) -> u8 {
     match settings.quorum {
         Quorum::Strict | Quorum::Level(_) => settings.n,

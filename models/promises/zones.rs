@@ -89,8 +89,8 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
 }
 
 /// Chooses nodes for a small test cluster that reacts to the loss of a zone like the real cluster.
-/// Returns a list of members, most important first, and the minimum number to take from the list.
-/// Returns `None` if no member has a zone.
+/// Returns a list of members, most important first, and how many of them the test cluster needs at
+/// least. Returns `None` if no member has a zone.
 ///
 /// The list starts with the owners of the worst key: the key with the most copies in one zone. The
 /// owners in that zone come first. Each further member comes from the zone that has the fewest

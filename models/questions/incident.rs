@@ -94,9 +94,9 @@ impl Incident {
     }
 
     /// Returns the fault budgets to try when `faults` faults are allowed. Normally there is one
-    /// budget, which allows all kinds of fault. Liveness and availability are expensive to check.
-    /// For them, a single fault is split into one budget per kind of fault, which keeps each search
-    /// small.
+    /// budget, which allows all the incident's kinds of fault. But liveness and availability are
+    /// expensive to check. For these properties, if `faults` is 1, each kind of fault gets a
+    /// separate budget. That keeps each search small.
     fn budgets(&self, faults: u8) -> Vec<FaultCounts> {
         let most = self.faults.iter().map(|(fault, times)| (fault, times.min(faults)));
         match self.property.is_about_continuations() && faults == 1 {

@@ -19,8 +19,8 @@ use dynamo_protocol::versions::{Context, Dot, Object};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The properties that the generated scenario checks. The other properties are omitted, because
-/// they depend on a client's session or only on the cluster's settings.
+/// The properties that the generated scenario checks. Each of the others is omitted for one of two
+/// reasons: it depends on a client's session, or it depends only on the cluster's settings.
 const PROPERTIES: [Property; 2] = [Property::NoLostWrite, Property::Regular];
 
 /// If more than this many puts are in memory, the puts that later writes have replaced are
@@ -175,9 +175,9 @@ impl Moment {
         copies.flat_map(Object::dots).map(|(_, by)| by).collect()
     }
 
-    /// Returns the writes that the scenario must include. The first kind are writes that are stored
-    /// in some copy. The second kind are acknowledged writes, unless another acknowledged write has
-    /// replaced them. A write of the second kind may already be lost.
+    /// Returns the writes that the scenario must include. These are all writes that some copy still
+    /// stores, and also all acknowledged writes that no other acknowledged write has replaced. A
+    /// write in the second group is included even if it is already lost.
     fn matter(&self) -> Vec<&Put> {
         let known: Vec<&Put> = self.puts.values().filter(|put| put.dot.is_some()).collect();
         let (held, is_acknowledged) = (self.held(), |put: &&&Put| put.is_acknowledged);

@@ -22,9 +22,9 @@ pub enum Tried {
 /// back first, after all removable parts have been removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keep {
-    /// The steps of clients.
+    /// Prefer to keep the clients' requests.
     Steps,
-    /// Faults, nodes and all other features.
+    /// Prefer to keep the faults, the nodes and all other features.
     Features,
 }
 
@@ -46,13 +46,14 @@ pub struct Costly {
     pub grew: Option<(u64, u64)>,
 }
 
-/// Limits which scenarios are worth trying. If one check has already given up at 1,000 states, a
-/// scenario is skipped if it is predicted to have more than `HOPELESS` times 1,000 states.
+/// The factor at which a scenario is too large to be worth trying. Suppose that an earlier check
+/// hit a limit at 1,000 states. A scenario is then skipped if it is predicted to have more than
+/// `HOPELESS` times 1,000 states.
 const HOPELESS: u64 = 2;
 
-/// Removes parts from `scenario` until it can be checked exhaustively, and returns the largest
-/// result. The closure `explore` checks one reduced scenario. Returns `None` if even the smallest
-/// one is too large.
+/// Removes parts from `scenario`, so that it can be checked exhaustively. Returns the largest
+/// reduced scenario whose check finished, or `None` if even the smallest is too large. The closure
+/// `explore` checks one reduced scenario.
 ///
 /// # Errors
 /// Passes on the errors of `explore`.
@@ -66,9 +67,9 @@ pub fn shrink<E>(
         let without: Vec<Part> = out.iter().copied().filter(|other| Some(*other) != part).collect();
         match scenario.without(&without) {
             Ok(smaller) => explore(&smaller),
-            // The scenario is invalid without these parts, so treat it as too large. Report a huge
-            // number of states. Later trials are skipped if they look much larger than this number,
-            // so a small number would skip trials that could succeed.
+            // Removing these parts made the scenario invalid, so reject it as if it were too large.
+            // The number of states must be huge: the loop below uses it as a threshold for skipping
+            // larger scenarios, and a small one would skip checks that could finish.
             Err(_) => Ok(Tried::TooLarge(u64::MAX / HOPELESS)),
         }
     };

@@ -65,8 +65,7 @@ named! {
     }
 }
 
-/// The properties in groups. The properties of one group are checked together, in the same
-/// scenarios.
+/// Groups of properties. The properties of one group are checked together, in the same scenarios.
 const QUESTIONS: [&[Property]; 5] = [
     &[Property::NoLostWrite, Property::DurableF, Property::NoResurrection, Property::Converges],
     &[Property::ReadYourWrites],

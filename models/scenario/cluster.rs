@@ -34,14 +34,14 @@ impl Switch {
     }
 }
 
-/// The settings that older scenario files did not have, each with the value that those files
-/// assume. A setting with this value is omitted from content hashes and cluster descriptions. So
-/// adding the setting did not change the hashes and descriptions of older scenarios.
+/// The settings that were added to the scenario format later, each with the value that applied
+/// before it existed. Content hashes and cluster descriptions omit a setting that has this value.
+/// So adding the setting did not change the hashes and descriptions of older scenarios.
 const IMPLIED: [(&str, &str); 4] =
     [("handoff", "on"), ("anti-entropy", "off"), ("durability", "durable"), ("reap", "off")];
 
-/// Whether `value` is the value that older scenario files, which lacked the setting `key`, assume
-/// for it. See [`IMPLIED`].
+/// Whether the setting `key` was added to the scenario format later, and `value` is the value that
+/// applied before it existed. See [`IMPLIED`].
 pub(super) fn is_implied(key: &str, value: &Given) -> bool {
     IMPLIED.iter().any(|&(known, implied)| key == known && *value == implied.into())
 }
@@ -54,8 +54,8 @@ impl Cluster {
         self.settings.check(Some(self.nodes.into())).map_err(|bad| bad.problem)
     }
 
-    /// The cluster in one line, such as `3 nodes, N=3 R=2 W=2, strict quorum, dotted versions, read
-    /// repair off`. `nodes` is the text at its start.
+    /// Describes the cluster in one line, such as `3 nodes, N=3 R=2 W=2, strict quorum, dotted
+    /// versions, read repair off`. The caller passes the first part, here `3 nodes`, in `nodes`.
     #[doc(hidden)]
     pub fn line(&self, nodes: &str) -> String {
         let limit = match self.versioning.clock_limit() {

@@ -10,7 +10,7 @@ pub struct ScenarioError {
     pub file: String,
     /// The line of the wrong value, from 1; `None` if the file could not be read.
     pub line: Option<usize>,
-    /// The column in characters, from 1; `None` unless the text is not valid TOML.
+    /// The column in characters, from 1. It is set only for errors of TOML syntax.
     pub column: Option<usize>,
     /// What is wrong.
     pub message: String,

@@ -39,10 +39,10 @@ named! {
         /// The network splits into two sides that cannot reach each other. Healing the split does
         /// not count as a fault.
         Partition = "partition",
-        /// A disk is full until space is freed or the node restarts. Neither of those counts as a
-        /// fault.
+        /// A node's disk becomes full. It stays full until space is freed or the node restarts.
+        /// That recovery does not count as a fault.
         FullDisk = "full-disk",
-        /// A client's put reaches its node once more, while the client waits for the answer.
+        /// A client's put is delivered to its node again, while the client waits for the answer.
         RepeatedPut = "repeated-put",
         /// Messages from some nodes do not reach the other nodes, but the opposite direction works.
         /// Healing this does not count as a fault.

@@ -82,9 +82,9 @@ impl Scenario {
         self.clients.iter().flatten().filter_map(Step::level)
     }
 
-    /// Returns the quorum for the extra request with which the checker tests availability. An extra
-    /// put copies the quorum of the scenario's first put that has a consistency level. An extra get
-    /// copies it from the first such get. Returns `None` if there is no such step.
+    /// Returns the quorum for a probe: an extra put or get with which the checker tests
+    /// availability. The probe uses the quorum of the scenario's first step that is of the same
+    /// kind (put or get) and has a consistency level. Returns `None` if there is no such step.
     pub(crate) fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum

@@ -68,8 +68,8 @@ impl Order {
         let named = self.what.iter().flat_map(|part| match *part {
             Move::Join(node) | Move::Leave(node) | Move::Down(node) | Move::Up(node) => vec![node],
             Move::Replace(old, new) => vec![old, new],
-            // A replication factor of N requires the nodes 0 to N-1 to exist. Return node N-1, so
-            // that the caller checks that it exists.
+            // A replication factor of N needs at least N nodes. The caller checks that each
+            // returned node exists, so return the last needed node, N-1.
             Move::Replication(Replication { n, .. }) => vec![n.saturating_sub(1)],
             Move::Abort => vec![],
         });

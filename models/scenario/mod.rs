@@ -165,7 +165,7 @@ named! {
 named! {
     /// The verdict that a scenario expects on a property.
     pub enum Expectation: "verdict" {
-        /// The property holds in the whole space within the scenario's bounds.
+        /// The property is true in every run that the scenario allows.
         Holds = "holds",
         /// Some trace refutes the property.
         Refuted = "refuted",
@@ -313,9 +313,9 @@ impl Scenario {
     }
 
     /// Returns the scenario's BLAKE3 hash in hexadecimal. Saved traces identify their scenario by
-    /// this hash, so the hash must stay stable. It is computed from [`Self::to_toml`] without
-    /// comments. Settings that older files lacked are omitted too, if they have the value that
-    /// those files assume.
+    /// this hash, so the hash must stay stable. The hashed text is [`Self::to_toml`] without
+    /// comments. The text also omits a setting that was added to the format later, if the setting
+    /// has the value that applied before it existed.
     pub fn content_hash(&self) -> String {
         blake3::hash(print::file(self, Style::Hashed).as_bytes()).to_hex().to_string()
     }

@@ -16,9 +16,9 @@ enum Search {
     Walks,
 }
 
-/// The searches that try to turn a counterexample of the over-approximating model into a real run,
-/// in the order in which they are tried. Each entry gives the kind of search and the interleavings
-/// to explore. If its flag is true, clients must contact the same nodes as in the approximate
+/// The searches that try to confirm a counterexample of the over-approximating model with a real
+/// run. They are tried in this order. Each entry gives the kind of search, the interleavings to
+/// explore, and a flag. If the flag is true, clients must contact the same nodes as in that
 /// counterexample.
 const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::Prompt, true),
@@ -65,10 +65,10 @@ impl Pass<'_> {
         self.conclude(&abstraction, &doubtful);
     }
 
-    /// Gives the verdict `holds` after a complete search of the over-approximating model
-    /// (`abstraction`). First checks that the protocol code meets that model's assumptions. The
-    /// properties in `doubtful` stay undecided: that model violates them, but no real
-    /// counterexample was found.
+    /// Gives the verdict `holds` to the undecided properties, after a complete search of the
+    /// over-approximating model (`abstraction`). First checks that the protocol code meets the
+    /// abstraction's assumptions. The properties in `doubtful` stay undecided: the abstraction
+    /// violates them, but no real counterexample was found.
     fn conclude(&mut self, abstraction: &Abstraction, doubtful: &[Property]) {
         let sure: Vec<Property> =
             self.open.iter().copied().filter(|it| !doubtful.contains(it)).collect();

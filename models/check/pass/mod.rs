@@ -17,8 +17,8 @@ pub(super) enum Stage {
     /// Searches the smaller, over-approximating model. The number, if given, is the state limit.
     Abstraction(Option<u64>),
     Narrowed,
-    /// Searches the whole model like `Last`, but uses only half of the remaining time. The other
-    /// half is kept for the search of the scenario's other properties.
+    /// Searches the whole model like `Last`, but uses only half of the remaining time. This stage
+    /// is for `linearizable`, and leaves the other half for the scenario's other properties.
     Half,
     Last,
 }
@@ -34,9 +34,9 @@ pub(super) const STAGES: &[Stage] = &[
     Stage::Last,
 ];
 
-/// Multiplies the state limit of the first search if the scenario has no smaller,
-/// over-approximating model. Stopping the first search early would then waste work, because the
-/// last search repeats it from the start.
+/// The factor by which the state limit of the first search grows if the scenario has no smaller,
+/// over-approximating model. Without such a model, stopping the first search early wastes work,
+/// because the last search repeats it from the start.
 const WITHOUT_ABSTRACTION: u64 = 8;
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
@@ -60,9 +60,9 @@ pub(super) struct Pass<'a> {
     unreal: Vec<(Property, FaultCounts)>,
     found: Exploration<Action>,
     methods: Vec<(Property, Method)>,
-    /// The statistics of the latest search of the whole model. The next such search visits the same
-    /// states again. So it first subtracts these numbers from `found.progress`, to count each state
-    /// only once.
+    /// The statistics of the latest search of the whole model. A later search of the whole model
+    /// visits the same states again. These numbers are then subtracted from the totals in
+    /// `found.progress`, so that each state counts only once.
     exhausted: Progress,
     /// True once a search has hit one of the caller's limits. No further search runs after that.
     has_ended: bool,

@@ -41,8 +41,8 @@ impl Sweep {
     }
 }
 
-/// Examines one breadth-first layer for states that can reach the goal. Layers whose result cannot
-/// have changed are skipped, and the search ends when no layer is left. If this call is
+/// Examines the next breadth-first layer for states that can reach the goal. Skips the layers in
+/// which nothing new can be found. If all layers are skipped, the search ends. If this call is
 /// interrupted, `ledger` stays unchanged.
 pub(super) fn level<S: Space>(
     space: &S,

@@ -31,8 +31,8 @@ struct ChunkResult {
     agreed: u64,
     agreed_on_something: u64,
     known: u64,
-    /// One entry for each state of this chunk whose steps set a new coverage flag. An entry has all
-    /// flags set so far, and the path to the state.
+    /// Records where each coverage flag first appeared in this chunk. An entry is added when a
+    /// state's steps set a new flag. It holds all flags set so far, and the path to that state.
     marks: Vec<(Marks, Path)>,
     refuted: Vec<(Property, Path)>,
     diverging: Option<Path>,
@@ -125,10 +125,10 @@ impl<'a, S: Space> Explorer<'a, S> {
         Ok(())
     }
 
-    /// Corrects the state counts after every property is refuted, so that they equal those of the
-    /// search in memory. That search stops at the state whose steps find the last violation or the
-    /// last wanted coverage flag. The search on disk stops later. This function therefore repeats
-    /// that breadth-first level, up to that state.
+    /// Corrects the state counts of a search that stopped because every property was refuted. The
+    /// counts must equal those of the search in memory, which stops earlier: at the state whose
+    /// steps find the last violation or the last wanted coverage flag. This function therefore
+    /// repeats that state's breadth-first level, and counts only up to that state.
     fn count_up_to_the_end(
         &mut self,
         worker: &mut Worker,

@@ -45,14 +45,15 @@ pub(super) struct Layer {
     /// The number of states in the layer, over all workers.
     pub(super) states: u64,
     /// The number of chunks (groups of states) that each worker stores for this layer. Some chunks
-    /// may be empty. With `size` workers, worker `c % size` stores chunk `c` as its segment
-    /// `c / size`.
+    /// may be empty. Chunks are assigned round-robin: with `size` workers, chunk `c` goes to worker
+    /// `c % size`, at the index `c / size` in that worker's `paths`.
     pub(super) rounds: usize,
     pub(super) paths: SegmentList,
     /// The search's counts before any state of this layer was expanded.
     pub(super) before: Counts,
-    /// The value of [`Ledger::undecided`] when the reachability check (`backward.rs`) last examined
-    /// this layer. While that value is unchanged, the check skips the layer.
+    /// How many states of all layers were undecided ([`Ledger::undecided`]) when the reachability
+    /// check (`backward.rs`) last examined this layer. The check skips the layer until that number
+    /// changes, because the result would be the same.
     pub(super) examined_at: Option<u64>,
 }
 
@@ -63,7 +64,8 @@ pub(super) struct Counts {
     pub(super) depth: u32,
     pub(super) agreed: u64,
     pub(super) agreed_on_something: u64,
-    /// The size of the largest cache of look-ahead searches (`known.rs`) among all workers.
+    /// The number of entries in the cache of nested searches (`known.rs`). Each worker has its own
+    /// cache, and this is the size of the largest.
     pub(super) known: u64,
 }
 
@@ -76,7 +78,8 @@ pub(super) struct Findings {
     /// The first state found on a cycle that violates liveness. The violation is reported only
     /// after all states are visited, as in the in-memory search.
     pub(super) diverging: Option<Path>,
-    /// The path to the state at which the search had seen all coverage flags in `Space::wanted`.
+    /// The search looks for the coverage flags in `Space::wanted`. This is the path to the state
+    /// whose steps most recently set such a flag for the first time.
     pub(super) marked_at: Path,
 }
 

@@ -13,8 +13,8 @@ use super::{Halt, SpillError, Worker};
 use crate::KINDS;
 use hashbrown::HashTable;
 
-/// This many bits of a state's fingerprint select its hash bucket. They are not among the 64 bits
-/// that are stored on disk, because all fingerprints in a bucket share them.
+/// The number of bits of a state's fingerprint that select its hash bucket. The disk stores 64
+/// other bits. The bucket's bits need no storing, because they are equal within a bucket.
 pub(super) const BUCKET_BITS: u8 = 10;
 pub(super) const BUCKETS: usize = 1 << BUCKET_BITS;
 
@@ -23,7 +23,7 @@ pub(super) const BUCKETS: usize = 1 << BUCKET_BITS;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
-/// The maximum number of steps from all states of one chunk (a group of states).
+/// The maximum number of steps that can start in one chunk (a group of states).
 const STEPS: u64 = CHUNK * MOST_ACTIONS as u64;
 
 impl Ticket {
@@ -118,7 +118,8 @@ impl Default for Recent {
 /// identifies the step which led to the state.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reply {
-    /// For each new fingerprint, answer only the first step that led to it.
+    /// Answer only look-ups of new fingerprints. If several steps led to the same new fingerprint,
+    /// answer only the first step.
     FirstOfNew,
     /// Answer every step whose fingerprint is already known. New fingerprints are not stored.
     AllOfKnown,
@@ -163,9 +164,10 @@ impl Inbox {
         Ok(())
     }
 
-    /// Looks up all received state fingerprints in `runs`, the stored lists of known fingerprints,
-    /// and returns the new ones. Also sends answers to the workers that asked; `reply` selects
-    /// which answers. Calls `hear` with each answer that this worker receives.
+    /// Finds out which of the received state fingerprints are new, and returns those. `runs` are
+    /// the stored lists of known fingerprints. Also answers the workers that sent the look-ups;
+    /// `reply` selects which look-ups get an answer. Calls `hear` with each answer that this worker
+    /// receives.
     pub(super) fn answer(
         mut self,
         worker: &mut Worker,

@@ -101,8 +101,8 @@ impl Obligation<'_> {
         script + "(check-sat)\n"
     }
 
-    /// Asks the solver for the value of each term in a counterexample. For a term that is not a
-    /// truth value, the question is which of the named elements (such as `node0`) it equals.
+    /// Asks the solver for the value of each term in a counterexample. The solver gets only yes/no
+    /// questions. So a term that is not boolean is compared with each element, such as `node0`.
     fn values(
         &self,
         solver: Solver,
@@ -134,9 +134,9 @@ impl Obligation<'_> {
         invariant.or(self.action.ensure.as_ref()).expect("an obligation has one of them")
     }
 
-    /// Returns the relations and functions that a counterexample must show. These are the ones in
-    /// the violated formula and in the action's guards. The list also has those that the action
-    /// reads to compute their new values.
+    /// Returns the relations and functions that a counterexample must show. These are the symbols
+    /// in the violated formula and in the action's guards. If the action assigns to such a symbol,
+    /// the symbols that the assignment reads are included too.
     fn symbols(&self) -> BTreeSet<SymbolId> {
         let read = |expr| self.model.reads(expr).into_iter().map(|(symbol, _)| symbol);
         let guards = self.action.guards.iter().map(|guard| &guard.claim.formula);
@@ -188,8 +188,9 @@ impl Obligation<'_> {
     }
 }
 
-/// Finds values that make `formula` false. Returns `given`, followed by one value for each variable
-/// of the formula's leading `forall`.
+/// Finds values of the variables for which `formula` is false. `given` holds the values of the
+/// first variables. Returns `given`, followed by one value for each variable of the `forall` at the
+/// start of the formula.
 fn witness(model: &Model, state: &State, formula: &Formula, given: &[Element]) -> Vec<Element> {
     let (mut values, mut rest) = (given.to_vec(), formula.clone());
     while let Expr::Quantified(Quantifier::Forall, variable, body) = rest.body.clone()

@@ -1,9 +1,9 @@
 //! Tests the axioms about quorums, because the solver assumes them without proof. Each axiom is
 //! evaluated for every N up to [`MAX_N`], and for every R and W.
 //!
-//! The owners are the nodes 0 to N-1. By symmetry, it is enough to try write quorums of one shape:
-//! the first W owners, of which the first few are each replaced by a separate fallback. All read
-//! quorums, and all minorities (sets of W-1 nodes), are tried.
+//! The owners are the nodes 0 to N-1. By symmetry, it is enough to try only some write quorums:
+//! take the first W owners, and replace the first k of them with distinct fallbacks, for each k
+//! from 0 to W. All read quorums, and all minorities (sets of W-1 nodes), are tried.
 
 use crate::ivy::{Arguments, Claim, Element, Model, SortId, Structure, SymbolId};
 

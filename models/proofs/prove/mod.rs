@@ -49,7 +49,7 @@ pub struct Proof {
 pub struct Statement {
     /// The name of the theorem, axiom or other part in the model.
     pub name: String,
-    /// The comment above that part in the model, which says what it means.
+    /// The description, copied from the comment above the theorem or axiom in the model's source.
     pub sentence: String,
 }
 

@@ -285,8 +285,8 @@ impl Facts<'_> {
         }
         match message {
             Message::SameLayout(SameLayout::Replicate { id, object, home, .. }) => {
-                // If the receiver is an owner, it stores the copy as its own data and not as a
-                // hint. That is so even if the message's `home` is a different node.
+                // `home` is the owner for which the copy is meant. A receiver that is itself an
+                // owner ignores `home`: it stores the copy as its own data, and not as a hint.
                 let node = self.node(to);
                 let home = self.node(home.filter(|_| node >= self.universe.owners).unwrap_or(to));
                 let arguments = [self.put(from, *id), node, home, self.known(Some(object))];
@@ -339,9 +339,9 @@ impl Facts<'_> {
     }
 
     /// Adds the model's fact for a message that confirms a handoff. The message identifies a copy
-    /// by its hash. If this node has no copy with that hash, there are two cases. For a received
-    /// message, nothing is added. For a sent message, an impossible fact is added, so that the
-    /// check fails.
+    /// by its hash. A received message with an unknown hash is ignored. But if this node sends such
+    /// a message, it confirms a copy that it does not have. An impossible fact is then added, so
+    /// that the check fails.
     fn handed_off(&mut self, from: NodeId, hash: Hash) {
         let is_it = |copy: &Element| {
             self.universe.object(*copy).is_some_and(|it| Hash::of_object(self.key, it) == hash)

@@ -85,15 +85,15 @@ impl Follower<'_> {
         puts.filter(|(_, put)| put.0 == self.me).map(|(element, put)| (element, put.1))
     }
 
-    /// Tells the model which puts the node may have accepted before the step, according to its
-    /// session records. If the step changes a session record, the last put of the old record is
-    /// included too. [`Follower::compare`] can then notice that the node has forgotten an accepted
-    /// put.
+    /// Tells the model which puts the node may have accepted before the step. The node's session
+    /// records say that: they store the highest accepted put of each client. If the step changes
+    /// such a record, the put in the old record is also added to the model. [`Follower::compare`]
+    /// can then notice if the node has forgotten an accepted put.
     fn sessions(&mut self) {
         let (step, all_of) = (self.step, |client| RequestId { client, sequence: u64::MAX });
-        // Skip this loop for a `Clock` input. That input may delete the records of some sessions.
-        // The deletion is safe, because the input guarantees that those sessions have not begun
-        // yet.
+        // Skip this loop for a `Clock` input, which says that the node's clock was set back. The
+        // node may then delete the records of some client sessions. That is safe, because the input
+        // guarantees that those sessions have not begun yet.
         for (name, _) in step.writes.iter().filter(|_| !matches!(step.input, Input::Clock { .. })) {
             let last = match (name, (step.records)(name)) {
                 (&RecordKey::Session(client), Some(Record::Session(sequence))) => {
@@ -107,8 +107,9 @@ impl Follower<'_> {
         for (put, id) in Vec::from_iter(self.own_puts()) {
             self.state.learn(Fact::new("admitted", &[put]).is(step.is_admitted(Side::Before, id)));
         }
-        // The node starts with an empty or restored disk. Before it lost its data, it may have
-        // accepted any put of the sessions up to `latest`. Tell the model that it did accept them.
+        // If the node starts with an empty or restored disk, it cannot know all the puts that it
+        // accepted earlier. They may be any puts of the client sessions with ids up to `latest`.
+        // So tell the model that the node accepted all of them.
         if let Input::Start(Start::Amnesia { latest, .. } | Start::Restored { latest, .. }) =
             step.input
             && step.memory[0].incarnation != step.memory[1].incarnation
@@ -144,8 +145,9 @@ impl Follower<'_> {
         let first = self.state.universe.attempts.of(RefillId { life, losses: 0 });
         let attempt = self.claims("refill").first().map_or(first, |claim| claim.value);
         self.state.take(action, &[me, disk, attempt])?;
-        // The disk may still have a counter for dots (write ids). The node's new incarnation
-        // continues that counter, which the model describes with the action `new_actor`.
+        // The disk may still have a counter from which the node generates dots (write ids). The
+        // node's new incarnation goes on using that counter. In the model, this is the action
+        // `new_actor`.
         let counters = self.claims("last").into_iter();
         counters
             .map(|last| last.arguments[1])
@@ -222,8 +224,8 @@ impl Follower<'_> {
         (0..self.state.universe.copies.size()).filter(|&copy| self.state.holds("known", &[copy]))
     }
 
-    /// Merges those of the node's copies that are contained in the copy `bound`. Returns the merged
-    /// copy.
+    /// Finds the node's copies that the copy `bound` includes, and returns the result of merging
+    /// them.
     fn all_known_within(&mut self, bound: Element) -> Result<Element, String> {
         let mut all = NOTHING;
         for copy in
@@ -298,9 +300,9 @@ impl Follower<'_> {
             "fetched" => self.state.take("fetch", &[me, b, ANY]),
             "refilling" if claim.value == 0 => {
                 for owner in 0..self.state.universe.owners {
-                    // The step's result does not show the last page of a refill (the fetching of
-                    // data from other owners), because the node deletes its refill record at the
-                    // end. Therefore try the model's `fetch` action for that page here.
+                    // The node has finished a refill (fetching data from other owners, page by
+                    // page). It has deleted its refill record, so nothing shows that it fetched the
+                    // last page. Therefore try the model's `fetch` action for each owner.
                     self.state.take("fetch", &[me, owner, ANY]).ok();
                 }
                 self.state.take("refilled", &[me])
@@ -313,9 +315,10 @@ impl Follower<'_> {
         let attempts = &self.state.universe.attempts;
         let (old, new) =
             (attempts.get(self.state.get("refill", &[self.me])), attempts.get(attempt));
-        // A node numbers its attempts to fetch data (refill) in increasing order within one
-        // incarnation. An attempt is certainly new only if it has the same incarnation and a higher
-        // number. Tell the model that any other attempt was already requested.
+        // The model requires each attempt to refill (fetch data) to have an unused id. Within one
+        // incarnation, a node numbers its attempts in increasing order. So `new` is certainly
+        // unused only if it has the incarnation of `old` and a higher number. Otherwise mark it as
+        // already requested, so that the model rejects the action.
         if old.life != new.life || old.losses >= new.losses {
             self.state.learn(Fact::new("requested", &[self.me, attempt]));
         }
@@ -366,8 +369,8 @@ impl Follower<'_> {
             return Err(format!("no action of the model leads to {}", state.show_fact(claim)));
         }
         // Check that the node still remembers which replicas it has asked, and which puts it has
-        // accepted. Some guards of the model require these facts to be false. A node that forgot
-        // them could pass such a guard wrongly.
+        // accepted. Some guards of the model require such a fact to be false: for example, a put
+        // may be accepted only once. A node that forgot the fact could wrongly pass the guard.
         let nodes = 0..state.universe.nodes.size();
         for (put, id) in self.own_puts() {
             let pairs =

@@ -42,8 +42,8 @@ pub struct Step<'a> {
     pub input: &'a Input,
     /// The effects that the node produced in this step, such as messages to send.
     pub effects: &'a Effects,
-    /// Snapshots of the node's memory before and after the step. Both must include the same
-    /// requests, among them the request that the input belongs to ([`request_of`]).
+    /// Snapshots of the node's memory before and after the step. Both must be taken for the same
+    /// request ids. These ids must include the input's own request ([`request_of`]).
     pub memory: [&'a Progress; 2],
     /// Looks up a disk record as it was before the step.
     pub records: &'a dyn Fn(&RecordKey) -> Option<Record>,

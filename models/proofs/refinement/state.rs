@@ -143,8 +143,9 @@ impl State {
         Ok(())
     }
 
-    /// Replaces each wildcard [`ANY`] in `given` with the element for which most guards hold,
-    /// counted in order up to the first false guard. Returns that count, and the chosen parameters.
+    /// Chooses an element for each wildcard [`ANY`] in `given`. The action's guards are evaluated
+    /// in order, until one is false. The best choice is the one that passes the most guards.
+    /// Returns the number of passed guards, and the chosen parameters.
     fn best_parameters(&self, action: &Action, mut given: Vec<Element>) -> (usize, Vec<Element>) {
         let Some(open) = given.iter().position(|&element| element == ANY) else {
             let guards = action.guards.iter().take_while(|guard| {

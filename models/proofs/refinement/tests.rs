@@ -1,5 +1,6 @@
-//! The refinement check looks at each step of a node alone. These tests show that the Ivy model
-//! allows that. `models/tests/refinement.rs` runs the check itself on the protocol core.
+//! The refinement check looks at each step of a node in isolation. These tests show that this is
+//! sound for the Ivy model. `models/tests/refinement.rs` runs the check itself on the protocol
+//! core.
 
 use super::state::HISTORY;
 use crate::Model;
@@ -21,9 +22,9 @@ fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
     let absent =
         BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
     let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
-    // The facts of these symbols are local to a node, so a guard may safely require them to be
-    // false. `Follower::compare` checks that the model and the node agree on them. The exception is
-    // `requested`, which `Follower::fetch_again` sets.
+    // These symbols describe a node's own state, which the node knows completely. So a guard may
+    // safely require them to be false. `Follower::compare` checks that the model and the node agree
+    // on them, except for `requested`. `Follower::fetch_again` sets that one instead.
     let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
     assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));
 }

@@ -1,10 +1,10 @@
 //! The finite universe in which the model is evaluated for one step: the nodes, copies, dots and
 //! requests that occur in that step. Also defines the symbols whose meaning never changes.
 //!
-//! A version vector can hold any number of dots, so the universe cannot contain them all. It
-//! contains only the dots at a boundary: the start or the end of a sibling, or of a range in a
-//! version vector. That is enough, because every formula has the same value for all dots between
-//! two boundaries.
+//! A version vector can hold any number of dots (write ids), so the universe cannot contain them
+//! all. It contains only *boundary* dots: the first dot of each range in a version vector, and the
+//! dot just after that range. A sibling counts as a range of one dot. That is enough, because every
+//! formula has the same value for all dots between two boundaries.
 
 use crate::ivy::{Arguments, Element};
 use dynamo_protocol::ids::{NodeId, RequestId};
