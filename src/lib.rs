@@ -57,9 +57,9 @@ pub use dynamo_lab::{
 #[doc(hidden)]
 pub use dynamo_plot::{self as plot, balance};
 
-/// A node for production contains none of the wrong decisions that re-create known bugs. If this
-/// fails, some package of the same build has the feature `museum` of `dynamo-protocol`: build
-/// `-p dynamo` alone.
+/// Asserts at compile time that a production build contains none of the deliberate bugs of the
+/// museum. If the assertion fails, another package in the same build has enabled the feature
+/// `museum` of `dynamo-protocol`. To avoid that, build with `-p dynamo` alone.
 #[cfg(not(feature = "lab"))]
 const _: () = {
     let mut left = dynamo_protocol::policy::Policy::DECISIONS;

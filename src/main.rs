@@ -1,5 +1,5 @@
-//! The command `dynamo`. All of its code is in the library, so that Cargo can compile it beside the
-//! crates that it uses; only linking is left for here.
+//! The command `dynamo`. All of its code is in the library, so that Cargo can compile that code in
+//! parallel with its dependencies. This binary only has to be linked.
 
 use dynamo_allocator as _;
 

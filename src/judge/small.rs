@@ -60,7 +60,8 @@ impl Puts {
     }
 }
 
-/// Prints `v1 v3`, or `nothing`.
+/// Prints the puts by their numbers, counted from 1, as in `v1 v3`. The empty set prints as
+/// `nothing`.
 impl fmt::Display for Puts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.is_empty() { "nothing" } else { "" })?;
@@ -158,7 +159,7 @@ impl Ghost {
         set.iter().any(|member| !self.overwrote[member].shared(set).is_empty())
     }
 
-    /// The size of the largest set of truly concurrent puts among `puts`.
+    /// Returns the size of the largest subset of `puts` in which no put overwrote another.
     pub fn most_concurrent(&self, puts: Puts) -> usize {
         let called = puts.shared(self.called);
         let Some(put) = called.iter().next() else { return 0 };
@@ -206,9 +207,10 @@ impl Ghost {
             && returned.shared(self.overwritten_by(acknowledged)).is_empty()
     }
 
-    /// Returns the new value of [`Ghost::gone`], the puts that must never reappear. `held` is the
-    /// set of puts in the stores. A put is added if an acknowledged put overwrote it and it is not
-    /// in `held`. A put of the old `gone` that is in `held` has been resurrected.
+    /// Returns the new value of [`Ghost::gone`], the puts that must never reappear. It adds each
+    /// put that an acknowledged put has overwritten and that is no longer in `held`, the puts in
+    /// the stores. If `held` contains a put that was already in `gone`, that put has been
+    /// resurrected.
     #[inline]
     pub fn gone_from(&self, held: Puts) -> Puts {
         self.gone.with(self.overwritten_by(self.acknowledged).without(held))

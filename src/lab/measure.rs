@@ -1,8 +1,9 @@
-//! Measures how stale the reads of real nodes are, to compare them with the predictions of PBS. The
-//! nodes run on this machine with injected latency.
+//! Measures how stale the reads of real nodes are. The results can be compared with the predictions
+//! of the PBS model (probabilistically bounded staleness). The nodes run on this machine with
+//! injected latency.
 //!
-//! A client puts a new key through a random owner. It waits t ms after the acknowledgement, and
-//! gets the key through another random owner. There are N nodes, so each of them owns every key.
+//! A client puts a new key through a random owner. It waits t ms after the acknowledgement, picks a
+//! random owner again, and gets the key there. There are N nodes, so each of them owns every key.
 
 use crate::processes::Processes;
 use anyhow::{Context, Result, ensure};
@@ -78,7 +79,8 @@ pub struct Report {
     pub interrupted: bool,
 }
 
-/// The results of all gets that were sent the same time after their put.
+/// The results for one delay t: the totals of all gets that were sent t ms after their put was
+/// acknowledged.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Probe {
     /// Number of answered gets.

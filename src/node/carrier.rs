@@ -111,8 +111,9 @@ mod tests {
         assert_eq!(lateness(100, Duration::ZERO).len(), 100);
     }
 
-    /// Measures the lateness quoted in `reports/answers.md`: `cargo test --release -p dynamo-node
-    /// -- --ignored --nocapture how_late`.
+    /// Measures how long after their due time the delayed datagrams arrive, for
+    /// `reports/answers.md`. Run it with
+    /// `cargo test --release -p dynamo-node -- --ignored --nocapture how_late`.
     #[test]
     #[ignore = "it measures, and asserts nothing"]
     fn how_late_datagrams_arrive() {

@@ -262,7 +262,7 @@ impl NodeConfig {
         }
     }
 
-    /// Returns the settings for the node's `Shell`, the part without socket and disk.
+    /// Returns the settings for the node's `Shell`, which is the node's logic without any I/O.
     pub fn about(&self, protocol: Arc<Config>, id: NodeId) -> Result<About> {
         Ok(About {
             me: self.me()?.member(id),
@@ -312,8 +312,8 @@ impl NodeConfig {
                 "{host:?} in [hosts] is not an address; write {name} = \"HOST:PORT\""
             );
         }
-        // Do not reject the file because a host name does not resolve. It may resolve at the next
-        // start.
+        // Skip the following check if this node's own host name does not resolve (`self.listen()`
+        // fails). The file stays valid, because the name may resolve at the next start.
         let listen = self.listen.unwrap_or(self.me()?.address);
         ensure!(
             listen.ip().is_loopback()

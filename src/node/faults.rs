@@ -23,10 +23,10 @@ use std::time::{Duration, Instant};
 /// The longest time for which a datagram may be held back, in milliseconds.
 pub const MAX_REORDER_MS: u64 = 1_000;
 
-/// The longest injected latency, in milliseconds. A message that would take longer is dropped.
-/// Tombstone removal assumes that every message arrives within
-/// [`MIN_REAP_MS`](super::config::MIN_REAP_MS), and reordering can add up to [`MAX_REORDER_MS`] to
-/// the latency. A large frame's transfer also gives up after 2 s without progress
+/// The longest injected latency, in milliseconds. A message that would take longer is dropped. The
+/// limit has two reasons. First, tombstone removal assumes that every message arrives within
+/// [`MIN_REAP_MS`](super::config::MIN_REAP_MS), even if reordering adds [`MAX_REORDER_MS`] to the
+/// latency. Second, the transfer of a large frame gives up after 2 s without progress
 /// (`wire/transfers.rs`).
 pub const MAX_LATENCY_MS: f64 = 2_000.0;
 
@@ -53,8 +53,8 @@ pub struct FaultConfig {
     /// default, 212992, is enough for about 90 full datagrams. If this is not set, the node asks
     /// for 4 MiB.
     pub receive_buffer: Option<usize>,
-    /// Extra latency of messages to other members, written as in a file of `dynamo simulate`. Paths
-    /// are relative to the working directory.
+    /// Extra latency of messages to other members. The syntax is the same as in the input files of
+    /// `dynamo simulate`. A path to a file of measured delays is relative to the working directory.
     pub latency: Option<Latency>,
     /// Network partitions: periods in which this node drops all datagrams from certain nodes.
     pub partitions: Vec<Partition>,
@@ -115,7 +115,8 @@ pub(super) struct Faults {
     started: Instant,
     until: Option<Instant>,
     pub(super) held: Held,
-    /// Latency distributions, indexed by [`Leg`].
+    /// One latency distribution for each kind of message ([`Leg`]): write, acknowledgement, read
+    /// and response.
     pub(super) legs: Option<[Draws; 4]>,
     latency: Xoshiro256PlusPlus,
 }

@@ -80,13 +80,13 @@ pub(super) fn create_private(folder: &Path) -> Result<()> {
     fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(folder)
 }
 
-/// Removes the permissions of other users, which earlier versions granted. The group keeps its
-/// permissions: backups may need them.
+/// Removes all access to `folder` for users outside its owner and group. Earlier releases granted
+/// such access. The group keeps its permissions, because backups may need them.
 fn close_to_others(folder: &Path) {
     let mode = fs::metadata(folder).map_or(0, |found| found.permissions().mode());
     if mode & 0o007 != 0 {
-        // Ignore a failure: the file system may have no modes, or the folder may belong to another
-        // user.
+        // Ignore a failure: the file system may not support permissions, or the folder may belong
+        // to another user.
         let _ = fs::set_permissions(folder, fs::Permissions::from_mode(mode & !0o007));
     }
 }

@@ -9,11 +9,12 @@
 
 use std::time::{Duration, Instant};
 
-/// If yielding the CPU takes longer than this, the node assumes that an unrelated process ran, not
-/// a client or another node.
+/// A yield of the CPU that takes longer than this counts as slow. The node then assumes that the
+/// CPU went to an unrelated process, and not to a client or another node.
 const SLOW: Duration = Duration::from_millis(1);
 
-/// The node spends at most 1/`PARTS` of its time in slow yields of the CPU.
+/// After a slow yield of the CPU, the node stops yielding for a while. The pause is so long that
+/// slow yields take at most 1/`PARTS` of the node's time.
 const PARTS: u32 = 32;
 
 #[derive(Debug)]

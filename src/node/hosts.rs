@@ -59,7 +59,8 @@ struct Shared {
     /// The latest resolved address of each member, by member name. A failed lookup keeps the old
     /// address.
     addresses: BTreeMap<String, SocketAddr>,
-    /// The initial layout that most initial members reported when they were last asked.
+    /// The result of the latest poll of the cluster's founding members: the addresses that most of
+    /// them have in their initial layout.
     winner: Option<Founding>,
     /// Whether the cluster's layout has ever changed. If so, the layout is stored on disk, and the
     /// configuration file no longer determines it.
@@ -70,8 +71,8 @@ struct Shared {
 #[derive(Debug)]
 pub(super) struct Hosts {
     shared: Arc<Mutex<Shared>>,
-    /// The node's configuration, with the members' addresses replaced by those of the initial
-    /// layout that the node uses.
+    /// A copy of the node's configuration. The members' addresses in it are those of the initial
+    /// layout that the node uses, and may differ from the addresses in the file.
     pub(super) config: NodeConfig,
     /// This node's own entry, with its real address, which may differ from the one in `config`.
     pub(super) me: JoinerConfig,
@@ -83,8 +84,8 @@ fn locked(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 }
 
 impl Hosts {
-    /// Prepares the resolution of host names, if the configuration has any. First asks the running
-    /// initial members which initial layout they use.
+    /// Prepares the periodic lookup of the host names in `config`. Also asks the cluster's founding
+    /// members which addresses their initial layout has, and adopts the most common answer.
     pub(super) fn new(config: &NodeConfig, secrets: Option<Secrets>) -> anyhow::Result<Hosts> {
         let named = config.nodes.iter().filter(|node| config.hosts.contains_key(&node.name));
         let resolved = named.filter(|node| node.address != UNRESOLVED);
@@ -138,8 +139,9 @@ impl Hosts {
         })
     }
 
-    /// Gives the shell the latest addresses. Returns true if the node has to restart its core with
-    /// [`Hosts::config`].
+    /// Passes the members' latest resolved addresses to `shell`. Returns true if the founding
+    /// members have chosen a different initial layout than this node. The caller must then restart
+    /// the protocol core with [`Hosts::config`].
     pub(super) fn tell(&mut self, shell: &mut Shell<RecordedDisk>) -> bool {
         let mut shared = locked(&self.shared);
         if !std::mem::take(&mut shared.has_news) {

@@ -19,7 +19,8 @@ const REPAIRED: &str = "store.new";
 /// The key of the record with the last commit. It sorts after all other keys.
 const COMMIT: &[u8] = &[0xff];
 
-/// Replaces the database in `store` by a log, if there is one.
+/// Converts the folder `store` from the old database format to a log. Does nothing if `store` holds
+/// no database.
 pub(super) fn migrate(folder: &Path) -> Result<(), DiskError> {
     let io = |error| DiskError::io(folder, error);
     let (store, repaired) = (folder.join(STORE), folder.join(REPAIRED));

@@ -19,8 +19,8 @@ const WHOLE: &str = "store.whole";
 /// A store in an earlier format is moved to this folder before it is deleted.
 const OLD: &str = "store.old";
 
-/// Builds a new log from `records`, whose commit numbers continue after `number`. [`finish`] then
-/// replaces the store with it.
+/// Builds a new log that contains `records`. The log's commit numbers continue after `number`.
+/// [`finish`] then replaces the store with this log.
 pub(super) fn build<E: From<io::Error>>(
     folder: &Path,
     life: Generation,

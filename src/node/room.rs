@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 /// small compared with the reserve.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// Deletes may use the disk reserve, except for this many MiB, because compaction needs room for
-/// one log file. If this value exceeds half of the reserve, half of the reserve is used instead.
+/// The part of the disk reserve that even deletes may not use, in MiB, because compaction needs
+/// room for one log file. With a small reserve, this part is limited to half of the reserve.
 const KEPT_FROM_DELETES_MIB: u64 = 128;
 
 #[derive(Debug, Default)]
@@ -45,7 +45,8 @@ impl Room {
         self.kept_mib = KEPT_FROM_DELETES_MIB.min(mib.div_ceil(2));
     }
 
-    /// Records the input that the core is handling; `None` when it is done.
+    /// Notes whether `input` is a delete that may use the disk reserve. Pass the input that the
+    /// protocol core is handling, and `None` when the core has finished it.
     pub(super) fn handles(&mut self, input: Option<&Input>) {
         self.is_deleting =
             self.is_full && self.has_room_for_deletes && input.is_some_and(only_deletes);

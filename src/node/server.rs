@@ -150,7 +150,8 @@ impl Server {
         Ok(self)
     }
 
-    /// Builds the server around a core that has started.
+    /// Builds a server from its socket and from `started`, a protocol core that has already
+    /// started.
     pub(crate) fn around(
         config: &NodeConfig,
         protocol: Arc<Config>,
@@ -271,7 +272,8 @@ impl Server {
         Ok(())
     }
 
-    /// Sends the answers that need no commit, then handles the other frames of the iteration.
+    /// Handles the frames received in this event-loop iteration. If no write waits for a commit
+    /// yet, first sends the answers that are ready.
     fn handle_frames(&mut self) -> Result<(), NodeError> {
         if self.shell.node().store().waiting_bytes() == 0 {
             self.commit_and_send()?;

@@ -27,8 +27,9 @@ const MAX_SENDERS: usize = 1 << 15;
 pub(super) struct Sources {
     /// This node's address as the other members know it.
     own: IpAddr,
-    /// For each sender, the local address to which it last sent. The first map has the recent
-    /// senders. When that map is full, it replaces the second map.
+    /// Maps each sender to the local address that its latest datagram arrived at. The first map has
+    /// the recent senders. When the first map is full, it becomes the second map, and the old
+    /// second map is dropped.
     reached: [HashMap<SocketAddr, IpAddr>; 2],
     control: Vec<u8>,
 }

@@ -83,8 +83,9 @@ fn attempt(
     // Without this check, a store that cannot be read would look empty, and the node would start as
     // a new one.
     disk.check()?;
-    // Refuse a store that was rolled back if the cluster removes tombstones, because deleted values
-    // could come back. An operator must decide, because a newer copy may exist.
+    // If the cluster removes tombstones, refuse to start on a rolled-back store: its old objects
+    // could bring deleted values back. An operator must decide what to do, because a newer copy of
+    // the store may exist.
     if protocol.settings().reap && disk.is_older && !is_empty {
         return Err(with_old_data(&format!("the store in {folder}")));
     }
@@ -96,8 +97,9 @@ fn attempt(
              one that `dynamo admin status` shows, or start with --bootstrap if the node is new"
         ),
     };
-    // An empty store is not enough for `--bootstrap`. The watermark file `promised` may show that a
-    // node has already acknowledged writes from this folder.
+    // `--bootstrap` needs an empty store that was not rolled back either. Even beside an empty
+    // store, the watermark file `promised` may show that a node has acknowledged writes from this
+    // folder.
     ensure!(
         !bootstrap || (is_empty && !disk.is_older),
         "the data folder {folder} holds a node already; start without --bootstrap"

@@ -45,8 +45,8 @@ pub enum Step {
 pub struct Stepped(Server);
 
 impl Stepped {
-    /// Starts a node on its data folder. The folder's content decides which kind of [`Start`]
-    /// happens.
+    /// Starts a node on its data folder. The folder's content decides whether the node restarts
+    /// normally, or as after a lost or a restored disk (see [`Start`]).
     ///
     /// `protocol` replaces the protocol settings in `config`, because a scenario can have settings
     /// that no file can express. `start` supplies the incarnation and the latest session id, and

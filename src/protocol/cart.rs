@@ -46,8 +46,8 @@ pub struct NotACart;
 /// The contents of a cart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Contents {
-    /// Maps each add (an item and its tag) to whether it was removed. Removing an add without a tag
-    /// deletes its entry instead.
+    /// Maps each add (an item and its tag) to `true` if that add was removed. An add without a tag
+    /// is never marked in this way: removing it deletes its entry from the map.
     adds: BTreeMap<(String, Option<Tag>), bool>,
 }
 

@@ -19,7 +19,7 @@ pub enum Input {
     Client {
         /// The request.
         request: Request,
-        /// Time and a fresh epoch, supplied by the shell.
+        /// The time and an unused epoch number (for write ids), which the core's caller supplies.
         ambient: Ambient,
     },
     /// A client sends a request, but the node's outgoing queues are full. The node refuses the
@@ -33,7 +33,7 @@ pub enum Input {
         view: View,
         /// The message.
         message: Message,
-        /// Time and a fresh epoch, supplied by the shell.
+        /// The time and an unused epoch number (for write ids), which the core's caller supplies.
         ambient: Ambient,
     },
     /// A timer that the node has set fires. The node ignores a timer that is no longer needed.
@@ -52,8 +52,9 @@ pub enum Input {
     /// and serves no requests until they answer. The caller sends this input right after
     /// [`Input::Start`], unless the disk is known to be up to date.
     Verify {
-        /// A random incarnation that the node switches to if the disk turns out to be a backup. If
-        /// the preceding start already began a new incarnation, pass that incarnation.
+        /// A random incarnation (the id of one lifetime of the disk). The node switches to it if
+        /// the disk turns out to be a backup. If the preceding [`Input::Start`] already carried a
+        /// new incarnation, pass the same one here.
         life: Incarnation,
         /// The highest id that an existing client session can have. Ids grow with time.
         latest: ClientId,
@@ -68,7 +69,7 @@ pub enum Input {
     Import {
         /// The object's key.
         key: Key,
-        /// The object, with the versions that it had.
+        /// The object to import. It keeps its original versions.
         object: Object,
     },
     /// The failure detector has not heard from the given node for a while. That node is suspected
@@ -132,15 +133,15 @@ pub enum Timer {
     Straggler(RequestId),
     /// Send the given node the hints that are stored for it.
     Handoff(NodeId),
-    /// Stop suspecting the given node, so that requests try it again (paper §4.8.3). A shell may
-    /// first check whether the node is reachable.
+    /// Stop suspecting the given node, so that requests try it again (paper §4.8.3). The core's
+    /// caller may hold this timer back until that node is reachable.
     Retry(NodeId),
     /// Run anti-entropy with the given node (paper §4.7).
     Exchange(NodeId),
     /// Take the next step in removing tombstones.
     Reap,
-    /// Gossip with the given node (paper §4.8). The shell picks one of the gossip timers that are
-    /// set.
+    /// Gossip with the given node (paper §4.8). The core sets one such timer for each peer. At each
+    /// gossip interval, the core's caller picks one of these timers and fires it.
     Gossip(NodeId),
     /// Process the next batch of background work: cleanup after a layout change, or an index
     /// rebuild.
@@ -212,7 +213,8 @@ pub enum Note {
     Siblings(u16),
     /// Read repair has sent an object to the given replica.
     Repaired(NodeId),
-    /// A put has started this new epoch, so the node's write counter for the key restarts at 1.
+    /// A put has started the node's write counter for the key at 1. The put uses this new epoch
+    /// number, so that its write id is still unique.
     FreshEpoch(Epoch),
     /// The given node did not answer in time.
     Suspects(NodeId),
@@ -241,7 +243,8 @@ pub enum Note {
     Withdrawn(View),
     /// This node has removed its copy of a key that it no longer owns.
     Dropped,
-    /// The given node no longer owns a key, so its hint was reassigned to the key's new owners.
+    /// This node kept a hint for the given node, which no longer owns the hint's key. The hint was
+    /// therefore reassigned to the key's new owners.
     Rehomed(NodeId),
     /// The node has ignored the input.
     Ignored(Ignored),
@@ -284,8 +287,8 @@ pub enum Ignored {
     /// The message carries an object to store, but the disk is full. The sender gets no answer, as
     /// if the message were lost.
     DiskFull,
-    /// The node is still checking whether its disk is an old backup, and serves no requests until
-    /// then.
+    /// The node is still checking whether its disk is an old backup. It serves no requests until
+    /// that check has ended.
     Verifying,
 }
 

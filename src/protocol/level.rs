@@ -85,9 +85,9 @@ impl Quorum {
         if self.is_sloppy() { "sloppy" } else { "strict" }
     }
 
-    /// Combines a request's kind of quorum (strict or sloppy) with its consistency level. If the
-    /// level sets no number of replicas, returns `kind` unchanged, so that nodes of older releases
-    /// can still decode the request.
+    /// Combines a request's kind of quorum (strict or sloppy) with its consistency level. Returns
+    /// `kind` unchanged if the level sets neither `replicas` nor `owners`. Nodes of older releases
+    /// can then still decode the request.
     pub fn of_request(kind: Option<Quorum>, level: Level) -> Option<Quorum> {
         if level.counts().next().is_none() {
             return kind;
@@ -166,9 +166,9 @@ impl Level {
         self.is_local() || self.counts().any(|count| count == Count::EachQuorum)
     }
 
-    /// Whether this consistency level can need fewer than `usual` answers, for a key with `n`
-    /// replicas. A level that counts by zone can need as few as one, because a zone may have a
-    /// single replica.
+    /// Whether a request at this consistency level may succeed with fewer than `usual` answers, for
+    /// a key with `n` replicas. With a per-zone level, one answer may be enough, because a zone may
+    /// have a single replica.
     #[doc(hidden)]
     pub fn can_be_below(self, usual: u8, n: u8) -> bool {
         self.replicas.is_some_and(|count| match count {

@@ -7,8 +7,8 @@ pub const MAX_KEY_BYTES: usize = 1024;
 /// Longest value in bytes. The paper (§2.1) speaks of objects that are usually smaller than 1 MB.
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024;
 
-/// Most siblings of a key. A put that would add one more is refused. Merges are never refused and
-/// never drop siblings: otherwise replicas could not agree.
+/// The maximum number of siblings of a key. A put that would exceed it is refused. Merges are never
+/// refused and never drop siblings, because replicas could otherwise not converge.
 pub const MAX_SIBLINGS: usize = 64;
 
 /// The maximum total size of a key's values, in bytes. A put that would exceed it is refused.
@@ -42,8 +42,8 @@ pub const MAX_PAGE_OBJECTS: usize = 64;
 /// its data (a refill).
 pub const MAX_PAGE_RECORDS: usize = 1024;
 
-/// A page of objects for a peer that is fetching its data (a refill) is full at this many bytes of
-/// values. A single object may be larger.
+/// The size limit for one page of a refill (a node fetching data from other owners). The sender
+/// stops adding objects when their values reach this many bytes. A single object may be larger.
 pub const MAX_PAGE_BYTES: usize = 16 * 1024;
 
 /// The size limit for a batch of hints, and for the answer to one anti-entropy message. The node
@@ -67,9 +67,10 @@ pub const SETTLE_BATCH: usize = 64;
 /// The maximum number of records that a node reads in one step while it rebuilds its indexes.
 pub const SWEEP_BATCH: usize = 64;
 
-/// After a crash, a node deletes its old per-key write counters in the background. To keep counters
-/// written since the crash, it remembers up to this many of their keys. Further keys lose their
-/// counter at each put, which is safe but adds an entry to their version vectors.
+/// After a crash, a background scan deletes the node's old per-key write counters. The scan must
+/// spare the counters written since the crash, so the node remembers up to this many of their keys.
+/// During the scan, any further key may lose its counter at each put. That is safe, but adds an
+/// entry to the key's version vector.
 pub const MAX_RENEWED: usize = 64 * 1024;
 
 /// The maximum number of steps in an operator's plan to change the layout.

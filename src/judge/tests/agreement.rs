@@ -12,7 +12,7 @@ enum Step {
     /// A client calls a new write. The number is a bit set of the writes that the client had read.
     Call(u32),
     Acknowledge(usize),
-    /// Adds a copy of a write, or removes it if there is one.
+    /// Toggles whether the store holds the selected write.
     Copy(usize),
     Reap(usize),
     Begin,
@@ -33,7 +33,8 @@ struct Both {
     small: Ghost,
     long: History,
     held: Puts,
-    /// The acknowledged writes when the last read began.
+    /// The writes that were already acknowledged when the last read began, as each of the two
+    /// history implementations records them.
     begun: (Puts, Begun),
 }
 

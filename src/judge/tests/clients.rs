@@ -153,8 +153,8 @@ impl World {
         }
     }
 
-    /// Answers a read. `luck` selects the store's current state, a state since the call, or an
-    /// older state.
+    /// Answers a read from one state of the store. The random number `luck` selects that state: the
+    /// current one, any state since the read was called, or a possibly stale state.
     fn read(&mut self, client: usize, open: &Open, luck: u8) -> EventKind {
         let last = self.states.len() - 1;
         let state = match luck % 16 {
@@ -186,9 +186,9 @@ impl World {
                 let all = self.history.covered_by(&[returned, &self.deletes].concat());
                 wanted.iter().any(|write| !all.contains(write))
             }
-            // The read returned nothing. That is correct only if, for each wanted write, a delete
-            // may have removed it. Any delete qualifies, unless the wanted write has replaced that
-            // delete.
+            // The read returned nothing. That is correct only if every write in `wanted` may have
+            // been deleted. A write may have been deleted by any delete, except by the older
+            // deletes that the write itself replaced.
             (_, []) => wanted.iter().any(|write| {
                 !self.deletes.iter().any(|it| it == write || !covers(*write).contains(it))
             }),
@@ -315,7 +315,8 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 50, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// These histories are long enough that the checker forgets most writes.
+    /// The history checker drops replaced writes when a key has too many. These histories are long
+    /// enough that it drops most of their writes.
     #[test]
     fn long_histories_of_siblings(steps in steps(200..400)) {
         compare(Store::Siblings, &steps)?;

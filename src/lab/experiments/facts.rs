@@ -7,8 +7,8 @@ use anyhow::Result;
 
 type Facts = Vec<(&'static str, String)>;
 
-/// Returns the named values that the report quotes in its text about one plot, `measurement`.
-/// `earlier` contains the tables of the plots that were measured before.
+/// Returns the numbers that the report quotes beside one figure, each with its name. `measurement`
+/// has that figure's table, and `earlier` has the tables of the preceding figures.
 pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<Facts> {
     let name = measurement.figure.name.as_str();
     if let "simulator-1" | "simulator-2" = name {
@@ -27,7 +27,8 @@ pub(super) fn facts(measurement: &mut Measurement, earlier: &Tables) -> Result<F
         ],
         "simulator-6" => {
             // Returns the smallest number of up-to-date copies that any get found in this table
-            // row. Only the fourth and the last row have published values.
+            // row. Rows 3 and 7 are skipped below, because they hold published values and not our
+            // measurements.
             let fewest = |row: usize| (0..=5).find(|copies| at(row, copies + 2) > 0.0).unwrap_or(0);
             let [two, four] = [0..3, 4..7].map(|rows| rows.map(fewest));
             let below = two.clone().filter(|fewest| *fewest < 2).count()
@@ -78,8 +79,8 @@ fn apart(cells: &[Vec<Cell>], column: usize) -> impl Iterator<Item = f64> {
     cells.iter().filter_map(move |row| Some((row[column].number? - row[column + 1].number?).abs()))
 }
 
-/// Compares Table 4 of the PBS paper with our results. Returns by how many per cent the published
-/// values are lower than ours.
+/// Compares our results with Table 4 of the paper on probabilistically bounded staleness (PBS).
+/// Returns how far the paper's values are below ours, in per cent.
 fn published(cells: &[Vec<Cell>]) -> Facts {
     let below = |column: usize| {
         let both =

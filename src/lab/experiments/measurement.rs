@@ -105,9 +105,10 @@ impl<'a> Measurement<'a> {
             .collect()
     }
 
-    /// Evaluates a cell's expression from `figures.toml`. For example, `mean get .1` is the mean
-    /// latency of gets, with one decimal. If the expression has no argument, it uses the last word
-    /// of the row's first cell, or else the row's index.
+    /// Evaluates a cell's expression from `figures.toml`. For example, `mean get .1` is the
+    /// statistic `mean` with the argument `get` (the latency of gets), shown with one decimal. The
+    /// default argument is the last word of the row's first cell. If the row has no cells, the
+    /// default is the row's index.
     fn answer(&mut self, row: usize, column: usize, question: &str) -> Result<Cell> {
         let texts = self.rows[row].clone();
         let (question, decimals) = match question.split_once(" .") {
@@ -134,8 +135,9 @@ impl<'a> Measurement<'a> {
         self.number(&self.setup(&[], column)?, what, "")
     }
 
-    /// Runs `setup` and returns the statistic named `what`. Depending on the statistic, `of` is the
-    /// name of a latency (such as `get`), the index of a probe, or a number of copies.
+    /// Runs `setup` and returns the statistic named `what`. `of` is the statistic's argument: the
+    /// name of a latency (such as `get`), a number of copies, or an index into `probes_ms` (the
+    /// delays between a put and its get).
     fn number(&mut self, setup: &Setup, what: &str, of: &str) -> Result<f64> {
         let place = of.parse().unwrap_or(0);
         let requests = setup.load.requests.unwrap_or(0) / u64::from(setup.load.clients);
@@ -238,8 +240,8 @@ impl<'a> Measurement<'a> {
                 self.figure.runs
             };
             let seeds = Seeds { seed: 0, runs, shard: Shard::WHOLE };
-            // A quick run normally saves time by using fewer seeds. If the run is scaled below a
-            // tenth, also shorten each simulation.
+            // With few samples, the report saves time mainly by simulating fewer seeds. Below a
+            // tenth of the full number of samples, also shorten each simulation.
             let shorter = |whole: u64| self.lab.scaled(10 * whole).max(200).min(whole);
             let mut sample = setup.clone();
             if setup.load.probes_ms.is_empty() {
@@ -289,7 +291,8 @@ impl<'a> Measurement<'a> {
         Ok(&self.raced[known.unwrap_or(self.raced.len() - 1)].1)
     }
 
-    /// The table, with computed columns and numbers aligned to the right.
+    /// Returns the figure's table for printing. Columns that were computed or contain only numbers
+    /// are aligned to the right.
     pub(super) fn sheet(&self) -> Sheet {
         let is_number = |column: &usize| {
             let mut cells = self.cells.iter().map(|row| &row[*column]);
@@ -349,8 +352,8 @@ fn failures(setup: &Setup, failing: u32, down: u32) -> Vec<Event> {
     const LONGEST_S: u32 = 120;
     let period = 1000.0 / f64::from(failing);
     let split = (0..LONGEST_S * failing).map(|time| {
-        // Pick the nodes in a scrambled order. Each node is picked once in every round of `nodes`
-        // failures.
+        // Pick the failing nodes in a scrambled order. Each group of `nodes` failures hits every
+        // node once, unless `nodes` is a multiple of 5.
         let node = (time * 5 + time / setup.nodes) % setup.nodes;
         Event { split: Some(vec![node]), ..Event::at(f64::from(time) * period, period) }
     });

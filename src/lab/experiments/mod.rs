@@ -81,7 +81,8 @@ pub fn figures(lab: &Lab) -> anyhow::Result<Vec<Drawn>> {
     BOOK.figures.iter().map(|figure| draw(figure, lab, &mut tables)).collect()
 }
 
-/// Table 4 of the PBS paper, with N=3, beside our results.
+/// Returns our results beside those in Table 4 of the paper on probabilistically bounded staleness
+/// (PBS), for N=3.
 pub fn pbs_table(lab: &Lab) -> anyhow::Result<Sheet> {
     let last = BOOK.figures.last().context("the last figure")?;
     Ok(Measurement::new(lab, last)?.sheet())
@@ -129,8 +130,8 @@ fn efficiency(measurement: &mut Measurement) -> anyhow::Result<String> {
     balance::plot::svg(&study, &points)
 }
 
-/// Writes the figures into a folder: the page `seeds.md`, and a file for each plot. `made`
-/// names the command and the commit.
+/// Writes the figures into `folder`: the page `seeds.md`, and an SVG file for each plot. `made` is
+/// a line for the page that says which command and git commit produced it.
 pub fn put_down(figures: &[Drawn], folder: &Path, made: &str) -> anyhow::Result<()> {
     let images = folder.join("seeds");
     std::fs::create_dir_all(&images)

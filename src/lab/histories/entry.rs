@@ -39,7 +39,8 @@ impl Function {
     }
 }
 
-/// A record's field `type`: a call (`Invoke`), or its success, failure or unknown outcome (`Info`).
+/// A record's field `type`. `Invoke` is a client's call. The other variants are the call's outcome:
+/// success (`Ok`), failure (`Fail`) or unknown (`Info`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Type {
     Invoke,

@@ -69,8 +69,8 @@ impl Kind {
     }
 }
 
-/// Checks that a history whose writes replace a value really describes a register. Fails if a read
-/// returns a collection although no client wrote one.
+/// Returns `Store::Register`, after a check that the reads fit a register. Fails if a read returns
+/// a list or a set, but no client ever wrote a list or a set.
 fn register(entries: &[Entry]) -> Result<Store> {
     let is_written = |it: &Entry| it.f == Function::Write && it.value().is_collection();
     let is_read = |it: &&Entry| it.returned().is_some() && it.value().is_collection();

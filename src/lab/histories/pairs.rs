@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Pairs of indices into the entries: a call, and its answer. Unanswered calls have no pair.
 pub(super) type Pairs = Vec<(usize, usize)>;
 
-/// Matches each answer with its request. If only one of the two has a key or the flag `final`,
-/// copies it to the other.
+/// Matches each answer with its request. The field `key` or the flag `final` may be present in only
+/// one record of such a pair. It is then copied to the other record.
 pub(super) fn join(entries: &mut [Entry], caveats: &mut Caveats) -> Result<Pairs> {
     let (mut open, mut pairs) = (BTreeMap::new(), Pairs::new());
     let mut unanswered = Vec::new();

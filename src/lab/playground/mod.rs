@@ -31,7 +31,7 @@ use std::time::{Duration, Instant};
 
 /// Interval between status polls of all nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// The nodes count their stored objects in one of every this many status polls.
+/// Every `COUNT_EVERY`-th status poll also asks the nodes to count their stored objects.
 const COUNT_EVERY: u32 = 5;
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(150);

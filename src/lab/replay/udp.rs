@@ -49,8 +49,9 @@ pub struct Cluster {
     scenario: String,
     /// Whether a crash restores the node's disk from a backup, which was made at its last flush.
     goes_back: bool,
-    /// The subfolder of a node's data folder that a crash rolls back. `STORE` rolls back only the
-    /// database, which the node can detect by itself. `""` rolls back the whole data folder.
+    /// The subfolder of a node's data folder that is restored from a backup after a crash. With
+    /// `STORE`, only the store is restored, and the node can detect this rollback by itself. With
+    /// `""`, the whole data folder is restored.
     backed_up: &'static str,
     sabotage: Option<(NodeId, Sabotage)>,
     /// The socket that all clients share.
@@ -259,9 +260,9 @@ impl stage::Cluster for Cluster {
 /// The folder of the database in a data folder.
 const STORE: &str = "store";
 
-/// Adds to `disk` the Merkle trees that the node will rebuild at its restart. The disk's digest can
-/// then be compared with that of `left`, the model's disk after the crash. The trees get the same
-/// keys as those on `left`.
+/// Adds Merkle trees to the disk of a crashed node, so that the disk's digest can be compared with
+/// the model's. A real node rebuilds these trees at its restart. `left` is the model's disk
+/// after the crash, and its trees determine which keys are indexed.
 fn with_trees(disk: RealDisk, left: &Disk) -> WithTrees<RealDisk> {
     let identity = disk.get(&RecordKey::Identity);
     let mut disk = WithTrees::new(disk);

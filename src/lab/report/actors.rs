@@ -53,9 +53,10 @@ fn verdicts(actors: &Report, cluster: &Report) -> String {
     }
 }
 
-/// Returns the properties that this project's engine decided because Stateright cannot. These are
-/// the properties about what can happen after a state, such as liveness. `converges` is left out if
-/// a finite run refutes it, because Stateright can find such a run.
+/// Returns the properties that Stateright cannot check, and that this project's own search engine
+/// has therefore checked. These properties depend on the future of a run, as liveness does. The
+/// property `converges` is left out if it has a finite counterexample, because Stateright can find
+/// that.
 fn by_our_engine(actors: &Report) -> impl Iterator<Item = Property> {
     let ends = |one: &Judgement| {
         let trace = actors.finding(one.property.name()).and_then(|finding| finding.trace);

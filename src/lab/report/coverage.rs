@@ -54,9 +54,9 @@ pub fn text(reports: &[Checked]) -> String {
     text
 }
 
-/// Sums the action coverage of all scenarios. Returns the table and some sentences. The sentences
-/// list the protocol events (mechanisms) that were reached, and all actions that never occurred,
-/// including those that no scenario allows.
+/// Sums over all scenarios how often each kind of action occurred. Returns that table and three
+/// sentences. The first lists the actions that never occurred, even if no scenario allows them. The
+/// other two list the protocol events (mechanisms) that were reached, and those that were not.
 fn total(reports: &[Checked]) -> (Sheet, Vec<String>) {
     let all = whole(reports);
     let idle = Kind::ALL.iter().copied().filter(|&kind| all.of(kind as u8).steps == 0);

@@ -22,14 +22,15 @@ pub struct Record {
     property: String,
     /// The protocol decisions and settings that are changed to re-create the bug.
     changes: Vec<(String, String)>,
-    /// The maximum length that the museum allows for this bug's counterexample. The length counts
-    /// client operations, faults and anti-entropy exchanges. `None` for a bug that is shown by
-    /// trying all small inputs of one rule.
+    /// The maximum length that the museum (the catalogue of known bugs) allows for this bug's
+    /// counterexample. The length counts client operations, faults and anti-entropy exchanges.
+    /// `None` if the bug is demonstrated without a run of the cluster, by testing one rule on all
+    /// small inputs.
     within: Option<usize>,
     length: Option<usize>,
     counterexample: Option<TraceFile>,
-    /// The first input for which the buggy rule gives a wrong result. Set only for bugs that are
-    /// shown by trying all small inputs of one rule.
+    /// The first input for which a buggy rule, such as a placement rule, gives a wrong result. Set
+    /// only if the bug is demonstrated by testing that rule on all small inputs.
     pub case: Option<String>,
     broken_states: u64,
     safe: String,
@@ -69,8 +70,8 @@ impl Record {
         replay_on_core(self.counterexample.as_ref()?).ok()
     }
 
-    /// Checks a museum bug that concerns a single rule. Tries both the buggy rule and the correct
-    /// rule on all small inputs, and returns the result.
+    /// Checks a known bug that lies in a single rule, such as a placement rule. Tests both the
+    /// buggy and the correct version of the rule on all small inputs, and returns the result.
     pub fn of_cases(exhibit: &Enumerated) -> anyhow::Result<Record> {
         let started = Instant::now();
         let tried = try_cases(exhibit).with_context(|| {

@@ -20,8 +20,8 @@ impl Named {
     pub fn argument(&self) -> Option<String> {
         let file = self.file.as_ref()?;
         Some(match file.starts_with(FOLDER) {
-            // The scenario has the same name as its folder (topic). That name alone would select
-            // the whole folder.
+            // If the scenario has the same name as its folder, write `folder/name`. The name alone
+            // would select all scenarios in the folder.
             true if self.folder() == Some(&self.name) => format!("{0}/{0}", self.name),
             true => self.name.clone(),
             false => file.display().to_string(),

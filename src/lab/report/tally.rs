@@ -9,7 +9,8 @@ use std::time::Duration;
 /// The number of verdicts of each kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// The number of properties that hold. Those that were expected to be refuted are not counted.
+    /// The number of properties that hold. A property that holds although its scenario expects a
+    /// counterexample is counted in `different` instead.
     pub holding: usize,
     /// The number of properties that are refuted, as their scenario expects.
     pub on_purpose: usize,

@@ -1,4 +1,5 @@
-//! The table of theorems, as `dynamo theorems` prints it.
+//! Formats the table that `dynamo theorems` prints: which properties each cluster configuration
+//! guarantees, and which faults break them.
 
 use super::{Sheet, kept};
 use dynamo_models::scenario::{Fault, Property, Switch};
@@ -10,7 +11,8 @@ impl kept::Finding for Row {
     }
 }
 
-/// Builds the table of theorems, with one row for each configuration.
+/// Builds the table of `dynamo theorems`, with one row for each cluster configuration and one
+/// column for each property.
 pub fn sheet(rows: &[Row], faults: u8) -> Sheet {
     let columns = PROPERTIES.iter().map(|property| property.name());
     let head = ["configuration"].into_iter().chain(columns).chain(["states", "seconds"]);

@@ -22,7 +22,7 @@ const KEYS: u64 = 6;
 /// The number of writes between two snapshots of the disks.
 const WRITES: usize = 15;
 
-/// The number of trials that reuse the same snapshots.
+/// How many trials start from the same snapshots of the nodes' disks.
 const TRIALS_A_HISTORY: u64 = 100;
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -158,9 +158,9 @@ impl History {
                 if path.extension().is_some_and(|extension| extension == "log") {
                     *bytes = tear(synced, bytes, dice);
                 } else if path == Path::new(PROMISED) {
-                    // The commit watermark (the last acknowledged commit) is written after the
-                    // commit, and synced even later. After a power cut, its file therefore has an
-                    // older content.
+                    // Put back an older content of the commit watermark's file, as a power cut
+                    // would. The watermark (the last acknowledged commit) is written only after the
+                    // commit, and synced even later.
                     *bytes = if dice.random() { synced } else { self.now[node][path].as_slice() }
                         .to_vec();
                 }

@@ -145,7 +145,8 @@ impl Run<'_> {
     fn load_and_fail(&mut self) -> Result<Vec<ClientLog>> {
         let (addresses, start) = (self.nodes.addresses(), Instant::now());
         let (options, stop, end) = (self.options, self.stop, self.faults_until);
-        // Set to true to stop the clients early if injecting a node failure fails.
+        // This flag stops the clients early. It is set if an error occurs while an outage is being
+        // injected.
         let over = AtomicBool::new(false);
         thread::scope(|scope| {
             let spawn = |name| {
@@ -211,7 +212,8 @@ impl Run<'_> {
             _ => {}
         }
         (self.tell)(&format!("{name} is {done} after {at:.1?}"));
-        // Resume the node even after an interruption, so that the final results cover all nodes.
+        // Bring the node back even if the run was stopped early, so that the final results cover
+        // all nodes.
         self.sleep_until(start + outage.back);
         match outage.kind {
             Kind::Pause => self.nodes.pause(node, false)?,

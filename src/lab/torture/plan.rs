@@ -40,7 +40,7 @@ pub struct Options {
     pub cluster: Settings,
     /// The faults that the nodes inject into their own traffic.
     pub faults: FaultConfig,
-    /// Records all requests of the clients, if given.
+    /// An optional recorder for all requests of the clients.
     pub recorder: Option<Recorder>,
 }
 
@@ -127,7 +127,8 @@ impl Options {
     }
 
     fn dice(&self, stream: u64) -> StdRng {
-        // Multiply `stream` by a large odd constant, so that nearby seeds do not share streams.
+        // Each `stream` number gets its own random sequence. Multiply it by a large odd constant,
+        // or else seed 1 with stream 2 would give the same sequence as seed 2 with stream 1.
         StdRng::seed_from_u64(self.seed.wrapping_add(stream.wrapping_mul(0xd1b5_4a32_d192_ed03)))
     }
 }
@@ -187,12 +188,12 @@ pub struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
     Get,
-    /// Replaces the versions that the client last read. If it has not read the key, it does so
-    /// first.
+    /// A put that replaces the versions that the client last read. A client that has not read the
+    /// key yet sends a get first.
     Put,
     BlindPut,
-    /// Deletes the versions that the client last read. If it has not read the key, it does so
-    /// first.
+    /// A delete of the versions that the client last read. A client that has not read the key yet
+    /// sends a get first.
     Delete,
 }
 

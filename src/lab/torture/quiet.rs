@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// How long a node may take to read all its objects.
+/// The timeout of one status request. To answer it, the node reads all its objects.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The conditions that show that a cluster has not converged yet.

@@ -133,9 +133,9 @@ pub struct Disk {
     /// Whether anything except rollback counters was written since the last commit.
     has_news: bool,
     failure: RefCell<Option<DiskError>>,
-    /// Whether the store lacks a commit that the node acknowledged, because it is a restored copy
-    /// or was damaged. After the next durable commit, a restart no longer reports this, because
-    /// that commit begins a new generation of the log.
+    /// Whether the store lacks a commit that the node has acknowledged. This happens if the store
+    /// was restored from a backup or was damaged. The next durable commit begins a new generation
+    /// of the log, so the flag is false at a restart after that commit.
     pub(super) is_older: bool,
     watermark_file: WatermarkFile,
     room: Room,

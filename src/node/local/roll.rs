@@ -7,21 +7,23 @@ use anyhow::Result;
 use dynamo_protocol::membership::Membership;
 use std::net::SocketAddr;
 
-/// The result of comparing a local cluster's started nodes with the members of the newest layout.
+/// Says which of the node processes that a local cluster has started are members of the newest
+/// layout, and which other members do not answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roll {
     /// The started nodes that are members. A node that does not answer is assumed to be a member.
     pub members: Vec<SocketAddr>,
     /// The started nodes that were removed from the cluster.
     pub removed: Vec<SocketAddr>,
-    /// The name and address of each member that does not answer and that this cluster did not
-    /// start.
+    /// The name and address of each member that does not answer a ping. Nodes that this
+    /// `LocalCluster` has started are not listed.
     pub absent: Vec<(String, String)>,
 }
 
 impl LocalCluster {
-    /// Compares the started nodes with the members of the newest layout that any of them knows. If
-    /// none of them is a member, all are reported as members.
+    /// Asks the started nodes for their layouts, and checks which of these nodes are members of the
+    /// newest layout. If that layout contains no started node, all started nodes are reported as
+    /// members.
     pub fn roll(&self) -> Result<Roll> {
         let (mut roll, mut known) = (Roll::default(), Vec::new());
         for &address in &self.addresses {

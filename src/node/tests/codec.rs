@@ -400,8 +400,8 @@ fn false_lengths_do_not_allocate_memory() {
         let said = String::from_utf8_lossy(&output.stdout);
         return assert!(output.status.success() && said.contains(" 1 passed"), "{said}");
     }
-    // Frame::Request, client, sequence number, then a key that claims to have 2^62 bytes but has
-    // three.
+    // These bytes encode a `Frame::Request`: its tag, the client, the sequence number and the key.
+    // The key's length field claims 2^62 bytes, but only three bytes follow.
     let lie = [0, 1, 1, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x3f, 1, 2, 3];
     let started = peak_memory();
     for _ in 0..10_000 {

@@ -184,8 +184,8 @@ fn a_repeated_question_for_a_page_waits_once() {
     let folder = tempfile::tempdir().unwrap();
     let shell = &mut started(folder.path());
     let (view, at) = (shell.node().view(), |ms| Now { at: Duration::from_millis(ms), clock_us: 0 });
-    // Run slow puts, so that admission control makes the node pause between pages of background
-    // work.
+    // Run slow puts, so that the node limits its background work. It then pauses between the pages
+    // of objects that it sends to a peer.
     for client in 0..20 {
         put(shell, client);
         shell.handle_next();

@@ -94,9 +94,9 @@ impl Study {
         Ok(sums.map(|sum| sum / f64::from(self.rings)))
     }
 
-    /// Returns the three strategies, configured so that their metadata has the same size. The
-    /// metadata of strategy 3 is its table of partition owners. It therefore gets one partition for
-    /// each token that the other strategies have in total.
+    /// Returns the three partitioning strategies, configured so that their metadata has the same
+    /// size. Strategies 1 and 2 store `tokens` tokens for each member. Strategy 3 stores one owner
+    /// for each partition, so it gets members times `tokens` partitions.
     fn strategies(&self, tokens: u32) -> [Strategy; 3] {
         [
             Strategy::RandomTokens { tokens },

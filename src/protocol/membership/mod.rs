@@ -51,7 +51,8 @@ use serde::{Deserialize, Deserializer, Serialize};
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LayoutHash(pub [u8; 16]);
 
-/// The stage of a layout change. A withdrawal skips `Reading`, and moves no data in `Moving`.
+/// The stage of a layout change. A withdrawal (a change that cancels another) goes through
+/// `Proposed` and `Moving` only, and moves no data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Stage {
     /// No data has moved yet, and a competing proposal may still replace this change.
@@ -177,7 +178,7 @@ impl Membership {
         // Do not hash addresses: they change, and a node that joins later knows only the new ones.
         let members = layout.members().iter();
         let members: Vec<_> = members.map(|m| (m.id, &m.name, m.weight, &m.zone)).collect();
-        // Hash the owners too: they depend on the order in which the members were listed.
+        // Hash the partitions' owners too, because they depend on the order of the members.
         let owners = (layout.n(), layout.strategy(), layout.owners());
         let cluster = LayoutHash::of(&(members, owners, settings));
         let absent = BTreeSet::new();
@@ -274,15 +275,15 @@ impl Membership {
         change.map(Change::down).unwrap_or_default()
     }
 
-    /// Returns this membership with its change advanced by one stage. If that ends the change, the
-    /// members declared down are recorded as absent.
+    /// Returns this membership with its layout change advanced by one stage. If the change ends,
+    /// the members that are declared down are remembered for [`Membership::is_absent`].
     #[must_use]
     pub fn advance(&self) -> Membership {
         self.advance_without(&self.down())
     }
 
-    /// Returns this membership with its change advanced by one stage. If that ends the change, the
-    /// members in `down` are recorded as absent.
+    /// Like [`Membership::advance`], but the caller says which members are `down`. If the layout
+    /// change ends, these members are remembered for [`Membership::is_absent`].
     #[must_use]
     pub fn advance_without(&self, down: &BTreeSet<NodeId>) -> Membership {
         let Some(change) = &self.known.change else { return self.clone() };

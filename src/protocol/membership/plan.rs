@@ -81,8 +81,8 @@ pub enum CommandError {
     /// The layout change in progress does not wait for this node.
     #[error("the change under way does not wait for {0}")]
     NotAwaited(NodeId),
-    /// A joining node cannot be declared down until data has begun to move. If the change skipped
-    /// the node earlier, the node could join with outdated copies.
+    /// A joining node cannot be declared down until data has begun to move. If the layout change
+    /// stopped waiting for that node any earlier, the node could join with outdated copies.
     #[error("{0} is only to join, and no data moves yet; withdraw the change instead")]
     Newcomer(NodeId),
     /// This node was not declared down.
@@ -116,8 +116,8 @@ pub enum CommandError {
     /// The plan is empty.
     #[error("nothing is staged")]
     NothingStaged,
-    /// The operator reviewed a different result: the plan or the current layout has changed since
-    /// then.
+    /// The plan or the current layout has changed since the operator reviewed the plan, so the plan
+    /// now produces a different layout.
     #[error("the plan is not the one that was looked at; look at it again")]
     OtherPlan,
     /// The node that got the command is not a member of the cluster.

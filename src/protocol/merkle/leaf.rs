@@ -62,7 +62,8 @@ impl Leaf {
         self.replace(COUNT_AT..first, Some(count));
     }
 
-    /// Replaces the bytes at `old` by the encoding of `new`, or by nothing.
+    /// Replaces the byte range `old` with the encoding of `new`. If `new` is `None`, removes the
+    /// range.
     fn replace(&mut self, old: Range<usize>, new: Option<impl Serialize>) {
         let end = self.0.len();
         new.into_iter().for_each(|new| encoding::append(&new, &mut self.0));

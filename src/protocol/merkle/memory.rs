@@ -58,7 +58,8 @@ impl Trees {
         self.0.get(&range).map_or(Hash::EMPTY, |tree| tree.summary().hash)
     }
 
-    /// Returns the first tree node after `path` in `range`. Nodes are ordered by range, then path.
+    /// Returns the tree node that follows the position (`range`, `path`). Tree nodes are ordered by
+    /// range and then by path, so the result may be the root of a later range's tree.
     pub fn next(&self, range: RangeId, path: &Path) -> Option<(RangeId, Path, TreeNode)> {
         let here = self.0.get(&range).and_then(|tree| tree.next(Path::ROOT, path));
         let found = here.map(|(path, tree)| (range, path, tree));

@@ -52,8 +52,8 @@ pub struct Hash(pub [u8; 16]);
 pub(crate) enum Subject<'a> {
     Object(&'a Key, &'a Object),
     Node(&'a TreeNode),
-    /// Used only for museum bug G1, in which the hash also depends on the copy before the merge.
-    /// Equal copies can then have different hashes.
+    /// Museum bug G1: hashes the key, the previous copy and the new copy. Two replicas with equal
+    /// copies can then have different hashes. Correct code never uses this variant.
     Arrival(&'a Key, Option<&'a Object>, &'a Object),
     /// Museum bug G5: hashes only the version stamps, and not the values.
     Clocks(&'a Key, crate::versions::Context),
@@ -86,8 +86,8 @@ impl Hash {
 pub enum TreeNode {
     /// A subtree of few keys: the keys with the hashes of their objects.
     Leaf(BTreeMap<Key, Hash>),
-    /// A subtree of many keys: its children by the next nibble of their paths. Empty children are
-    /// left out.
+    /// A subtree of many keys. Maps the next nibble (4 bits) of a path to the child for that
+    /// nibble. Empty children are left out.
     Branch(BTreeMap<u8, Child>),
 }
 

@@ -71,7 +71,8 @@ pub fn roots<S: Store + ?Sized>(store: &S) -> impl Iterator<Item = (RangeId, Has
     trees.map(|(range, node)| (range, node.hash()))
 }
 
-/// Returns the keys of the first leaf after the path `after`, and the path of the last key.
+/// Returns the next leaf's keys whose paths sort after `after`. Also returns the greatest of these
+/// keys' paths.
 ///
 /// To iterate over a tree, start with [`Path::ROOT`] and pass each returned path to the next call.
 /// The tree may change between calls. Every key that stays in the tree is returned exactly once.
@@ -102,8 +103,8 @@ fn page(items: BTreeMap<Key, Hash>) -> Option<(Path, BTreeMap<Key, Hash>)> {
 
 impl<S: Store + ?Sized> Editor<'_, S> {
     /// Applies `change` to the subtree at `path`. Returns the subtree's new root, or `None` if
-    /// nothing changes. The records below the root are written, but the root is not, because the
-    /// caller may still merge it into a leaf.
+    /// nothing changes. Writes the records below that root to the store. Does not write the root
+    /// itself, because the caller may still collapse the subtree and its siblings into one leaf.
     fn changed(&mut self, path: Path, change: &Change<'_>) -> Option<TreeNode> {
         let mut children = match read(self.store, self.range, path).unwrap_or(TreeNode::EMPTY) {
             TreeNode::Leaf(mut items) => {

@@ -222,15 +222,15 @@ pub enum AnyLayout {
     },
     /// The sender's whole membership: its current layout and any change in progress.
     News(Arc<Membership>),
-    /// Asks a neighbour for the sender's rollback counter ("mark"). A node sends this after each
-    /// start. If the neighbour reports a higher counter than the node's disk has, the disk is an
-    /// old backup.
+    /// Asks a neighbour which rollback counter ("mark") it has stored for the asking node. A node
+    /// asks after each start. If the neighbour's value is higher than the one on the asking node's
+    /// disk, that disk is an old backup.
     AskMark {
-        /// A random incarnation that identifies this check. The answer repeats it.
+        /// A random value that identifies this check for a rolled-back disk. The answer repeats it.
         life: Incarnation,
     },
-    /// Answers an `AskMark` with the receiver's rollback counter, as the sender has stored it. The
-    /// counter is 0 if none is stored.
+    /// Answers an `AskMark` with the rollback counter that the answering node has stored for the
+    /// asking node. The counter is 0 if none is stored.
     KnownMark {
         /// The incarnation from the `AskMark` that this message answers.
         life: Incarnation,
@@ -252,7 +252,7 @@ pub enum AnyLayout {
 pub struct RefillId {
     /// The incarnation of the refilling node.
     pub life: Incarnation,
-    /// The number of disk losses on other nodes that the fetching node has learned of so far.
+    /// How many disk losses of other nodes the fetching node knows about so far.
     pub losses: u32,
 }
 
@@ -291,7 +291,8 @@ struct Subject<'a> {
     /// Whether the message is an answer to an earlier message. An answer has no effect if its
     /// request has already finished.
     is_answer: bool,
-    /// The message's own key, followed by the `after` and `next` keys of a refill message.
+    /// Up to three keys: the key that the message is about, and the fields `after` and `next` of a
+    /// `RefillAsk` or a `RefillPage`.
     keys: [Option<&'a Key>; 3],
     object: Option<&'a Object>,
     objects: &'a [(Key, Object)],
@@ -348,8 +349,8 @@ impl AnyLayout {
     fn subject(&self) -> Subject<'_> {
         let nothing = Subject::default();
         match self {
-            // Omit the key, so that a put with an overlong key is not silently dropped. `requests/`
-            // checks the length itself and sends a refusal.
+            // Omit the key, because the node silently drops a message with an overlong key in its
+            // `Subject`. The code in `requests/` checks the length itself and sends a refusal.
             AnyLayout::Forward(request) => Subject::of_request(request.id),
             AnyLayout::Forwarded { id, .. }
             | AnyLayout::Replicated { id }

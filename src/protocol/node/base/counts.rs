@@ -21,8 +21,9 @@ impl Base {
     /// does not own `key`: it then answers as a fallback, from its hints.
     pub(crate) fn copy_counts(&self, key: &Key) -> bool {
         let Some(refill) = self.refill() else { return true };
-        // Suppose that a layout change alters N, R or W. Gets that still read the old layout also
-        // use the old R, so an old owner's copy still counts for these gets.
+        // A layout change that alters N, R or W makes the old owners fetch their keys again. Their
+        // copies still count for gets that read from the old layout, because these gets also use
+        // the old R.
         let is_of_old_layout = || {
             let list = self.rings.current.preference_list(key);
             !self.rings.reads_next && list.contains_primary(self.id)

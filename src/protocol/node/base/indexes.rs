@@ -163,8 +163,8 @@ impl Base {
         false
     }
 
-    /// Does the index rebuild's work for the first record at or after `at`. Returns where to
-    /// continue, or `None` at the end.
+    /// Performs one step of the index rebuild, on the first record at or after `at`. Returns where
+    /// to continue, or `None` when the rebuild is finished.
     fn sweep_one(&mut self, at: &RecordKey, renewed: &BTreeSet<Key>) -> Option<RecordKey> {
         let found = first_from(&self.store, at.clone());
         match (at, found) {
@@ -197,8 +197,9 @@ impl Base {
         if !is_left || sweep.renewed.contains(key) {
             return;
         }
-        // Remember the key, so that its new counter is kept. If the set is full, every put to the
-        // key removes the counter again, until the background scan has passed the key.
+        // Add the key to `renewed`, so that the background scan keeps the key's new counter. If
+        // `renewed` is full, every put to the key removes the counter again, until the scan has
+        // passed the key.
         if sweep.renewed.len() < limits::MAX_RENEWED {
             sweep.renewed.insert(key.clone());
         }

@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 /// and the new layout, but a read needs a quorum in only one.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// The request needs a quorum in one layout: the one that gets currently read from.
+    /// The request needs a quorum in only one layout: the layout that is currently used for reads.
     Read,
     /// The request needs a quorum in every layout in use. While data moves, there are two.
     Write,

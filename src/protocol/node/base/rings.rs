@@ -85,9 +85,10 @@ impl Rings {
         if self.reads_next { self.target() } else { &self.current }
     }
 
-    /// Whether a get may count a replica's answer that was sent under the layouts `view`. Any view
-    /// is accepted if N, R and W have never changed. Otherwise `view` must equal this node's view,
-    /// because an answer from another view may be too old for the current R.
+    /// Whether a replica's answer counts towards a read quorum. `view` identifies the layouts that
+    /// the replica used when it answered. Any view is accepted if N, R and W have never changed.
+    /// Otherwise `view` must equal this node's view, because an answer from another view may be too
+    /// old for the current R.
     pub(crate) fn counts_copies_of(&self, view: View) -> bool {
         view == self.view || self.target().replication.is_none()
     }
@@ -128,8 +129,8 @@ impl Rings {
         self.live().any(|ring| ring.contains(node))
     }
 
-    /// Whether the layout is the same as in `before`, but has a higher version. This happens when a
-    /// proposed layout change is withdrawn.
+    /// Whether `self` has the same current layout as `before`, but a higher membership version.
+    /// This happens when a proposed layout change is withdrawn.
     pub(crate) fn is_of_the_layout_of(&self, before: &Rings) -> bool {
         let (Some(mine), Some(other)) = (&self.membership, &before.membership) else {
             return false;

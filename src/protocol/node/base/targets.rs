@@ -60,8 +60,9 @@ impl Base {
         put_quorums(self.policy(), owners.collect(), &self.suspects)
     }
 
-    /// Returns the key's owners in the old and in the new layout while data moves. Otherwise
-    /// returns an empty list, which means that all answers count towards a single quorum.
+    /// While a layout change moves data, returns two sets: the key's old owners and its new owners.
+    /// At other times returns an empty list, which means that all answers count towards a single
+    /// quorum.
     pub(crate) fn several_quorums(&self, key: &Key) -> Vec<BTreeSet<NodeId>> {
         if self.rings.live().count() > 1 { self.quorums(key) } else { Vec::new() }
     }
@@ -140,9 +141,9 @@ impl Base {
         }
     }
 
-    /// Marks `node` as suspected, because the failure detector has reported it. Unlike a request
-    /// timeout, this also applies in a cluster without fallbacks, so that an operator can see which
-    /// nodes are unreachable.
+    /// Marks `node` as suspected, because the failure detector has reported it. The mark is set
+    /// even in a cluster without fallbacks, so that an operator can see which nodes are
+    /// unreachable. A request timeout sets no mark in such a cluster.
     pub(crate) fn detected(&mut self, node: NodeId) {
         if node == self.id || !self.rings.contains(node) || !self.suspects.insert(node) {
             return self.ignore(Ignored::Stale);

@@ -118,8 +118,9 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
     None
 }
 
-/// Removes the operator's stored plan once the cluster has irrevocably chosen its layout. If the
-/// cluster chose a competing plan, this plan is kept for the operator to review.
+/// Removes the operator's stored plan once the cluster has irrevocably chosen the layout that this
+/// plan produces. If a competing plan won instead, the stored plan is kept for the operator to
+/// review.
 pub(crate) fn forget_decided_plan(base: &mut Base) {
     let staged = staged(base);
     let Some(membership) = base.membership().filter(|_| !staged.is_empty()) else { return };

@@ -48,9 +48,10 @@ impl Change {
         true
     }
 
-    /// Finishes the cleanup of the previous layout change immediately. This is needed on a node
-    /// that was declared down, because the next change does not wait for its cleanup. If that
-    /// change gives an old key back to the node, the outdated copy must already be gone.
+    /// Finishes the cleanup of the previous layout change now, instead of in the background. A node
+    /// that was declared down needs this, because the next change does not wait for that node's
+    /// cleanup. The next change may give the node back a key that it once owned. The node's
+    /// outdated copy of that key must be gone by then.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
         while let Some(first) = self.settling.take() {
             for key in self.settle_batch(base, &first, &is_being_put) {
