@@ -22,8 +22,8 @@ named! {
     /// A part of a scenario that can be left out, other than a client, a step or a fault. Leaving
     /// out `node` removes one node each time.
     pub enum Feature: "part" {
-        /// The freedom of a step to contact any node. Without it, each such step of client `c`
-        /// contacts node `c` modulo N.
+        /// The choice of any node for requests that name none. If it is left out, client `c` sends
+        /// such requests to node `c` modulo N.
         AnyContact = "any-contact",
         /// The cluster's last node.
         Node = "node",
@@ -37,7 +37,7 @@ named! {
         Reap = "reap",
         /// Buffered writes. If they are left out, all writes are durable.
         Buffered = "buffered",
-        /// The property `linearizable`, whose states carry the whole history.
+        /// The check of `linearizable`, which stores the whole history in every state.
         Linearizable = "linearizable",
     }
 }

@@ -53,7 +53,8 @@ impl Placement {
         Ok(Placement { weights: weights(cluster, nodes)?, zones: zones(cluster, nodes)? })
     }
 
-    /// The lines of `[cluster]` that differ from the default.
+    /// Returns the `weights` and `zones` lines of `[cluster]`, each with its comment. Omits a line
+    /// if its list is empty.
     pub(super) fn lines(&self) -> Vec<(String, &'static str)> {
         let mut lines = Vec::new();
         if !self.weights.is_empty() {

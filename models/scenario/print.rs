@@ -9,14 +9,14 @@ use std::fmt::Write;
 struct Line {
     text: String,
     comment: String,
-    /// Whether the content hash omits this line. It does so for a setting that older files lacked,
-    /// if the setting has the value that those files assume.
+    /// Whether the content hash omits this line. A line is omitted if older files did not have the
+    /// setting, and its value is the one that those files assume.
     implied: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
-    /// Comments, aligned within each block.
+    /// Prints each line with its comment. The comments of a block are aligned.
     Commented,
     Bare,
     /// The text from which the content hash is computed. It omits comments, and each line whose

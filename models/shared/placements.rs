@@ -90,8 +90,8 @@ pub(crate) fn stem(key: &str) -> &str {
     key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)
 }
 
-/// Whether the property assumes `f` failures. In a cluster with zones, each failure is a whole
-/// zone.
+/// Whether the property must hold despite `f` failures. In a cluster with zones, `f` counts whole
+/// zones instead of nodes.
 fn counts_zones(property: Property) -> bool {
     matches!(property, Property::DurableF | Property::AvailableWrites | Property::AvailableReads)
 }

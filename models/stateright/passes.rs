@@ -47,8 +47,9 @@ pub(crate) fn on_actors(
     }
 }
 
-/// Searches the actors breadth-first for a violation of each user-defined property, and for each
-/// goal. Returns the run found for each, and whether the search was complete and sound.
+/// Searches the actor model breadth-first for each user-defined property in `own`. Returns, for
+/// each, the counterexample that was found, or the example if the property is a goal. Also returns
+/// whether the search was complete and sound.
 pub(crate) fn own_on_actors(
     cluster: &ClusterModel,
     own: &[UserProperty],

@@ -158,8 +158,9 @@ fn parsed(text: &str) -> Scenario {
     Scenario::parse(&format!("format = 1\ntitle = 't'\n{text}"), "test.toml").unwrap()
 }
 
-/// The protocol variant in this test sends its copies to n0 when it restarts. The copies must
-/// arrive, because they replace a message that was lost in the crash.
+/// A message that a protocol variant sends while its node restarts must not be dropped by the
+/// model. In this test, a restarting node sends its copy to n0, to make up for a message that was
+/// lost in the crash.
 #[test]
 fn a_message_that_a_variant_sends_at_its_start_arrives() {
     let scenario = parsed(

@@ -1,4 +1,5 @@
-//! Tests create-if-absent and shopping carts, beyond the verdicts of `scenarios/questions/`.
+//! Tests two applications of the store: create-if-absent and shopping carts. The tests cover what
+//! the expected verdicts in `scenarios/questions/` do not.
 
 use dynamo_models::check::{Check, Encoding, Status};
 use dynamo_models::scenario::{Property, Scenario, Step};

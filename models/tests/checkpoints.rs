@@ -82,9 +82,9 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
             let whole = explore(&model, &asked, Limits::default(), &mut |_| true);
             let folder = TempDir::new().expect("a folder");
             let checkpoint = Checkpoint::new(folder.path(), name);
-            // Allow each attempt more progress reports than the previous one. Loading a checkpoint
-            // already causes about one report for each breadth-first layer, and the layers become
-            // more.
+            // Each attempt is interrupted after `looks` progress reports, and `looks` must grow.
+            // Loading a checkpoint alone causes about one report for each breadth-first layer, and
+            // later checkpoints have more layers.
             let (mut looks, mut before) = (3, 0);
             let found = loop {
                 let found = a_while(&model, &checkpoint, looks, 1 + looks as usize % 3, before);
@@ -243,8 +243,9 @@ fn it_is_kept_on_the_way() {
 /// [`LOST`] and [`WRONG`] violate a property. Checking the state [`LONG`] needs a long search of
 /// its future.
 struct Tree {
-    /// The states for which the search of their future (look-ahead) is slow. Such a search visits
-    /// `long` states, unless its result is cached. For any other state, it visits ten.
+    /// The states whose check needs a slow look-ahead, that is, a search of the states that can
+    /// follow. A slow look-ahead visits `long` states, unless its result is cached. The look-ahead
+    /// of any other state visits ten states.
     slow: RangeInclusive<u32>,
     long: usize,
 }

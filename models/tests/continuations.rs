@@ -215,8 +215,8 @@ fn what_was_given_up_is_not_known() {
         let mut known = Known::default();
         known.keep_to(limits, Instant::now());
         let unanswered = model.unanswered(&state, &[Property::AvailableReads], &mut known);
-        // If the search gave up, it must report no failure and cache nothing. The cache can stay
-        // empty because f = 0 needs just one search, the one with all nodes up.
+        // If the search gave up, it must report no failure and cache nothing. With f = 0, only one
+        // search runs, with all nodes up. So no other search can have filled the cache.
         assert!(known.gave_up().is_none() || unanswered.is_empty() && known.is_empty());
         given_up += usize::from(known.gave_up().is_some());
     }

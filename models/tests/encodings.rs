@@ -97,8 +97,8 @@ fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
     Scenario::parse(&text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
-/// The test scenarios, each as (name, cluster settings, the clients' requests, another W). With the
-/// other W, the scenario must reach different states.
+/// The test scenarios. Each has a name, cluster settings, the clients' requests, and a second value
+/// of W. Changing W to that value must change the reachable states.
 const WORLDS: &[(&str, &str, &[&str], &str)] = &[
     (
         "strict quorums",

@@ -10,7 +10,7 @@ use dynamo_models::world::{Action, ClusterModel, Kind};
 use std::num::NonZero;
 use std::time::Duration;
 
-/// Scenarios with more states are skipped.
+/// The state limit of these tests. They skip scenarios with more states.
 const SMALL: u64 = 3_000;
 
 /// Explores all states of a model; `None` if there are more than [`SMALL`].

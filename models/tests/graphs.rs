@@ -115,8 +115,9 @@ proptest! {
     }
 }
 
-/// Parses a graph with one text for each state: the targets of its steps, `!` before a step that is
-/// a fault, and `*` for agreement.
+/// Parses a graph from one text for each state. The text lists the states that its steps lead to.
+/// `!` before a number marks that step as a fault, and `*` says that the replicas agree in this
+/// state.
 fn graph(states: &[&str]) -> Graph {
     let step = |word: &str| {
         let fault = word.starts_with('!');

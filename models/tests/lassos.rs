@@ -218,8 +218,8 @@ fn the_final_read_counts_only_without_anti_entropy() {
     assert!(!fairness("commit-crash-send").contains("the final read"));
 }
 
-/// An audit restores a node from a checkpoint in its journal. The restored node must remember which
-/// tombstones the real node had removed, and must refuse them too.
+/// An audit rebuilds a node from a checkpoint in the node's journal. The rebuilt node must remember
+/// which tombstones the real node had removed, so that it refuses them as the real node does.
 #[test]
 fn a_recalled_node_remembers_the_tombstones_that_it_has_removed() {
     let model = ClusterModel::new(&named("reap-two-keys")).expect("a model");

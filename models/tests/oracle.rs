@@ -1,14 +1,15 @@
-//! A second opinion on the answers of `dynamo promises`: a search of its own over quorum reads and
-//! writes, which shares no code with the checker or the protocol. It knows only what
-//! ARCHITECTURE.md says of strict quorums:
+//! Checks the answers of `dynamo promises` with an independent search of quorum reads and writes.
+//! That search shares no code with the checker or the protocol. It implements only the rules for
+//! strict quorums from ARCHITECTURE.md:
 //!
-//! - the coordinator of a put stores it and sends it to all owners; W copies make the answer;
-//! - a get returns the merge of the first R copies; with blocking repair it waits until N-R+1
-//!   owners hold that;
-//! - a node that crashes forgets its requests; one that loses its disk answers no read before it
-//!   has copied from all other owners.
+//! - The coordinator of a put stores it and sends it to all owners. It answers the client once W
+//!   owners have stored the put.
+//! - A get returns the merge of the first R copies. With blocking read repair, it first waits until
+//!   N-R+1 owners store that merged result.
+//! - A node that crashes forgets its requests. A node that loses its disk answers reads again only
+//!   after it has copied the data from all other owners.
 //!
-//! Read repair after the answer is left out: it may always come too late.
+//! The search omits read repair that runs after the answer, because it may always come too late.
 
 use dynamo_allocator as _;
 use dynamo_models::explore::{Limits, Threads};
@@ -43,8 +44,9 @@ struct State {
     /// The puts that each owner holds.
     copies: Vec<Set>,
     down: Set,
-    /// Set while an owner that lost its disk fetches its data again. The fields are that owner, the
-    /// nodes that it has copied from, and the copies in flight to it.
+    /// The progress of an owner that lost its disk and fetches its data again; `None` at other
+    /// times. The tuple holds that owner, the nodes that it has copied from, and the copies in
+    /// flight to it.
     refill: Option<(usize, Set, Vec<Option<Set>>)>,
     is_faulty: bool,
     puts: Vec<Put>,
@@ -60,9 +62,9 @@ struct Put {
     /// The put's coordinator. `None` once the coordinator has forgotten the put.
     by: Option<usize>,
     has_begun: bool,
-    /// `to` is the set of owners to which the put is in flight. `stored` is the set of owners that
-    /// have stored it.
+    /// The owners to which the put is in flight.
     to: Set,
+    /// The owners that have stored the put.
     stored: Set,
     /// The operations that had ended before this put began.
     after: Set,

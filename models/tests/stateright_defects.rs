@@ -186,7 +186,7 @@ fn same_hash<T: Hash + PartialEq>(left: &T, right: &T) -> bool {
     build.hash_one(left) == build.hash_one(right)
 }
 
-/// A collection of these numbers.
+/// Builds a collection of type `T` from `numbers`.
 fn of<T: FromIterator<u8>>(numbers: &[u8]) -> T {
     numbers.iter().copied().collect()
 }

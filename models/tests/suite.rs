@@ -13,7 +13,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The test compares state counts for scenarios with up to this many states. It skips the larger
-/// ones, which have six sevenths of all states. `dynamo check` runs those.
+/// scenarios, which together have about 86 % of the suite's states. `dynamo check` runs those.
 const MOST_STATES: u64 = 32_000;
 
 fn scenarios() -> Vec<(String, Scenario)> {

@@ -144,8 +144,8 @@ fn two_gets_together_are_as_good_as_three() {
         let [(two, fewer), (three, more)] =
             [Gets::Two, Gets::Three].map(|gets| found(&configuration, gets));
         for ((property, two), three) in PROPERTIES.iter().zip(two).zip(three) {
-            // An additional get may repair the replicas, so fewer sets of faults may break
-            // `converges`.
+            // The third get may repair the replicas. So some sets of faults may break `converges`
+            // with two gets, but not with three.
             match property {
                 Property::Converges => assert!(three.is_subset(&two), "{configuration}"),
                 _ => assert_eq!(two, three, "{configuration}, {property}"),

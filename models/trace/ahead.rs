@@ -81,9 +81,9 @@ impl Trace {
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }
-        // Examine the states from last to first, because late states are cheaper to search.
-        // Continue even after a state in which the violation is avoidable. A fault may have made it
-        // avoidable, so it can still be unavoidable in a state before that fault.
+        // Examine the states from last to first, because late states are cheaper to search. Do not
+        // stop at a state in which the violation is avoidable. The violation may be unavoidable in
+        // an earlier state, if a fault in between opened a way to avoid it.
         let mut first = self.steps.len();
         for step in (0..self.steps.len()).rev() {
             if !self.is_avoidable(self.before(step), property)? {

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 type Contexts = BTreeMap<(usize, Key), Name>;
 
 impl Trace {
-    /// Returns how the history checker should treat a key: as a register with last-writer-wins, and
-    /// otherwise as a set of siblings.
+    /// Returns how the history checker should treat a key. Under last-writer-wins, a key is a
+    /// register with one value. Under any other versioning, it is a set of siblings.
     pub fn store(&self) -> Store {
         match self.model.scenario().cluster.versioning {
             Versioning::LastWriterWins => Store::Register,

@@ -111,7 +111,7 @@ pub struct MessageName {
     pub view: Option<String>,
     /// Whether the sender has crashed since it sent the message.
     pub orphan: bool,
-    /// A bit set of the nodes that must wait with removing tombstones until this message has
+    /// A bit set of the nodes whose timer for tombstone removal cannot fire until this message has
     /// arrived or is lost. See [`Envelope::dying`]. Omitted if the set is empty.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub dying: u8,

@@ -106,13 +106,13 @@ pub struct Flight {
 /// The length of a trace, counted in several ways.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Length {
-    /// All actions.
+    /// The number of actions of all kinds.
     pub actions: usize,
     /// The number of client operations, including the extra read that the checker adds at the end
     /// of a run.
     pub operations: usize,
-    /// The number of faults that count against a budget. A message loss that an earlier fault
-    /// explains is not one.
+    /// The number of faults that count against a budget. A message that is lost because of an
+    /// earlier fault is not counted.
     pub faults: usize,
     /// The number of background repairs: delivered read repairs, started hinted handoffs, and
     /// started anti-entropy rounds.
@@ -187,8 +187,9 @@ impl Trace {
         }
     }
 
-    /// Replaces the state after the last `setup` step with the state in which searches start. The
-    /// new state also records the violations from earlier `setup` steps.
+    /// Sets the state after the last `setup` step to the model's initial state, in which searches
+    /// start. Unlike the state that it replaces, the initial state also records violations by
+    /// earlier `setup` steps.
     fn end_setup(&mut self) {
         if let Some(last) = self.steps.last_mut() {
             last.after = self.model.initial();

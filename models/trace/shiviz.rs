@@ -61,7 +61,8 @@ impl Log {
         }
     }
 
-    /// Writes an event and returns the clock after it.
+    /// Logs an event of `host`, and returns the host's vector clock after that event. `carried` is
+    /// the clock of the message that the event receives, if any.
     fn event(&mut self, host: &str, text: &str, carried: Option<&Clock>) -> Clock {
         let clock = self.clocks.entry(host.to_string()).or_default();
         for (process, &events) in carried.into_iter().flatten() {

@@ -193,9 +193,9 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
 }
 
 /// Returns a sentence that lists the receivers of a step's messages, such as `n1 asks for a copy
-/// from n0 and n3 (in place of n2).` The closure `home` returns `None` for messages to skip.
-/// Otherwise its inner value is the owner that the receiver replaces, or `None` if the receiver is
-/// itself an owner.
+/// from n0 and n3 (in place of n2).` The closure `home` classifies each message. `None` skips the
+/// message. `Some(None)` means that the receiver is an owner. `Some(Some(owner))` means that the
+/// receiver is a fallback for `owner`.
 fn asked(
     step: &Step,
     verb: &str,

@@ -19,8 +19,8 @@ const HEAD: f64 = 76.0;
 struct Sizes {
     /// The distance between the vertical lines (lanes) of two neighbouring clients or nodes.
     lane: f64,
-    /// The margin to the left of the first vertical line, and between the last vertical line and
-    /// the step texts.
+    /// The margin on both sides of the vertical lines: to the left of the first line, and between
+    /// the last line and the step texts.
     side: f64,
     /// The height of a line of text.
     line: f64,

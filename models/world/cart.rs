@@ -43,8 +43,9 @@ impl ClusterModel {
     }
 
     /// Finds a violation of `no-lost-item`: an item was added to a cart and acknowledged, but is
-    /// missing now. Ignores an add if a remove or delete has overwritten it and has taken effect,
-    /// even without an acknowledgement. Returns the number of the put that added the item.
+    /// missing now. It is not a violation if a remove or a delete has overwritten the add and has
+    /// taken effect. That remove or delete need not be acknowledged. Returns the number of the put
+    /// that added the item.
     pub(crate) fn lost_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective =
@@ -54,8 +55,9 @@ impl ClusterModel {
     }
 
     /// Finds a violation of `no-returned-item`: a removed item is in the cart again. An item counts
-    /// as removed if acknowledged removes or deletes have overwritten every add of it that took
-    /// effect, even an unacknowledged one. Returns the number of a put that added the item.
+    /// as removed if acknowledged removes or deletes have overwritten all its adds. Every add that
+    /// took effect counts here, even an unacknowledged one. Returns the number of a put that added
+    /// the item.
     pub(crate) fn returned_item(&self, state: &State) -> Option<usize> {
         let ghost = &state.run.ghost;
         let effective = ghost.covered_by(self.held(state));
@@ -67,9 +69,9 @@ impl ClusterModel {
         self.standing(ghost, effective, Puts::default()).find(is_back).map(|it| it.0)
     }
 
-    /// Returns the puts in `puts` that add an item to a cart, each with its item. Skips a put if a
-    /// write in `later` overwrote it, and either removed that item or deleted the cart. A
-    /// concurrent remove does not count.
+    /// Returns the puts in `puts` that add an item to a cart and are not cancelled, each with its
+    /// item. A write in `later` cancels an add if it overwrote the add, and either removed the item
+    /// or deleted the cart. A remove that is concurrent with the add does not cancel it.
     fn standing(
         &self,
         ghost: &Ghost,

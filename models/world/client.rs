@@ -32,8 +32,8 @@ pub(super) struct Answered {
     /// The puts that this client's previous get of the key returned. Only gets of the current
     /// session count.
     pub(super) previous: Puts,
-    /// Whether the request failed. It does not count as a failure if a node outside the cluster
-    /// refuses the request.
+    /// Whether the request failed. A refusal by a node that is not a member of the cluster does not
+    /// count as a failure.
     pub(super) failed: bool,
 }
 

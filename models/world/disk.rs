@@ -88,8 +88,8 @@ impl Disk {
         Disk { durable: None, ..self.clone() }
     }
 
-    /// Returns a copy of this disk that simulates restoring a backup: a crash rolls it back to its
-    /// last flush.
+    /// Returns a copy of this disk that every crash rolls back to its last flush. The model uses
+    /// such a disk to simulate the restore of a backup.
     #[doc(hidden)]
     #[must_use]
     pub fn that_goes_back(&self) -> Disk {

@@ -56,10 +56,11 @@ impl ClusterModel {
         }
     }
 
-    /// Detects deleted values that come back. If a get has `returned` a deleted value after its
-    /// tombstone was removed, records that value in the history (`ghost`). This violates
-    /// `no-resurrection`, even if another replica still has the tombstone. Only deletes in
-    /// `acknowledged` count, which were acknowledged before the get began.
+    /// Detects deleted values that come back. `returned` holds the values that a get returned, and
+    /// `acknowledged` the writes that were acknowledged before that get began. A value has come
+    /// back if one of those writes deleted it, and the tombstone has since been removed. Such a
+    /// value is recorded in the history (`ghost`). It violates `no-resurrection`, even if another
+    /// replica still has the tombstone.
     pub(super) fn note_revived(&self, ghost: &mut Ghost, returned: Puts, acknowledged: Puts) {
         if !self.asks(Property::NoResurrection) {
             return;

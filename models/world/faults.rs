@@ -98,8 +98,9 @@ impl ClusterModel {
                     .any(|e| (e.from == node || e.to == node) && is_rollback_check(&e.message));
             }
             // After a request has its quorum, the straggler timer ends the wait for the remaining
-            // replicas. Firing it early counts as a fault only for a put, because only then does
-            // the coordinator suspect those replicas.
+            // replicas. For a put, the coordinator then suspects those replicas, so firing the
+            // timer early counts as a fault. For a get, it suspects no replica, so that is not a
+            // fault.
             Timer::Straggler(id) if self.plan().put_of_request(id).is_some() => id,
             _ => return false,
         };
@@ -161,8 +162,9 @@ impl ClusterModel {
         }
     }
 
-    /// Returns the event that makes a restarted node check whether its disk was rolled back.
-    /// Returns `None` if the scenario never rolls back a disk without telling the node.
+    /// Returns the event that makes a restarted node check whether its disk was rolled back. Only
+    /// scenarios in which a disk can be rolled back unnoticed need this check. For other scenarios,
+    /// returns `None`.
     pub(super) fn verify(&self, state: &State) -> Option<Event> {
         self.faults()
             .unnoticed
@@ -240,8 +242,9 @@ pub(super) fn is_rollback_check(message: &Message) -> bool {
     matches!(message, AskMark { .. } | KnownMark { .. } | Marked { .. })
 }
 
-/// Returns an unused number for a node's new identity (incarnation). The total number of faults so
-/// far is used, because in these scenarios any restart may need a new identity.
+/// Returns an unused number for a node's new identity (incarnation): the total number of faults so
+/// far. All faults count, because any restart may need a new identity if a disk can be rolled back
+/// unnoticed.
 fn next_incarnation(state: &State) -> Incarnation {
     Incarnation(u64::from(state.spent.total()))
 }

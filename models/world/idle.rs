@@ -19,8 +19,9 @@ use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
 use std::sync::Arc;
 
-/// Gossip and messages with an outdated view are pruned only if neither they nor their replies
-/// change a node. This is the maximum number of replies that the model follows to find out.
+/// The maximum number of replies that the model follows when it tests whether a message is useless.
+/// The test applies to gossip, and to messages sent under an outdated ring layout. Such a message
+/// is removed only if neither it nor its replies change a node.
 const LONGEST_CHAT: u8 = 3;
 
 impl ClusterModel {
@@ -138,9 +139,10 @@ impl ClusterModel {
         })
     }
 
-    /// Whether firing `timer` has left the node unchanged. The node normally also counts as
-    /// unchanged if the timer is merely no longer set. The exception is a node that is checking its
-    /// disk for a rollback, because that node ignores even timers that have work to do.
+    /// Whether firing `timer` has left the node unchanged. If the only change is that the timer is
+    /// no longer set, the node normally counts as unchanged too. That does not apply while the node
+    /// checks its disk for a rollback. During that check it ignores even timers that have work to
+    /// do.
     fn is_same(&self, host: &Hashed<Host>, timer: Timer, after: &Handled) -> bool {
         let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
@@ -172,8 +174,8 @@ impl ClusterModel {
         self.causes(state, node, Timer::Exchange(peer), 0)
     }
 
-    /// Whether firing `timer` sends its peer a message that has an effect. [`Self::is_idle`]
-    /// decides that, following up to `replies` replies.
+    /// Whether firing `timer` sends the timer's peer a message that has an effect. To find out,
+    /// [`Self::is_idle`] follows the message and up to `replies` replies to it.
     fn causes(&self, state: &State, node: NodeId, timer: Timer, replies: u8) -> bool {
         let is_busy = |sent: &Hashed<Envelope>| {
             peer_of(timer) == Some(sent.to) && !self.is_idle(state, sent, replies)

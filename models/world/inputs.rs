@@ -25,9 +25,10 @@ impl ClusterModel {
         events.into_iter().flat_map(inputs).collect()
     }
 
-    /// Starts `action` on the state `after`, and returns the event that a node must handle next, if
-    /// any. Some actions, such as a restart, already run a node here. This is
-    /// [`ClusterModel::tell`] with the default driver, ignoring the nodes' effects.
+    /// Applies the first part of `action` to `after`, and returns the event that a node must handle
+    /// next, if any. For some actions, such as a restart, this first part already runs the node.
+    /// The function calls [`ClusterModel::tell`] with the default driver, and ignores the nodes'
+    /// effects.
     pub(super) fn event_of(&self, after: &mut State, action: &Action) -> Option<(NodeId, Event)> {
         self.tell(after, action, &mut Driver::cached(&mut |_, _| {}))
     }

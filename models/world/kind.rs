@@ -12,7 +12,7 @@ named! {
         Call = "call",
         /// A client gives up on a request that its node has lost.
         GiveUp = "give-up",
-        /// The read after all scripts have ended.
+        /// An extra client reads a key, after all other clients have finished.
         FinalRead = "final-read",
         /// A message arrives.
         Deliver = "deliver",
@@ -26,19 +26,19 @@ named! {
         RequestTimeout = "request-timeout",
         /// A coordinator that has answered its client stops waiting for the other replicas.
         StragglerTimeout = "straggler-timeout",
-        /// A request or straggler timeout while an answer could still come: a fault.
+        /// Fault: a timeout fires although a response could still arrive.
         PrematureTimeout = "premature-timeout",
         /// A node stops suspecting a peer.
         Retry = "retry",
-        /// A fallback offers its hints to their home.
+        /// A fallback offers its hints to the owner that they are meant for.
         Handoff = "handoff",
-        /// A node starts anti-entropy with a peer, or asks it for a refill page.
+        /// A node starts anti-entropy with a peer, or asks the peer for a page of missing data.
         Exchange = "exchange",
         /// A node starts the next round of removing tombstones.
         Reap = "reap",
         /// A node starts a gossip about the membership.
         Gossip = "gossip",
-        /// A node continues the cleanup of a layout change.
+        /// A node continues to clean up after a membership change.
         Settle = "settle",
         /// A restarted node stops waiting for its neighbours to confirm that its disk was not
         /// rolled back.
@@ -55,7 +55,7 @@ named! {
         Partition = "partition",
         /// The partition ends.
         Heal = "heal",
-        /// An operator gives a membership order.
+        /// An operator gives a command that changes the membership.
         Order = "order",
         /// Fault: a disk becomes full.
         Fill = "fill",
@@ -67,7 +67,8 @@ named! {
         OneWayPartition = "one-way-partition",
         /// Fault: a client sends a request whose answer will be lost.
         LoseAnswer = "lose-answer",
-        /// The operator empties a restored disk that its node refuses.
+        /// The operator erases a disk that was restored from a backup, because the node refused to
+        /// start on it.
         Wipe = "wipe",
         /// Fault: a failure detector suspects a peer.
         Suspect = "suspect",

@@ -147,8 +147,8 @@ impl Plan {
 /// client's index.
 const SESSION_STRIDE: u64 = 16;
 
-/// Returns the request id for the step with index `step` of `client`. A session is numbered by the
-/// index of its first step, and `session` is that number.
+/// Returns the request id for the step with index `step` of `client`. `session` is the index of the
+/// step at which the client's session began.
 #[doc(hidden)]
 pub fn request_id(client: usize, session: u8, step: usize) -> RequestId {
     let client = client as u64 + SESSION_STRIDE * u64::from(session);

@@ -57,9 +57,9 @@ impl ClusterModel {
         let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
         let memory =
             |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
-        // The model simulates a backup by keeping all later writes buffered. These writes are not
-        // really buffered, so do not report them as such. The proved model treats a restored backup
-        // as a lost disk instead.
+        // The model simulates a backup by marking all writes after the backup as buffered. A real
+        // node would not buffer these writes, so do not report them as buffered to the refinement
+        // check. The proved model treats a restored backup as a lost disk instead.
         let disk = handled.host.disk();
         let buffered = (disk.has_buffered() && !disk.goes_back())
             .then(|| disk.writes_since(&disk.after_crash()));

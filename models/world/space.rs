@@ -78,9 +78,9 @@ impl Space for ClusterModel {
         wanted
     }
 
-    /// Whether a node unexpectedly dropped data from a copy (a violation of `only-merges`). Such a
-    /// violation is expected if the scenario turns on a deliberate bug, or lists that property
-    /// itself.
+    /// Whether a node unexpectedly dropped data from a copy (a violation of `only-merges`). Returns
+    /// false if the scenario turns on a deliberate bug or checks `only-merges`, because the
+    /// violation is expected there.
     fn is_broken(&self, marks: Marks) -> bool {
         let scenario = self.scenario();
         marks.has(COPY_SHRANK)

@@ -102,9 +102,9 @@ pub struct Envelope {
     /// Whether the sender crashed after sending this message. If so, the message may be lost
     /// without using the fault budget.
     pub orphan: bool,
-    /// A bit set of the nodes that set their timer for tombstone removal while this message was in
-    /// flight. Those timers cannot fire until the message has arrived or is lost. This models the
-    /// assumption that no message takes longer than that timer's delay.
+    /// A bit set of the nodes whose timer for tombstone removal cannot fire until this message has
+    /// arrived or is lost. A node is included if it started that timer while the message was in
+    /// flight. This models the assumption that no message takes longer than that timer's delay.
     pub dying: u8,
 }
 

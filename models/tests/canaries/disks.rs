@@ -77,9 +77,9 @@ fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> S
     }
 }
 
-/// After a disk loss, a node must fetch its data from more than N-W+1 nodes (here, one node).
-/// Suppose that it acknowledged a put before the loss. The put's coordinator may then have the only
-/// copy.
+/// After a disk loss, it is not enough for a node to fetch its data from N-W+1 nodes (here: from
+/// one node). The node may have acknowledged a put before the loss. The put's coordinator may then
+/// have the only remaining copy.
 #[test]
 fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     let toml = LOST_DISK

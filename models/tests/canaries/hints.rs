@@ -25,7 +25,7 @@ timeouts = 1
 no-lost-write = "holds"
 "#;
 
-/// Broken mechanism: the owner confirms a hint before it is durable.
+/// Broken mechanism: the owner confirms a handed-off hint before it has stored the value durably.
 fn acknowledge_too_early(model: &ClusterModel, state: &State, action: &Action) -> State {
     match action {
         Action::Deliver(sent)

@@ -303,7 +303,7 @@ fn a_node_that_leaves_with_its_hints_takes_a_write_along() {
     World::new(&toml).only(nobody_reads).canary(keep_hints);
 }
 
-/// n2 replaces n0, which may be the only node that holds a put.
+/// A scenario in which n2 replaces n0. Before that, n0 may be the only node that stores a put.
 const REPLACE: &str = r#"
 format = 1
 title = "An owner that alone holds a write is replaced"

@@ -4,8 +4,8 @@
 //! refuted with the mechanism broken. The tests do not change the protocol code: they change the
 //! messages, timers and records that pass between the model and the nodes.
 //!
-//! If a setting or a decision of the core can break the mechanism, write an exhibit of the museum
-//! instead: a file of 25 lines.
+//! If a setting or a policy choice of the protocol core can break the mechanism, do not write a
+//! canary. Add a scenario file (an exhibit) to the museum instead, which takes about 25 lines.
 
 mod disks;
 mod hints;

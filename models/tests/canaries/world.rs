@@ -70,7 +70,7 @@ impl World {
     }
 }
 
-/// A scenario with the real step function (`None`) or a broken one.
+/// A scenario to explore. `step` is the broken step function, or `None` to use the real one.
 struct Stepped<'a> {
     world: &'a World,
     step: Option<Step>,

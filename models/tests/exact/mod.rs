@@ -11,7 +11,7 @@ pub(crate) struct Exact<T> {
     pub(crate) states: HashSet<T>,
     /// For each violated property, the depth of the first state that violates it.
     pub(crate) first_violation: BTreeMap<Property, usize>,
-    /// The deepest layer.
+    /// The depth of the last breadth-first layer.
     pub(crate) depth: usize,
 }
 

@@ -81,9 +81,9 @@ pub(super) fn claim(rng: &mut Rng) -> Claim {
     }
 }
 
-/// Returns the conditions under which `promise` holds, if any. Even the answer "No" can give
-/// conditions: if it lists all faults that break the guarantee, the guarantee holds under the other
-/// faults.
+/// Returns the conditions under which `promise` holds, if there are any. Even a "No" from
+/// `dynamo promises` can yield such conditions. If that answer lists every fault that breaks the
+/// guarantee, then the guarantee holds under all other faults.
 fn kept(cluster: &Cluster, promise: Promise, most: u8) -> Option<Terms> {
     let limits = super::limits(MAX_ANSWER_STATES);
     // The suggested remedies are not needed here, so their searches are stopped at once.

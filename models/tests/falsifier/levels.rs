@@ -88,9 +88,9 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
 fn owners_overlap_if_and_only_if_the_check_says_so() {
     for (pr, pw) in [(1, 1), (1, 2), (2, 1)] {
         let answer = of_owners(2, Count::Number(pr), Count::Number(pw)).expect("an answer");
-        // The listed requests ask for sloppy quorums, but the cluster's default is strict. The
-        // model's extra get at the end needs that default, because it cannot set `pr` (the minimum
-        // number of owners).
+        // The two requests below ask for sloppy quorums, but the cluster's default is strict. The
+        // default must be strict because of the extra get that the model adds at the end of a run.
+        // That get cannot set `pr`, the minimum number of owners that must answer.
         let steps = [format!("put k@0 w=2 pw={pw} sloppy"), format!("get k@1 r=1 pr={pr} sloppy")];
         let cluster = "nodes = 3\nn = 2\nr = 2\nw = 2\nquorum = 'strict'";
         let scenario = scenario(cluster, &steps, "timeouts = 1");

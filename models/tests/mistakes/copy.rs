@@ -92,8 +92,8 @@ impl Copy {
     }
 
     /// Checks the default suite with the planted bug `number` enabled. Returns the unexpected
-    /// verdicts if the suite detects the bug. `mistake` can demand a certain property, and a
-    /// minimum number of failing scenarios.
+    /// verdicts if the suite detects the bug. `mistake` can specify which property must detect the
+    /// bug, and in at least how many scenarios.
     pub(crate) fn check(&self, number: usize, mistake: &Mistake) -> Option<String> {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         runner.env("DYNAMO_SCENARIOS", mistake.scenarios.unwrap_or(1).to_string());

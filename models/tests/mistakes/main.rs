@@ -1,7 +1,8 @@
-//! Measures whether `dynamo check` notices mistakes in the core. The test plants the mistakes
-//! listed in this folder in a copy of the workspace, builds the copy once, and checks the default
-//! suite with one mistake at a time. If the suite misses a mistake, or no scenario can show it, the
-//! test runs the core's tests.
+//! Measures whether `dynamo check` notices mistakes: bugs that are planted in the protocol core on
+//! purpose. The test plants all mistakes from this folder in a copy of the workspace, and builds
+//! that copy once. It then enables one mistake at a time, and checks the default suite of
+//! scenarios. If the suite misses a mistake, or no scenario can show it, the test runs the core's
+//! own tests.
 //!
 //! ```text
 //! cargo test -p dynamo-models --test mistakes                      which entries are out of date
@@ -35,8 +36,8 @@ fn every_mistake_is_up_to_date() {
     assert!(outdated.is_empty(), "bring these up to date:\n{}", outdated.join("\n"));
 }
 
-/// Compiles the source with all planted bugs. A bug's text can still match the source but no longer
-/// compile, because a type has changed.
+/// Compiles the source with all planted bugs. If a type has changed, a bug's new code may no longer
+/// compile, even though the text that it replaces is still in the source.
 #[test]
 #[ignore = "compiles a copy of the core; `.ci/run` runs it"]
 fn every_mistake_compiles() {

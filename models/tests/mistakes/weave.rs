@@ -25,8 +25,8 @@ pub(crate) fn find(sources: &Sources, number: usize, mistake: &Mistake) -> Resul
     let wanted = regex(&mistake.old);
     let mut places = Vec::new();
     for (file, (name, source)) in sources.iter().enumerate() {
-        // Fast path: most files lack one of the words, which is much cheaper to test than the
-        // regular expression.
+        // Fast path: skip a file that lacks one of the pattern's words. Most files do, and this
+        // test is much cheaper than the regular expression.
         let mut words = mistake.old.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
         let is_its_place = mistake.paths().iter().any(|path| name.starts_with(path));
         if !is_its_place || !words.all(|word| source.contains(word)) {

@@ -17,7 +17,7 @@ use dynamo_models::scenario::{FaultCounts, Property, Scenario};
 use dynamo_models::world::{Action, ClusterModel, State, Violated};
 use std::collections::BTreeMap;
 
-/// Scenarios with more states are skipped.
+/// The state limit of these tests. They skip scenarios with more states.
 const MOST_STATES: u64 = 10_000;
 
 /// Returns the two models of a scenario: without and with the history of operations.
@@ -150,7 +150,8 @@ impl Space for Bold {
     }
 }
 
-/// Whether a wrong reduction changes the result.
+/// Whether a deliberately wrong reduction changes the counterexamples of the model `whole`. The
+/// reduction filters the actions with `next`, and edits each new state with `after`.
 fn is_too_bold(
     whole: &ClusterModel,
     next: fn(&State, Vec<Action>) -> Vec<Action>,

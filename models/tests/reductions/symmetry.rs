@@ -188,8 +188,8 @@ fn symmetry_is_refused_where_names_have_an_order() {
         assert!(asked(ALIKE[0], cluster, no).0 && !asked(keys, cluster, no).0, "{cluster:?}");
     }
     assert!(!asked(&[&["put a sloppy"], &["put b sloppy"]], &cluster, no).0);
-    // In these cases no clients are interchangeable. Either their requests differ, or they use
-    // different keys which a third client also uses.
+    // In these cases no clients are interchangeable. Either their requests differ, or the requests
+    // differ only in a key that another client uses too.
     let others: [&[&[&str]]; 5] = [
         &[&["put a@0"], &["put a@1"]],
         &[&["put a"], &["put-blind a"]],
@@ -235,9 +235,9 @@ fn symmetry_that_is_not_there_is_caught() {
     let no = Faults::default();
     let lost = Faults::of([(Fault::DiskLoss, 1)]);
     let worlds: [(&[&[&str]], Faults); 5] = [
-        // After a disk loss, the order in which clients start matters. The node refuses all
-        // sessions up to the newest one that had started. A client that starts late may thus be
-        // refused, unless it is the last client.
+        // After a disk loss, the order in which clients start matters. The restarted node refuses
+        // all session ids up to the highest one in use at its restart. So a client that starts
+        // later may be refused, unless it has the highest id.
         (ALIKE[1], lost),
         (ALIKE[3], lost),
         (ALIKE[5], lost),

@@ -125,8 +125,8 @@ fn everything_written_is_read() {
 fn what_is_absent_has_its_default() {
     let text = "format = 1\ntitle = \"t\"\n[cluster]\nn = 3\nr = 1\nw = 2\n\
                 [[client]]\nsteps = [\"get k\"]";
-    // By default, these two properties are not checked in a scenario without a put. Without a put,
-    // no deleted value can return, and no write id (dot) can be used twice.
+    // These two properties are checked by default only in scenarios with a put. Without a put, no
+    // deleted value can return, and no write id (dot) can be used twice.
     let by_itself = [Property::UniqueDots, Property::NoResurrection];
     let all = Property::ALL.iter().filter(|it| it.is_usual() && !by_itself.contains(it));
     let all = all.map(|&property| (property, None));

@@ -73,9 +73,9 @@ impl Packed {
         caches.actions.copy(list, actions);
     }
 
-    /// Returns the sum of the summary hashes (`reads::outline`) of the nodes in the bit set
-    /// `nodes`. Once the set is empty, `trailing_zeros` is out of range for `hosts`, which ends the
-    /// loop.
+    /// Adds up the hashes of the state summaries (`reads::outline`) of the nodes in the bit set
+    /// `nodes`. The loop removes one node from the set in each round. It ends at the empty set,
+    /// whose `trailing_zeros` is not a valid index into `hosts`.
     #[inline(always)]
     fn outlines(&self, state: &PackedState, mut nodes: u8) -> u128 {
         let mut sum = 0_u128;

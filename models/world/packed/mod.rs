@@ -268,9 +268,9 @@ impl Space for Packed {
     }
 
     fn agreement(&self, state: &PackedState) -> Agreement {
-        // If useless messages are pruned, any message in flight can still have an effect. The
-        // replicas then count as agreed only if the network is empty. Test that first, because it
-        // avoids expanding the compact state in most cases.
+        // With pruning, the network holds only messages that can still have an effect. So the
+        // replicas count as agreed only if the network is empty. Test the network first: in most
+        // cases, that avoids unpacking the state.
         match state.network.is_empty() || !self.model.prunes() {
             true => self.model.agreement(&self.unpack(state)),
             false => Agreement::Apart,

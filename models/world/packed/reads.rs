@@ -14,7 +14,8 @@ use std::hash::Hash;
 
 /// Returns the *outline* of a machine's state: the parts that determine which actions are possible.
 /// The outline is a cache key, so it must contain everything that `client_actions` and `actions_of`
-/// read from `host`. The exception is what they read through `has_work`, which has its own cache.
+/// read from `host`. It may omit data that only `has_work` reads, because that function has its own
+/// cache.
 pub(super) fn outline(model: &ClusterModel, host: &Hashed<Host>) -> impl Hash {
     let requests = host.up().map(|node| {
         let requests = node.pending().map(|id| (id, node.is_forwarded(id)));
@@ -126,7 +127,7 @@ pub(super) fn watches(model: &ClusterModel, envelope: &Envelope) -> Watch {
 }
 
 /// Returns the one node whose state `action` reads and changes. Returns n0 if the action involves
-/// no node. Expiry actions are an exception, because they read all nodes, so they are never cached.
+/// no node. An expiry action reads all nodes, not just one, so its result is never cached.
 pub(super) fn seat(action: &Action) -> NodeId {
     match action {
         Action::Deliver(envelope)

@@ -16,14 +16,15 @@ use smallvec::SmallVec;
 /// that are already in flight.
 #[derive(Clone, Copy)]
 pub(super) struct Change {
-    /// The difference between the interned numbers of the node's new state and its old state. The
-    /// field `scene` is the same difference for the clients, history and faults.
+    /// The interned number of the node's new state, minus that of its old state.
     host: u32,
+    /// The interned number of the new scene (clients, history and faults), minus that of the old.
     scene: u32,
     /// The amount by which the step changes `PackedState::sum`, not counting the messages.
     sum: [u64; 2],
-    /// The nodes whose full state or state summary the action changed. A message that depends on
-    /// such a node may have become useless, so `is_dead` must test that message again.
+    /// The nodes that the action changed, with one bit for a node's full state and one for its
+    /// summary (`outline`). A message in flight may have become useless if it depends on one of
+    /// these, so `is_dead` must test that message again.
     stirs: Watch,
     has_new_disk: bool,
     sent: List,
@@ -184,9 +185,9 @@ impl Packed {
     /// Whether a message can no longer have an effect. Call this only if `packet.watches` is not
     /// empty.
     ///
-    /// The lowest set bit of `packet.watches` selects the test. If the message belongs to a client
-    /// request, the position of that bit is the coordinator's node id. For other messages, the
-    /// position is out of range for `hosts`.
+    /// There are two tests: one for messages of a client request, and one for other messages. The
+    /// position of the lowest set bit in `packet.watches` tells them apart. For a client request,
+    /// it is the coordinator's node id. For other messages, it is not a valid index into `hosts`.
     #[inline(always)]
     pub(super) fn is_dead(
         &self,

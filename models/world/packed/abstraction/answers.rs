@@ -97,19 +97,19 @@ impl Abstraction {
         Some(after)
     }
 
-    /// Whether the response `answer` may be delivered early. Three conditions must hold. No fault
-    /// can duplicate the response. No premature timeout can redirect the request to fallbacks
-    /// first. And the receiver does not suspect the sender.
+    /// Whether the response `answer` may be delivered early. That is not allowed if a fault can
+    /// still duplicate the response, or if the receiver suspects the sender. It is also not allowed
+    /// if a premature timeout can first redirect the request to fallbacks.
     fn may_hurry(&self, state: &AbstractState, answer: Packet) -> bool {
         self.left(state)[Fault::Duplicate] == 0
             && !(self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0)
             && !self.ends_suspicion(state, answer)
     }
 
-    /// Simplifies a state by immediately taking two kinds of step whose order does not matter. It
-    /// delivers a response to a put if no fault can still affect that response. It also removes a
-    /// copy in flight that its coordinator no longer waits for (`is_owed`), if that copy may be
-    /// lost or would change nothing.
+    /// Simplifies a state by immediately taking two kinds of step whose order does not matter.
+    /// First, it delivers a response to a put, if no fault can still affect that response. Second,
+    /// it removes a copy in flight whose sender no longer waits for a response (`is_owed`). It
+    /// removes such a copy only if the copy may be lost, or would change nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;
         while let Some(&packet) = state.real.network.get(place) {

@@ -154,8 +154,8 @@ impl Abstraction {
         }
         let mut run = Run { steps: run.steps + 1, ..run.clone() };
         run.hosts[usize::from(node)] = Some(handled.host.clone());
-        // Deliver the newest message first, so that a response arrives before another node gets
-        // involved.
+        // The network is a stack here: the latest step's messages are delivered first. So a
+        // response arrives before another node gets involved.
         let sent = handled.sent.iter().rev();
         run.network.extend(sent.filter(|it| it.message.request() == Some(attempt.id)).cloned());
         while let Some(envelope) = run.network.pop() {

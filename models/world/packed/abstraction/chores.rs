@@ -23,9 +23,9 @@ use crate::world::packed::cache::Caches;
 use crate::world::packed::parts::Packet;
 
 impl Abstraction {
-    /// Whether the timer in `action` only sends messages, and leaves its node unchanged. This must
-    /// be true whichever objects the node has merged in the background (`silent.rs`). The model may
-    /// fire such a timer and deliver its message in one step.
+    /// Whether the timer in `action` only sends messages, and leaves its node unchanged. If so, the
+    /// model may fire the timer and deliver its message in one step. The test covers every state
+    /// that the node can reach by background merges (`silent.rs`).
     pub(super) fn only_sends(
         &self,
         caches: &mut Caches,
@@ -92,9 +92,9 @@ impl Abstraction {
         });
     }
 
-    /// A node that fetches its lost data has sent the request `question`. This function delivers
-    /// the page of data that answers it, but only if the page makes no difference. Returns `None`
-    /// if the page has new data or completes the fetch.
+    /// Immediately delivers the response to `question`, a node's request for a page of its lost
+    /// data. Does so only if the page makes no difference. Returns `None` if the page has new data,
+    /// or completes the fetch of the lost data.
     fn with_idle_page(
         &self,
         caches: &mut Caches,

@@ -50,7 +50,8 @@ impl Abstraction {
         Ok(())
     }
 
-    /// Checks that `answer` and `event` commute. `early` is `before` after handling `answer`.
+    /// Checks that a node gives the same result whether it handles `answer` or `event` first.
+    /// `before` is the node before both, and `early` is the node after only `answer`.
     fn answer_commutes(
         &self,
         (before, early): (&Outcome, &Outcome),
@@ -100,9 +101,9 @@ impl Abstraction {
         Outcome { host: self.without_stragglers(&host).unwrap_or(host), said }
     }
 
-    /// Fires all retry timers, so that the node suspects no peer. This hides a harmless difference
-    /// between the two orders: a response ends a suspicion only if it arrives after the suspicion
-    /// began.
+    /// Fires all retry timers, so that the node suspects no peer. The caller compares two orders of
+    /// the same events, and this hides a harmless difference between them. A response ends a
+    /// suspicion only if it arrives after the suspicion began.
     fn trusting_all(&self, outcome: Outcome) -> Outcome {
         let retries = outcome.host.timers.iter().filter(|timer| matches!(timer, Timer::Retry(_)));
         let retries: Vec<Event> = retries.copied().map(Event::Timer).collect();

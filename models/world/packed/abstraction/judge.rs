@@ -106,9 +106,9 @@ impl Abstraction {
         (violated.with(self.real.false_of_stores(caches, &state.real)), is_visible)
     }
 
-    /// This model normally leaves background merges implicit. This function makes a merge an
-    /// explicit step if it can change which values the cluster stores. That is needed for
-    /// `no-resurrection`, which is checked only on explicit steps.
+    /// Passes each background merge to `meet` as a step of its own, if some merge can change which
+    /// values the cluster stores. Otherwise background merges are not steps in this model.
+    /// `no-resurrection` needs these steps, because it is checked only after a step.
     pub(super) fn visible_merges(
         &self,
         caches: &mut Caches,
@@ -132,8 +132,8 @@ impl Abstraction {
         scripts.all(|(client, script)| plan.step(client, script.done.into()).is_none())
     }
 
-    /// Whether all clients have finished, and no important message is in flight. A copy that is
-    /// sent to an owner is ignored if its coordinator no longer waits for the response (`is_owed`).
+    /// Whether all clients have finished, and no message is in flight. One kind of message may
+    /// remain: a copy for an owner, if the sender no longer waits for the response (`is_owed`).
     pub(super) fn comes_to_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut packets = state.real.network.iter();
         self.have_finished(state)
@@ -150,9 +150,9 @@ impl Abstraction {
         cleared.into_iter().map(|(state, _)| state).collect()
     }
 
-    /// Calls `meet` with each state that results from emptying the network with the help of a new
-    /// fault. These are explicit steps, so that a counterexample lists all the faults that it
-    /// needs.
+    /// Calls `meet` with each state that is reached by spending a new fault to empty the network.
+    /// The search takes each of these as a step of its own, so that a counterexample lists all the
+    /// faults that it needs.
     pub(super) fn rests_by_faults(
         &self,
         caches: &mut Caches,

@@ -73,9 +73,9 @@ impl Abstraction {
     }
 
     /// Finds every way to remove `packets` from the network, and adds the resulting states to
-    /// `cleared`. Each state comes with a flag that says whether a message was lost. A copy that
-    /// its coordinator no longer waits for (`is_owed`) may be delivered or lost. Any other message
-    /// is lost.
+    /// `cleared`. Each state comes with a flag that says whether a message was lost. Most messages
+    /// can only be lost here. A copy for an owner can also be delivered, if its sender no longer
+    /// waits for the response (`is_owed`).
     pub(super) fn clear(
         &self,
         caches: &mut Caches,
@@ -86,10 +86,10 @@ impl Abstraction {
         let [packet, rest @ ..] = packets else { return cleared.push((state, loses)) };
         let (packet, facts) = (*packet, self.facts(caches, *packet));
         let is_owed = self.is_owed(&state, packet, facts);
-        // Removing the message needs no new fault in two cases. Either an earlier fault explains
-        // the loss. Or the message is a copy that nobody waits for (`is_owed`), and its receiver
-        // suspects the sender. In a real run, that copy may have arrived before the suspicion
-        // began.
+        // In two cases, removing the message costs no new fault. In the first, an earlier fault
+        // explains the loss. In the second, the message is a copy whose sender no longer waits for
+        // a response (`is_owed`), and the receiver suspects the sender. In a real run, that copy
+        // may have arrived before the suspicion began.
         let is_free = state.lossy.may_lose(packet, facts.role)
             || (is_owed && self.ends_suspicion(&state, packet));
         if is_owed && !is_free {
@@ -111,8 +111,9 @@ impl Abstraction {
     }
 
     /// Returns the faults that could cause the loss of `packet`, within the remaining fault budget.
-    /// Each fault is paired with the set of messages that may be lost after it. Only the lost
-    /// messages of a crash are modelled here; `steps.rs` models its effect on the node's state.
+    /// Each fault is paired with the set of messages that may be lost after it. For a crash, this
+    /// function covers only the lost messages. `steps.rs` models what a crash does to the node's
+    /// state.
     fn explanations(
         &self,
         state: &AbstractState,

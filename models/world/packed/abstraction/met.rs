@@ -47,9 +47,9 @@ pub(super) struct InPool {
     pub(super) packets: BTreeSet<u32>,
 }
 
-/// The kinds of fact that the search records. The kind is part of a cache key, which prevents
-/// recording a fact twice. Keep `Event` last, because the code adds the action's kind to its
-/// number.
+/// The kinds of fact that the search records. A cache prevents recording a fact twice, and the kind
+/// is part of its key. Keep `Event` last: its key is `Event as u32` plus the action's kind, which
+/// would collide with any later variant.
 enum Noted {
     Packet,
     Crashed,

@@ -235,8 +235,9 @@ impl Abstraction {
         self.spent(state)[fault] + self.left(state)[fault]
     }
 
-    /// Whether all disks will store every write from now on. That is the case if no further disk
-    /// can be lost, and no disk is ever full in this run.
+    /// Whether every disk will accept and keep all writes from now on. Two conditions must hold:
+    /// the fault budget allows no further disk loss, and this run has no full disk, earlier or
+    /// later.
     fn disks_are_sound(&self, state: &AbstractState) -> bool {
         self.left(state)[Fault::DiskLoss] + self.in_all(state, Fault::FullDisk) == 0
     }

@@ -159,8 +159,9 @@ impl Abstraction {
             };
             let is_repair = |packet: &Envelope| self.role(packet) == Role::Repair;
             if is_refilling && !network::sent(&effects, site.node).all(|it| is_repair(&it)) {
-                // Skip a node's requests for its lost data (refill). The search delivers them in
-                // explicit steps, so they may do more than a background merge.
+                // Skip a node's requests for its lost data (a refill). The search delivers these
+                // requests in steps of their own, so the rule "repair only merges" does not apply
+                // to them.
                 continue;
             }
             // Once a node has fetched all its lost data, this timer sends nothing and is not set
@@ -333,8 +334,8 @@ fn holds(host: &Host, key: &Key, object: &Object) -> bool {
 }
 
 /// Whether `packet` confirms the handoff of exactly the hint that `host` stores. The host then
-/// deletes the hint. The search does that in an explicit step, so the message may do more than a
-/// background merge.
+/// deletes the hint. The search deletes hints in steps of their own, so this message is exempt from
+/// the rule "repair only merges".
 fn releases_its_hint(host: &Host, packet: &Envelope) -> bool {
     let Message::AnyLayout(AnyLayout::HandedOff { key, hash }) = &packet.message else {
         return false;

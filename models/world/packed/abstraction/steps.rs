@@ -188,9 +188,9 @@ impl Abstraction {
         }
     }
 
-    /// Takes `action` once for each relevant set of background merges that its node may have made
-    /// before (`silent.rs`). `each` receives the states before and after the action, and whether
-    /// the node needed a background step.
+    /// Takes `action` once for each state that its node may have reached by background merges
+    /// (`silent.rs`). Skips the states that lead to no new result. `each` receives the states
+    /// before and after the action, and whether the node first had to take a background step.
     pub(super) fn lazily(
         &self,
         caches: &mut Caches,
@@ -224,8 +224,8 @@ impl Abstraction {
     }
 
     /// Crashes and restarts a node in one step. Skips the step if it changes neither a node nor a
-    /// message. The crash is then still available in the fault budget, and `losses.rs` can use it
-    /// later to lose a message.
+    /// message. A skipped crash stays in the fault budget, so `losses.rs` can spend it later to
+    /// explain a lost message.
     fn crash(
         &self,
         caches: &mut Caches,
