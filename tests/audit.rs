@@ -231,8 +231,8 @@ fn the_checker_goes_on_from_a_step_of_real_nodes() {
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(text).unwrap())
     };
-    // All three nodes have the key `cart`. So a get with R=1 finds it, even if a different node
-    // loses its disk.
+    // All three nodes have the key `cart`. So a get with R=1 finds it, even if one node loses its
+    // disk.
     let (code, text) = go_on(&last, "cart", "1");
     assert_eq!(code, Some(0), "{text}");
     assert!(text.contains("v1 on 0 1 2") && text.contains("v1 is apples"), "{text}");

@@ -21,7 +21,8 @@ fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
     text(check(arguments).output().expect("dynamo runs"))
 }
 
-/// Writes a scenario file into `folder`, beside a folder with the same name.
+/// Writes a scenario file into `folder`, and returns its path. Also creates the subfolder
+/// `more.toml`, which `dynamo check` must not mistake for a scenario file.
 fn scenario(folder: &std::path::Path) -> String {
     let (code, printed, _) = run(&[QUESTION, &["--print"]].concat());
     assert_eq!(code, Some(0));

@@ -144,8 +144,8 @@ fn a_node_outlives_the_reader_of_its_log() {
         .spawn()
         .expect("dynamo runs");
     let deadline = Instant::now() + PATIENCE;
-    // Two of three nodes are down, so the get fails. Repeat it until the error says that one
-    // replica has answered. That shows that the third node is up.
+    // Wait until the node that was just started is up. The other two nodes are down, so the get
+    // always fails. But once this node is up, the error says that one replica has answered.
     while !user.run(&["get", "cart"]).1.contains("1 of 2 replicas") {
         assert_eq!(node.try_wait().unwrap(), None, "the node has died");
         assert!(Instant::now() < deadline, "the node does not answer");
@@ -338,8 +338,8 @@ fn a_pipe_gets_one_value_or_none() {
     let (_, said) = text(&output);
     assert!(said.contains("2 siblings") && said.contains("--into FOLDER or --json"), "{said}");
     assert!(said.contains("  apples\n") && said.contains("  pears\\n\n"), "{said}");
-    // The get printed no value. The next put must therefore have no context (be blind), and replace
-    // nothing.
+    // The get found siblings, and wrote no value to standard output. So the next put must have no
+    // context (be blind), and must replace nothing.
     assert!(user.run(&["put", "cart", "plums"]).1.contains("blind"));
 
     let folder = user.folder.path().join("versions");
@@ -369,7 +369,8 @@ fn a_put_replaces_only_what_its_own_script_has_read() {
     let mut said = BufReader::new(writer.stdout.take().unwrap());
     said.read_line(&mut String::new()).unwrap();
 
-    // A put from outside the writer script must not use the context of the writer's get.
+    // This put does not come from the script `writer`, so it must not use the context that `writer`
+    // has read.
     let (_, other) = user.run(&["put", "cart", "other"]);
     assert!(other.contains("blind"), "{other}");
     // Meanwhile another script reads the key. The writer script must not use the context of that

@@ -135,9 +135,9 @@ fn a_backup_of_a_moment_ago_is_noticed() {
     }
 }
 
-/// If all nodes are restored from a backup, no node knows the writes made after the backup. But
-/// clients' contexts still refer to them. Such a context must not replace a write made after the
-/// restore.
+/// If all nodes are restored from a backup, they forget the writes made after the backup. A client
+/// may still have a context that refers to those forgotten writes. A put with that context must not
+/// replace a new write that was made after the restore.
 #[test]
 fn a_context_from_after_the_backup_of_all_nodes_replaces_no_later_write() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -303,8 +303,8 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
         for (turn, fate) in fates.into_iter().enumerate() {
             let node = turn % 3;
             let (data, backup) = (cluster.configs[node].data.clone(), cluster.folder().join("old"));
-            // Set the node's clock to a different offset for the backup and for the restore. The
-            // offset changes from round to round.
+            // Make the node's clock wrong by one offset during the backup, and by a different
+            // offset during the restore. The offsets change from round to round.
             let ahead = [HOUR_MS, -HOUR_MS, 0][turn % 3];
             set_clock(&mut cluster, node, ahead);
             cluster.stop(node);

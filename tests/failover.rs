@@ -18,9 +18,8 @@ use std::net::{Shutdown, SocketAddr};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// A pause that is longer than two of the client's time limits. One is how long a client assumes
-/// that a node is up after its last answer. The other is the longest time in which a write counts
-/// as fast.
+/// A pause that is long enough for two time limits to expire. After `FRESH_FOR`, a client no longer
+/// assumes that a silent node is up. After `SLOW`, the Redis gateway treats a write as slow.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// A mock node. It answers only when the test calls one of its methods.
@@ -85,8 +84,8 @@ impl Mock {
         std::iter::from_fn(|| self.request_within(PAUSE)).collect()
     }
 
-    /// Opens a connection to the gateway, and answers one get on it. The gateway then assumes that
-    /// this mock node is up, and waits the full timeout for its later answers.
+    /// Opens a connection to the Redis gateway, and sends one get that this mock node answers. The
+    /// gateway then assumes that the node is up, and waits the full timeout for its later answers.
     fn line(&mut self, gateway: SocketAddr) -> Line {
         let mut line = Line::to(gateway);
         self.serves(|| wait_until("a value", || line.ask("GET other") == "v"));

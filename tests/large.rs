@@ -61,8 +61,9 @@ fn values_up_to_the_limit_are_stored_and_read_at_every_node() {
     }
 }
 
-/// Each put gets three attempts, because a stalled machine can make a transfer time out. Without
-/// retransmission of lost fragments, only about one attempt in twenty would succeed.
+/// Each put gets three attempts, because a stalled machine can make a transfer time out. The test
+/// still shows that lost fragments are resent: otherwise only about one attempt in twenty would
+/// succeed.
 #[test]
 fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     let cluster = cluster(0.01);

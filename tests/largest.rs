@@ -13,9 +13,9 @@ use dynamo_protocol::ring::{
 };
 use std::sync::Arc;
 
-/// The test uses this number of partitions instead of the maximum. Assigning the maximum number to
-/// the most members would take half a minute. The test therefore measures two smaller sizes and
-/// extrapolates.
+/// A small number of partitions. Building a layout with the maximum numbers of partitions and
+/// members would take half a minute. So the test measures the message size with `FEW` and with
+/// `2 * FEW` partitions, and extrapolates to the maximum.
 const FEW: u32 = MAX_MEMBERS as u32;
 
 /// A layout (the members and their ranges) is always sent in one frame, so the largest message must

@@ -232,8 +232,9 @@ fn installed_release_keeps_n_r_and_w_from_changing() {
     cluster.succeeds(stage);
     assert!(cluster.exits(1, "admin commit").contains("n2 runs a version that cannot change"));
 
-    // Send the commit directly, to bypass the check in `dynamo admin commit`. The change then waits
-    // for n2 to agree, and can still be withdrawn.
+    // `dynamo admin commit` refuses the change, because n2 runs an old version. Bypass that check
+    // by sending the command directly. The change then waits for n2 to agree, and can still be
+    // withdrawn.
     let known = cluster.members(0);
     let next =
         dynamo_protocol::membership::plan(known.membership.current(), &known.staged).unwrap();

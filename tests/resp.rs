@@ -117,8 +117,8 @@ fn a_pool_reads_its_last_write_and_an_unseen_write_stays_as_a_sibling() {
     let (_gateway, address) = gateway(&cluster, "");
     let mut pool: Vec<Line> = (0..70).map(|_| Line::to(address)).collect();
     pool.iter_mut().for_each(|line| assert_eq!(line.ask("GET k"), "nil"));
-    // Use the connections in reverse order, so that the oldest one writes last. These writes also
-    // reach the limit of 64 siblings.
+    // Use the connections in reverse order, so that the oldest one writes last. With 70
+    // connections, the test also reaches the limit of 64 siblings for one key.
     for (line, number) in pool.iter_mut().rev().zip(1..) {
         assert_eq!(line.ask(&format!("SET k {number}")), "OK");
         assert_eq!(line.ask("GET k"), number.to_string());

@@ -61,9 +61,10 @@ fn every_strategy_lists_all_nodes_for_a_key() {
 
 #[test]
 fn one_token_a_node_gives_the_ring_of_the_tokens() {
-    // According to md5sum, the hashes of the tokens B:0, A:0 and C:0 begin with 2a, 57 and 8b.
-    // Those of the keys a, c, A:0 and b begin with 0c, 4a, 57 and 92. The key A:0 has the same
-    // position as A's token, and such a key belongs to the next token.
+    // According to md5sum, the hashes begin with these bytes:
+    // - tokens: B:0 = 2a, A:0 = 57, C:0 = 8b
+    // - keys: a = 0c, c = 4a, A:0 = 57, b = 92
+    // The key A:0 has the same position as A's token. Such a key belongs to the next token.
     let keys = [("a", ["B", "A", "C"]), ("c", ["A", "C", "B"]), ("A:0", ["C", "B", "A"])];
     for (key, expected) in keys.into_iter().chain([("b", ["B", "A", "C"])]) {
         let answer = json(&format!("--strategy 1 --tokens 1 --node A B C --key {key}"));

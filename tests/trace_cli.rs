@@ -103,8 +103,9 @@ fn bad_input_is_refused() {
     assert_eq!(output.status.code(), Some(64));
 }
 
-/// `dynamo trace --from` searches for a violation from a given step of a saved run. With W=2, one
-/// lost disk loses no write, so the search needs a further fault.
+/// `dynamo trace --from` searches for a violation, starting at a given step of a saved run. This
+/// run has W=2, so one lost disk cannot lose a write. The search finds a lost write only if it may
+/// inject further faults.
 #[test]
 fn a_trace_goes_on_from_a_step() {
     let run = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traces/two-disks-lost.json");

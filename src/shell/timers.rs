@@ -18,7 +18,7 @@ impl<T> Default for Timers<T> {
 }
 
 impl<T: Copy + Ord> Timers<T> {
-    /// Sets `timer` to fire at `deadline`, and forgets its earlier deadline.
+    /// Sets `timer` to fire at `deadline`. This replaces its previous deadline, if it had one.
     pub fn set(&mut self, timer: Timer, deadline: T) {
         self.cancel(timer);
         self.deadlines.insert(timer, deadline);
@@ -31,8 +31,8 @@ impl<T: Copy + Ord> Timers<T> {
         deadline.is_some_and(|deadline| self.queue.remove(&(deadline, timer)))
     }
 
-    /// Moves `timer` forward to `deadline`. Does nothing if the timer is not set, or is due
-    /// earlier.
+    /// Makes `timer` fire sooner, at `deadline`. Does nothing if the timer is not set, or is
+    /// already due by then.
     pub fn bring_forward(&mut self, timer: Timer, deadline: T) {
         if self.deadlines.get(&timer).is_some_and(|set| *set > deadline) {
             self.set(timer, deadline);

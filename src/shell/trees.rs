@@ -17,8 +17,8 @@ pub struct WithTrees<S> {
     trees: Trees,
     /// Caches the first Merkle tree record. The cache is cleared when that record may change.
     ///
-    /// This record is read often, because a search for hints ends at it if there are no hints. A
-    /// node that is leaving the cluster searches for hints after each input.
+    /// This record is read often. If the store has no hints, each scan for hints reads this record
+    /// instead. A node that is leaving the cluster scans for hints after each input.
     first: OnceCell<Option<(RangeId, Path, TreeNode)>>,
     /// Whether the core has noticed that the Merkle trees were lost at the restart. It has noticed
     /// once it begins to rebuild them, or rewrites the identity record.
@@ -119,8 +119,8 @@ impl<S: Store> Store for WithTrees<S> {
 }
 
 impl<S> WithTrees<S> {
-    /// Adjusts a record before the core sees it. After a restart the identity record must say that
-    /// there are no trees, because they were only in memory.
+    /// Adjusts a record before the core reads it. The node's identity record says whether the store
+    /// has Merkle trees. After a restart it must say no, because the trees were only in memory.
     fn told(&self, record: Record) -> Record {
         match record {
             Record::Identity { node, incarnation, versioning, indexes, buffered }

@@ -32,8 +32,7 @@ struct Waiting {
     key: u32,
     task: Task,
     called: Time,
-    /// When the key's latest write was acknowledged. Writes acknowledged after this request was
-    /// sent are ignored.
+    /// The time of the last acknowledgement of a write to this key before this request was sent.
     acknowledged: Option<Time>,
     asks: Asks,
 }
@@ -50,9 +49,9 @@ struct Memory {
     /// when the session uses the context for a write.
     context: Option<(Context, Vec<Write>)>,
     read: Vec<Write>,
-    /// The session's acknowledged writes that its latest read has confirmed: the read returned the
-    /// write, or a newer write that replaced it. The session's other acknowledged writes are in
-    /// `own`.
+    /// The session's own acknowledged writes that its latest read has seen. A read sees a write if
+    /// it returns that write, or a newer write that replaced it. The session's other acknowledged
+    /// writes are in `own`.
     read_own: Vec<Write>,
     own: Vec<Write>,
 }
@@ -211,9 +210,9 @@ impl World {
         self.outcome.get_ms.record(self.now.ms() - waiting.called.ms());
         let memory = self.clients[client as usize].memory.entry(key).or_default();
         let history = &self.judge.history;
-        // The writes in `read_own` were confirmed by the session's previous read. If the new read
-        // is at least as recent, it confirms them too. Otherwise move them back to `own`, so that
-        // each is checked again.
+        // `read_own` lists the session's writes that its previous read has seen. If the new read is
+        // at least as recent, it has seen them too. Otherwise move them back to `own`, the list of
+        // writes that are checked for read-your-writes.
         if !history.covers(key, &returned, &memory.read) {
             memory.own.append(&mut memory.read_own);
         }

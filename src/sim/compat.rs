@@ -25,7 +25,8 @@ pub fn not_monotonic(quorum: Quorum, writes_per_read: f64, kind: Monotonic) -> f
     closed::k_stale(quorum, writes_per_read + f64::from(kind == Monotonic::Usual))
 }
 
-/// `holders[i]` is the probability that exactly W + i replicas hold the write.
+/// Returns the probability of a stale read, if the number of replicas that have the write is
+/// random. `holders[i]` is the probability that exactly W + i replicas have it.
 #[deprecated(note = "use `stale`, with the number of holders as W")]
 pub fn stale_by_holders(quorum: Quorum, holders: &[f64]) -> f64 {
     assert_eq!(holders.len(), quorum.n - quorum.w + 1, "one for each of W to N");

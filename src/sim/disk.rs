@@ -11,14 +11,14 @@ use std::ops::Bound::{Excluded, Unbounded};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disk {
     visible: BTreeMap<RecordKey, Record>,
-    /// For each buffered write, the record that is still on disk (`None` if there is none). A crash
-    /// restores these.
+    /// For each buffered write, the older record that is still on disk (`None` if there is none). A
+    /// crash brings these older records back.
     durable: BTreeMap<RecordKey, Option<Record>>,
     /// An undo log for uncommitted writes. For each record written since the last commit, it stores
     /// the old entries from the maps `visible` and `durable`.
     committed: BTreeMap<RecordKey, (Option<Record>, Option<Option<Record>>)>,
-    /// Whether there is an uncommitted write. Writes of the counters that detect a restored backup
-    /// (rollback counters) are ignored.
+    /// Whether there is an uncommitted write. Writes of the rollback counters, which serve to
+    /// detect a restored backup, do not count.
     has_news: bool,
     /// Whether the next commit must sync the disk, because one of its writes has to be durable.
     pub(super) must_sync: bool,

@@ -39,7 +39,7 @@ const MAX_BATCH_DATAGRAMS: usize = 256;
 const MAX_WAITING: usize = 4096;
 
 pub(super) struct Host {
-    /// The simulated node. While the node is down, this value only keeps its disk.
+    /// The simulated node. While the node is down, only the disk inside this value matters.
     pub(super) shell: Shell<WithTrees<Disk>>,
     log: Option<SimulatedLog>,
     pub(super) faults: u32,

@@ -27,8 +27,8 @@ use std::collections::{BTreeMap, HashMap};
 pub enum Judgement {
     /// The property must hold, unless the setup says that it may fail.
     Demanded,
-    /// Violations are counted, but do not fail the simulation. Some valid choices of quorums,
-    /// sessions and read repair violate such a property.
+    /// Violations are counted, but do not fail the simulation. Even a correct cluster violates such
+    /// a property with some settings for quorums, sessions and read repair.
     Counted,
     /// The simulator does not check the property.
     Unjudged,
@@ -65,8 +65,8 @@ pub const fn judgement(property: Property) -> Judgement {
 #[derive(Debug)]
 pub(super) struct Judge {
     pub(super) history: History,
-    /// Maps each request to its write, if it has one. The indexes are the session number and the
-    /// sequence number, which both count from 1.
+    /// The write that each request made, if any. The outer index is the request's session, and the
+    /// inner index is its position in that session. Session and sequence numbers count from 1.
     writes: Vec<Vec<Option<Write>>>,
     /// Maps (key, dot) to the first write seen with that dot (write id). Never iterate over this
     /// map: its order is random, and runs must be deterministic.
@@ -128,8 +128,8 @@ impl Judge {
     }
 
     /// Checks one change on a node's disk. `reaps` is true if the removal of a tombstone caused the
-    /// change. Returns the changed key if the caller must also merge all copies of that key and
-    /// check the result.
+    /// change. Returns the changed key if some disk still has an overwritten write of that key. The
+    /// caller must then merge all copies of the key, and check that the write has not come back.
     pub(super) fn changed(&mut self, change: &Change, reaps: bool, now: Time) -> Option<u32> {
         let key = number_of(&change.key)?;
         if let Some(object) = change.removed.as_ref().filter(|_| reaps) {

@@ -49,7 +49,8 @@ pub struct Outcome {
     pub violations: BTreeMap<Property, Violation>,
 }
 
-/// Counts how many gets returned a put's value, a fixed time after that put was acknowledged.
+/// A measurement of staleness. Each get is sent a fixed time after a put was acknowledged. This
+/// type counts how many of these gets returned the put's value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Probe {

@@ -150,7 +150,7 @@ pub struct Load {
     /// How long a client waits between an answer and its next request. It applies only if `rate` is
     /// not set.
     pub think: Spec,
-    /// Whether all clients wait for each other before each request.
+    /// Whether the clients work in rounds: a client continues only when all clients are done.
     pub batches: bool,
     /// How long the clients send requests.
     pub duration_ms: u64,
@@ -189,7 +189,7 @@ pub enum Choice {
         /// The share of requests that go to the popular keys, from 0 to 1.
         share: f64,
     },
-    /// Zipf's law: the k-th key has the weight 1 / k^s.
+    /// Zipf's law: the k-th key has the weight 1 / k^s. The field is the exponent s.
     Zipf(f64),
 }
 
@@ -260,7 +260,7 @@ pub struct Crashes {
     /// The maximum number of nodes that are down at the same time.
     #[serde(default = "one")]
     pub at_a_time: u32,
-    /// The probability that the node also loses its disk.
+    /// The probability that a crash also destroys the node's disk.
     #[serde(default)]
     pub erase: f64,
     /// The maximum number of disks that are lost in the whole run.
@@ -276,7 +276,7 @@ pub struct Partitions {
     pub every_ms: f64,
     /// How long the fault lasts.
     pub lasts: Spec,
-    /// The probability that messages are lost in one direction only.
+    /// The probability that a partition blocks messages in only one direction.
     #[serde(default)]
     pub one_way: f64,
 }
@@ -289,7 +289,7 @@ pub struct Slowness {
     pub every_ms: f64,
     /// How long the fault lasts.
     pub lasts: Spec,
-    /// The additional time for each input.
+    /// The additional time that a slow node needs for each input.
     pub extra_ms: f64,
 }
 
@@ -307,16 +307,16 @@ pub struct Event {
     /// This node crashes and loses its disk. It restarts when the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erase: Option<u32>,
-    /// Messages from these nodes to the others are lost.
+    /// Messages from the listed nodes to all other nodes are lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mute: Option<Vec<u32>>,
-    /// Messages from the other nodes to these are lost.
+    /// Messages to the listed nodes from all other nodes are lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deafen: Option<Vec<u32>>,
     /// Messages between these nodes and the others are lost in both directions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split: Option<Vec<u32>>,
-    /// Messages from the first node to the second wait until the fault ends.
+    /// A link, as (sender, receiver). Its messages are delayed until the fault ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clog: Option<(u32, u32)>,
     /// A slow node, as (node, extra milliseconds for each input).

@@ -31,7 +31,7 @@ use std::sync::Arc;
 /// Interval between convergence checks after the last fault ends, in milliseconds.
 const LOOK_EVERY_MS: f64 = 250.0;
 
-/// The stream of random numbers that the faults are drawn from.
+/// The id of the random number stream from which the faults are drawn.
 const FAULTS: u64 = 3;
 
 /// A setup, together with the data that all its runs share: the hash ring, and the delay
@@ -104,13 +104,13 @@ pub(super) struct World {
 /// A finished request of a client.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Finished {
-    /// When it was sent, in simulated milliseconds.
+    /// When the request was sent, in simulated milliseconds.
     pub at_ms: f64,
-    /// Its latency, in simulated milliseconds.
+    /// The request's latency, in simulated milliseconds.
     pub took_ms: f64,
-    /// The number of its key.
+    /// The number of the request's key.
     pub key: u32,
-    /// Whether it was a get; otherwise it was a put or a delete.
+    /// True for a get, and false for a put or a delete.
     pub is_get: bool,
     /// The result, such as `puts-stored` or `timed-out`.
     pub result: &'static str,
@@ -128,11 +128,14 @@ pub(super) struct Randoms {
     pub(super) nodes: Xoshiro256PlusPlus,
 }
 
-/// An event in the simulator's queue. `Worked` means that a node has spent the processing time for
-/// `count` datagrams. `Committed` means that the writes of a node's event-loop iteration are on
-/// disk. `Wake` means that one of a node's timers may be due. `Probe` means that a client must send
-/// a get that measures staleness. An event is ignored if its node has crashed since it was
-/// scheduled.
+/// An event in the simulator's queue.
+///
+/// - `Worked`: a node has spent the processing time for `count` datagrams.
+/// - `Committed`: the writes of a node's event-loop iteration are on disk.
+/// - `Wake`: one of a node's timers may be due.
+/// - `Probe`: a client must send a get that measures staleness.
+///
+/// An event that a node has scheduled is ignored if that node has crashed in the meantime.
 #[derive(Debug)]
 pub(super) enum Happening {
     Begin { client: u32 },
@@ -307,7 +310,8 @@ impl World {
         self.outcome.settled_ms.record(self.now.ms() - mended.ms());
         self.count_actors();
         if self.setup.network.stays_lossy {
-            // Stop losing datagrams, so that the transfers that losses have slowed down can finish.
+            // Make the network reliable, so that large transfers can finish. Lost datagrams have
+            // slowed them down.
             self.network.become_reliable();
             let calm = self.now.after_ms(MAX_AGE.as_millis() as f64);
             while self.step(calm) {}

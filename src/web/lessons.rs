@@ -145,8 +145,8 @@ pub(crate) fn lesson(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// The result of checking a lesson's task. The fields say whether it is solved, whether the only
-/// problem is that the settings cost too much, and what the checker found (as HTML).
+/// The result of checking a lesson's task, as (the task is solved, the settings work but cost too
+/// much, the checker's findings as HTML).
 type Judged = (bool, bool, Markup);
 
 /// Checks whether the user's settings solve the task, and renders the result.

@@ -22,7 +22,8 @@ const FIRST_PORT: usize = 7500;
 /// How long a worker waits for the others to start.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A connection counts as broken if the other worker does not respond for about twice this time.
+/// The idle time after which TCP keepalive probes begin. A connection counts as broken if the other
+/// worker does not respond for about twice this time.
 const SILENCE: Duration = Duration::from_secs(30);
 
 const PAUSE: Duration = Duration::from_millis(20);

@@ -58,7 +58,8 @@ struct Dataflow {
 const LOOK_EVERY: Option<Duration> = Some(Duration::from_secs(1));
 
 impl Timely {
-    /// Starts the dataflow. `sockets` has a connection to each other worker, and `None` at `index`.
+    /// Starts the dataflow as worker number `index`. `sockets` has a connection to each other
+    /// worker, and `None` in this worker's own position.
     fn over(sockets: Vec<Option<TcpStream>>, index: usize) -> anyhow::Result<Timely> {
         silence_broken_connections();
         let (size, hooks) = (sockets.len(), Hooks::default());

@@ -64,8 +64,9 @@ fn verdicts(page: &mut Page, root: &Path) {
     }
 }
 
-/// Returns the total number of unique states in `counts`. That text is a line of expected results,
-/// such as `65/76/8 | -; no-lost-write 2`. It has counts for two searches, separated by `|`.
+/// Returns the total number of unique states in `counts`, a line of expected results such as
+/// `65/76/8 | -; no-lost-write 2`. The line describes two searches, separated by `|`. The first
+/// number of each search is its number of unique states.
 fn states(counts: &str) -> u64 {
     let passes = counts.split("; ").next().unwrap_or_default().split(" | ");
     passes.filter_map(|pass| pass.split('/').next()?.parse::<u64>().ok()).sum()

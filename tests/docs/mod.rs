@@ -1,9 +1,9 @@
-//! The documents are true: their commands print what the pages show, their links lead somewhere,
-//! and the two long ones stay short.
+//! Tests the documentation. Its commands must print what the pages show, and its links must have
+//! targets. README.md and ARCHITECTURE.md must stay within their line limits.
 //!
-//! Each `console` block of README.md and docs/ is run, all blocks of a page in one folder that is
-//! empty at first. In what a block shows, a line `…` stands for any lines, and `…` within a line
-//! for any text. A comment on the line before a block says more about it:
+//! The test runs each `console` block of README.md and docs/. The blocks of one page share a
+//! folder, which is empty at first. In the expected output, a line `…` matches any lines, and `…`
+//! within a line matches any text. An HTML comment on the line before a block sets an option:
 //!
 //! | comment | meaning |
 //! |---|---|
@@ -15,8 +15,8 @@
 //! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
 //! | `<!-- quotes PATH -->` | the block is the whole text of this file |
 //!
-//! A command that ends with ` &` goes on while the rest of the page runs. Ports 7400 to 7409 of a
-//! page are others here, so that a cluster of yours is left alone.
+//! A command that ends with ` &` keeps running in the background. The test replaces the ports 7400
+//! to 7409 in a page by other ports, so that it does not disturb a cluster that you are running.
 
 #![cfg(feature = "lab")]
 #![allow(unreachable_pub, reason = "a test has no users")]

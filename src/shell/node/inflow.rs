@@ -24,13 +24,14 @@ use std::time::Duration;
 /// member stays the source for this long after its last tree comparison, object or fragment.
 const LINGER: Duration = Duration::from_millis(300);
 
-/// Fragments from the member that sends repairs count as repair traffic for this long after its
-/// last tree comparison or complete object. Later fragments probably belong to puts.
+/// An incoming fragment of a large frame may belong to a repair or to a put. It counts as a repair
+/// if, at most this long before, its sender took part in a Merkle tree comparison or sent a
+/// complete large object.
 const MAX_PIECES_ONLY: Duration = Duration::from_secs(4);
 
-/// After receiving a large object, the node expects more of them for this long. During this time it
-/// compares Merkle trees with only one member at a time, even before that member has sent a
-/// fragment.
+/// After receiving a large object, the node expects more large objects for this long. During this
+/// time it compares Merkle trees with only one member at a time. It does not first wait to see
+/// whether that member really sends large objects.
 const REMEMBERED: Duration = Duration::from_secs(10);
 
 /// If the member that sends repairs sends no fragment for this long, its queue is assumed to be
@@ -61,8 +62,9 @@ struct Source {
     address: SocketAddr,
     /// When this member last took part in a tree comparison or sent a large object.
     active: Duration,
-    /// Whether this member sends hints, or pages of data for a refill. If so, tree comparisons with
-    /// this member are delayed too, because they would find the same objects again.
+    /// Whether this member sends hints, or pages of data that this node lacks (a refill). If so,
+    /// Merkle tree comparisons are delayed even with this member. A comparison would find the
+    /// objects that are already being sent.
     sends_batches: bool,
 }
 
@@ -115,8 +117,8 @@ impl Shell {
         if large_background(message).is_none() {
             return;
         }
-        // Also set `sends_batches` if the disk is full, because that flag prevents an early
-        // anti-entropy exchange. A full node drops the objects, and would only fetch them again.
+        // If this node's disk is full, set `sends_batches` for repairs too. The flag prevents an
+        // early anti-entropy exchange, which would only fetch objects that the full node drops.
         let (now, sends_batches) =
             (self.now.at, !is_repair(message) || self.node.store().is_full());
         if sends_batches || self.partners().include(address) {

@@ -5,7 +5,8 @@ use super::Shell;
 use dynamo_protocol::door::Input;
 use std::time::Duration;
 
-/// The interval between increments of the rollback counters while the disk keeps changing. It is
+/// The interval between increments of the rollback counters while the disk keeps changing. Peers
+/// use these counters to detect that the disk was restored from a backup. The interval is
 /// multiplied by the number of members, because every member may have to store the new value.
 ///
 /// After a quiet period, the first change increments the counters immediately. Peers can detect any
@@ -28,7 +29,8 @@ pub(super) struct Marks {
 }
 
 impl Marks {
-    /// Returns the schedule after an increment at `now`, for a cluster of `members` nodes.
+    /// Schedules the next increment of the rollback counters. The last increment was at `now`, and
+    /// the cluster has `members` nodes.
     pub(super) fn new(now: Duration, members: usize) -> Marks {
         let if_changed = now + MARK_EVERY * members as u32;
         Marks { if_changed, repeat: now + REPEAT_EVERY, is_behind: false }

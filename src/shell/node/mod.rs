@@ -104,7 +104,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// Frames that were received in this event-loop iteration and are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
-    /// Frames that ask for heavy background work, and wait while that work is paused.
+    /// Requests for heavy background work. They wait until admission control allows more of it.
     deferred: VecDeque<(SocketAddr, Frame)>,
     comparisons: Comparisons,
     inflow: Inflow,
@@ -135,11 +135,11 @@ pub struct Shell<S: ?Sized = dyn Store> {
     examined: Examined,
     examinations: Examinations,
     confirmations: Confirmations,
-    /// For each node to which this node has handed off hints, how many it has not confirmed yet.
+    /// The number of hints that were handed off but are not confirmed yet, for each receiver.
     offers: Offers,
-    /// The memberships already sent in this event-loop iteration, as `(receiver, digest)`.
+    /// The membership updates sent in this event-loop iteration, as `(receiver, update's hash)`.
     told: BTreeSet<(NodeId, LayoutHash)>,
-    /// Suspects that were pinged, with the nonce of the ping.
+    /// The suspected nodes that this node has pinged, each with the nonce of its ping.
     retries: BTreeMap<NodeId, u64>,
     detector: Detector,
     answers: Answers,
@@ -300,8 +300,8 @@ impl Shell {
         }
     }
 
-    /// Handles the oldest frame in the inbox. Returns false if the inbox is empty. Frames must be
-    /// handled in order, so that a query about tombstone removal never overtakes an object.
+    /// Handles the oldest frame in the inbox. Returns false if the inbox is empty. Keep the order:
+    /// a node must see a received object before it votes on removing that key's tombstone.
     pub fn handle_next(&mut self) -> bool {
         self.inbox.pop_front().map(|(from, frame)| self.admit(from, frame)).is_some()
     }
@@ -365,13 +365,13 @@ impl Shell {
     /// Whether a graceful shutdown has finished or timed out. [`Shell::tick`] explains
     /// `is_drained`.
     pub fn has_closed(&self, is_drained: bool) -> bool {
-        // This also waits for the puts that other nodes have forwarded to this node.
+        // The pending requests include the puts that other nodes have forwarded to this node.
         let is_idle = || self.node.pending().all(|id| self.node.is_answered(id));
         let is_done = || is_drained && !self.endpoint.is_answering() && is_idle();
         self.closes.is_some_and(|end| is_done() || self.now.at >= end)
     }
 
-    /// Cancels `timer` so that a replayed trace can fire it. Returns false if it is not set.
+    /// Cancels `timer`, so that a trace replay can fire it manually. Returns whether it was set.
     pub fn stop_timer(&mut self, timer: Timer) -> bool {
         match timer {
             Timer::Gossip(peer) => self.gossip.remove(peer),
@@ -419,7 +419,7 @@ impl Shell {
         }
     }
 
-    /// Returns the core's non-deterministic input: the current timestamp and a new random epoch.
+    /// Returns the time and a random epoch. The core needs the epoch to start a new write counter.
     fn ambient(&mut self) -> Ambient {
         if let Some(chosen) = self.ambient {
             return chosen;
@@ -432,7 +432,7 @@ impl Shell {
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
         let effects = self.node.handle(input);
-        // Check for new writes after every input, because an early commit resets `has_news`.
+        // Note new writes now: the driver may commit before the next input, resetting `has_news`.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
         let done = self.offers.follow(&effects.0);

@@ -20,21 +20,24 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// When a node fetches missing data, an object above this size may be sent as just its hash (an
-/// *outline*). Such an object fills a whole page of the transfer.
+/// When a node fetches its missing data page by page, an object above this size may be sent as just
+/// its hash (an *outline*). Two such objects never fit on one page.
 const MIN_OBJECT_BYTES: usize = MAX_PAGE_BYTES / 2;
 
-/// The assumed link speed, 10 Mbit/s. Sending only an object's hash can cost an extra round trip.
-/// The node does so only if the object would take longer than a round trip at this speed.
+/// The assumed link speed, 10 Mbit/s. A node may send an object's hash first, in case the receiver
+/// already has the object. That can cost an extra round trip. So the node does it only if sending
+/// the object at this speed would take longer than a round trip.
 const BYTES_PER_MS: u128 = 1_250;
 
-/// How long the node delays a page that has only an object's hash, while it fetches that object
-/// from another member. The time starts again when that member sends another such page.
+/// The longest wait for an object that this node has requested from one member. Meanwhile the node
+/// does not request the same object from other members. The time starts again when the node repeats
+/// its request.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Outlines {
-    /// Whether the core is answering a [`Frame::AskWhole`].
+    /// Whether the core is answering a [`Frame::AskWhole`]. The answer must then contain the whole
+    /// object, not just its hash.
     sends_whole: bool,
     /// For each member, the hash of the object that this node last requested from it, and when.
     asked: BTreeMap<NodeId, (Hash, Duration)>,

@@ -89,7 +89,8 @@ impl Offers {
                 _ => {}
             }
         }
-        // Overwrite the count: a new batch repeats the previous batch's unconfirmed hints.
+        // Replace each owner's count of unconfirmed hints, and do not add to it. A new batch
+        // includes the hints of the previous batch that are still unconfirmed.
         self.0.extend(offered);
         done
     }

@@ -46,11 +46,12 @@ pub const HEADER_BYTES: usize = 20;
 
 pub const MAX_PIECE_BYTES: usize = MAX_DATAGRAM_BYTES - HEADER_BYTES;
 
-/// The largest frame between members, in bytes. Members send whole objects, which merging can make
-/// larger than any put.
+/// The largest frame between members, in bytes. Members send whole objects. An object can be larger
+/// than any single put, because it may contain several siblings.
 pub const MAX_PEER_FRAME_BYTES: usize = 32 * 1024 * 1024;
 
-/// The largest frame from a client, in bytes. Key, value and context at their limits fit.
+/// The largest frame from a client, in bytes. It is enough for a put whose key, value and context
+/// all have the maximum size.
 pub const MAX_CLIENT_FRAME_BYTES: usize = 2 * 1024 * 1024;
 
 /// The size of an acknowledgement's bitmap: how many datagrams after the first missing one it can
@@ -129,16 +130,16 @@ pub enum Frame {
         nonce: u64,
         page: Page,
     },
-    /// Asks a node to merge imported objects, which it must own in the layouts of `view`. The
-    /// answer is [`Frame::Obeyed`].
+    /// Asks a node to merge imported objects into its store. The node must be an owner of their
+    /// keys in the ring layouts that `view` identifies. The answer is [`Frame::Obeyed`].
     Import {
         nonce: u64,
         view: View,
         objects: Vec<(Key, Object)>,
     },
-    /// A page of data for a node that fetches its missing objects, with a hash in place of the
-    /// page's one object. A receiver announces that it supports this frame by setting bit 62 of its
-    /// message ids.
+    /// Sent to a node that is fetching its missing data, in place of a page with one large object.
+    /// It contains only the object's hash, because the node may already have the object. A node
+    /// announces that it can read this frame by setting bit 62 of its message ids.
     Outline(Box<Outline>),
     /// Asks for a page of missing data, like `RefillAsk`. The answer must contain the whole object,
     /// not just its hash.
@@ -187,8 +188,8 @@ impl Frame {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Datagram {
     pub to: SocketAddr,
-    /// The WARS leg of the datagram's frames: write, acknowledgement, read or response. A simulated
-    /// network can delay each leg differently.
+    /// The kind of the datagram's frames: write, acknowledgement, read or response. A simulated
+    /// network can delay each kind differently, as in the WARS staleness model.
     pub leg: Leg,
     pub bytes: Vec<u8>,
 }
@@ -230,7 +231,8 @@ named! {
         /// The datagram was encrypted for a different address, or for the receiver's process before
         /// a restart.
         OldChannel = "refused-old-channel",
-        /// The sender may not use its secret or id at this address, or may not send these frames.
+        /// The sender is authenticated, but lacks permission. Either its secret or node id is not
+        /// allowed at its address, or it is a client and sent a frame that only members may send.
         Forbidden = "refused-forbidden",
     }
 }

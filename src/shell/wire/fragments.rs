@@ -58,8 +58,8 @@ struct Incomplete<T> {
     /// When the most recent new piece of this frame arrived.
     progressed: T,
     count: u16,
-    /// Whether the transfer is paused. While it is paused, the receiver acknowledges nothing, which
-    /// makes the sender wait. It keeps only the first `SHORT_PIECES` pieces.
+    /// Whether the transfer is paused. During a pause the receiver acknowledges nothing, which
+    /// makes the sender wait. The receiver then stores only the first `SHORT_PIECES` pieces.
     is_paused: bool,
     pieces: BTreeMap<u16, Vec<u8>>,
     /// The first missing piece.

@@ -34,8 +34,8 @@ pub const SESSION_RANDOM_BITS: u32 = 22;
 /// How far a client's clock may be ahead of a node's clock, in milliseconds. A node refuses a
 /// session whose start time is further in the future.
 ///
-/// If a session that the node once accepted now exceeds this limit, the node's own clock was set
-/// back.
+/// A session that the node once accepted may later exceed this limit. That shows that the node's
+/// own clock was set back.
 pub const MAX_SESSION_LEAD_MS: u64 = 15_000;
 
 /// When a client session began, by the client's clock, in milliseconds since 1970.

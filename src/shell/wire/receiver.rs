@@ -28,8 +28,8 @@ const REMEMBERED: Duration = Duration::from_secs(5);
 /// receiver needs this time to commit and answer.
 const NOT_REPEATED: Duration = Duration::from_millis(500);
 
-/// Limits the send queue of background work. The queue may contain as many bytes as the link has
-/// recently carried in a period of this length.
+/// The period over which the link's throughput is measured. The send queue of background work may
+/// contain as many bytes as the link has carried in one such period.
 const BACKGROUND_QUEUE: Duration = Duration::from_secs(1);
 
 /// Background work may always queue this many bytes, even if the link has been idle.
@@ -67,8 +67,8 @@ pub(super) struct Receiver<T> {
     /// The highest sequence number of an acknowledged transmission.
     last_arrived: u64,
     pub(super) window: Window,
-    /// Datagrams with a sequence number below `filled` were in flight while the congestion window
-    /// was full. The window grows only when such a datagram is acknowledged.
+    /// The congestion window grows only when a datagram with a sequence number below this one is
+    /// acknowledged. Those datagrams were in flight while the window was full.
     filled: u64,
     /// The id of the transfer that sent the most recent datagram.
     served: u64,
@@ -88,7 +88,7 @@ pub(super) struct Transfer<T> {
     pub(super) begins: Option<T>,
     /// When the transfer is given up, even if it still makes progress.
     ends: T,
-    /// The index of the first piece of the frame that was never sent.
+    /// The index of the next new piece to send. All earlier pieces were sent at least once.
     next: u16,
     /// Lost pieces that must be sent again.
     again: BTreeSet<u16>,
@@ -164,16 +164,16 @@ impl<T: Moment> Receiver<T> {
         self.background_bytes >= self.carried.get(now).max(MIN_BACKGROUND_BYTES)
     }
 
-    /// Estimates how long `frame` would wait as foreground traffic. Returns how long the oldest
-    /// frame in the same queue has waited.
+    /// Estimates how long `frame` would wait in its send queue, if it is not background work. The
+    /// estimate is the time that the oldest frame in that queue has waited so far.
     pub(super) fn delay_of(&self, frame: &Packed, now: T) -> Duration {
         let first = self.waiting[Lane::of(frame, Traffic::Foreground) as usize].first();
         let first = first.and_then(|message| self.transfers.get(message));
         first.map_or(Duration::ZERO, |transfer| now.since(transfer.queued))
     }
 
-    /// Returns the next time at which this receiver has a datagram to be sent or a timeout to be
-    /// handled. `None` if the receiver has been idle so long that its state can be dropped.
+    /// Returns when a datagram must next be sent to this receiver, or a timeout must be handled.
+    /// `None` if the receiver has been idle so long that its state can be dropped.
     pub(super) fn next_turn(&self, now: T) -> Option<T> {
         let Some((ends, _)) = self.next_end() else {
             let forgotten = self.active + REMEMBERED;
@@ -311,9 +311,9 @@ impl<T: Moment> Receiver<T> {
 
     /// Returns the earliest time at which a transfer will be given up, and that transfer's id.
     ///
-    /// Each started transfer has its own deadline for progress. After a receiver restarts, new
-    /// transfers make progress, but an older transfer can never finish because its first pieces are
-    /// lost.
+    /// Each started transfer has its own deadline for progress, because one transfer can stall
+    /// while others go on. For example, a receiver that restarts loses the pieces that it has
+    /// received. That transfer can never finish, but new ones can.
     fn next_end(&self) -> Option<(T, u64)> {
         let (&message, oldest) = self.transfers.first_key_value()?;
         let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);

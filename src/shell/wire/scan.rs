@@ -75,8 +75,8 @@ impl Copies {
         Copies { objects, next: None }
     }
 
-    /// Merges another page of the same span into this one. The result ends where the shorter page
-    /// ends.
+    /// Merges another page of the same key range into this one. If the two pages end at different
+    /// keys, the result ends at the smaller key.
     pub fn merge(&mut self, other: Copies) {
         for (key, object) in other.objects {
             match self.objects.get_mut(&key) {

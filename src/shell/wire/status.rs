@@ -31,8 +31,8 @@ pub struct Status {
     pub members: Option<Box<Members>>,
 }
 
-/// Accessors for values that are sent inside [`Status::counters`], because a new field would change
-/// the wire format.
+/// These methods read values that are sent as entries of [`Status::counters`]. The values are not
+/// fields of `Status`, because a new field would change the wire format.
 impl Status {
     /// Whether the node's disk is full, so that it refuses puts.
     pub fn is_disk_full(&self) -> bool {
@@ -128,8 +128,8 @@ pub struct Members {
     pub has_done: bool,
     /// Whether the node is still cleaning up copies and hints after the last layout change.
     pub is_settling: bool,
-    /// The nodes from which this node has finished fetching its missing data. `None` if it is not
-    /// fetching any (refilling).
+    /// While this node fetches its missing data (a refill): the nodes whose data it has completely
+    /// fetched. `None` if no refill is in progress.
     pub merged: Option<BTreeSet<NodeId>>,
     /// The number of hints that the node keeps for each owner.
     pub hints: BTreeMap<NodeId, u64>,

@@ -24,8 +24,8 @@ pub(crate) enum Traffic {
     Repair(Fingerprint),
 }
 
-/// The checksum and size of a frame, used to recognise and drop duplicates. If two different frames
-/// have the same fingerprint, the second is only delayed, because the core sends it again.
+/// The checksum and size of a frame, used to recognise and drop duplicates. A collision is
+/// harmless: a frame that is wrongly dropped is only delayed, because the core sends it again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fingerprint {
     checksum: u32,
@@ -37,8 +37,9 @@ impl Traffic {
         match frame {
             Frame::Request(_) => Traffic::Request,
             Frame::Peer { view, message, .. } => match large_background(message) {
-                // Hash only the objects, so that a `Swap` and a `Repair` with the same object count
-                // as duplicates.
+                // Hash only the objects, not the whole message. Anti-entropy (`Swap`) and read
+                // repair (`Repair`) may send the same object, and the second message is then a
+                // duplicate.
                 Some(value_bytes) if is_repair(message) => {
                     let checksum = checksum(Vec::from_iter(message.objects()));
                     Traffic::Repair(Fingerprint { checksum, value_bytes })

@@ -18,8 +18,8 @@ const FIRST_THRESHOLD: f64 = 64.0;
 const LEAST: f64 = 4.0;
 const MOST: f64 = 256.0;
 
-/// The congestion window after a timeout, in datagrams. It is also how many datagrams a client
-/// resends at each timeout while the node has not admitted its request.
+/// The congestion window after a timeout, in datagrams. A client whose large request is waiting for
+/// admission at a node also resends this many datagrams at each timeout.
 const AFTER_TIMEOUT: f64 = 2.0;
 
 /// The factor by which the window shrinks after a loss.

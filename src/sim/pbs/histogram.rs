@@ -1,4 +1,5 @@
-//! A histogram of durations in milliseconds. The width of each bin is proportional to its values.
+//! A histogram of durations in milliseconds. Its bins are logarithmic: longer durations have
+//! proportionally wider bins.
 
 use super::interval::{Quantile, quantile_ranks};
 use serde::{Deserialize, Serialize};
@@ -10,8 +11,8 @@ pub const RELATIVE_ERROR: f64 = 0.000_5;
 /// and negative values count as 0.
 pub const SMALLEST_MS: f64 = 1.0 / 1_048_576.0;
 
-/// A value's bin is computed from its `f64` bits, without this many low bits. The remaining 10 bits
-/// of the mantissa give 1024 bins between each power of two and the next.
+/// The number of low bits that are dropped from an `f64` to get its bin. That leaves 10 bits of the
+/// mantissa, so there are 1024 bins between each power of two and the next.
 const DROPPED: u32 = 42;
 const FIRST: u64 = SMALLEST_MS.to_bits() >> DROPPED;
 /// The number of bins: one for zero, then 1024 for each doubling from 2^-20 to 2^40 ms (35 years).

@@ -22,9 +22,11 @@ pub(super) struct Trials<'a> {
 }
 
 struct Replica {
-    /// The time from sending the write until this replica's acknowledgement arrives (W + A).
+    /// The round trip of the write to this replica: the write's delay (W) plus the delay of the
+    /// acknowledgement (A).
     acknowledged: Lanes,
-    /// The time from sending the read until this replica's answer arrives (R + S).
+    /// The round trip of the read to this replica: the read's delay (R) plus the delay of the
+    /// response (S).
     answered: Lanes,
     /// The delays of the write (W) and of the read (R) on their way to this replica. Only used if
     /// the coordinators are replicas.
@@ -208,10 +210,12 @@ mod tests {
     }
 
     /// Returns the exact probability of a stale read at time `t`. The write's delay is exponential
-    /// with rate `WRITES`, the read's delay is exponential with rate `READS`, and replies take no
-    /// time. The result is [`closed::stale_with_exponential_writes`] times a factor for the read's
-    /// delay. That factor is a product, because the sum of the R smallest of N exponential times is
-    /// a sum of independent exponential times.
+    /// with rate `WRITES`, and the read's delay is exponential with rate `READS`. Replies take no
+    /// time.
+    ///
+    /// The result is [`closed::stale_with_exponential_writes`] times a factor for the read's delay.
+    /// That factor depends on the sum of the R smallest of N read delays. This sum can be split
+    /// into R independent exponential times, so the factor is a product of R terms.
     fn exact(quorum: Quorum, t: f64) -> f64 {
         let (n, r) = (quorum.n as f64, quorum.r as f64);
         let spacing = |j: usize| {

@@ -21,7 +21,7 @@ fn count(outcome: &Outcome, name: &str) -> u64 {
 }
 
 /// Runs `setup`, and checks that the replicas catch up without sending much more than the missing
-/// data. The setup allows twice the time that the link needs for that data.
+/// data. The time limit in `setup` is twice the time that the link needs to carry that data.
 fn catches_up(setup: &Setup) -> Outcome {
     let outcome = outcome(setup);
     let stored = count(&outcome, "puts-stored") * u64::from(setup.load.value_bytes);

@@ -108,9 +108,10 @@ fn it_stops_when_told_to() {
     assert_eq!(study.run(NonZeroUsize::MIN, &|done| done < 100_000), None);
 }
 
-/// Compares our shares of consistent reads with those in the text of both PBS papers, for R=W=1. A
-/// published share is itself an estimate from 50,000 reads, rounded to three digits. The test
-/// allows three of its standard deviations, plus the rounding error.
+/// Compares our probabilities of a consistent read, for R=W=1, with those in the two papers on
+/// probabilistically bounded staleness. Each published number is an estimate from 50,000 reads,
+/// rounded to three digits. The test allows three standard deviations of that estimate, plus the
+/// rounding error.
 #[test]
 fn published_shares_are_reproduced() {
     for (name, n, at, published) in [
@@ -129,8 +130,8 @@ fn published_shares_are_reproduced() {
     }
 }
 
-/// Table 3 of the PBS paper prints the Pareto shape 3.35 for Yammer's delays (YMMR). That shape
-/// does not reproduce the paper's own results.
+/// The PBS paper models Yammer's delays (YMMR) with a Pareto distribution. Its Table 3 gives the
+/// shape parameter as 3.35, but that value does not reproduce the paper's own results.
 #[test]
 fn the_printed_shape_of_ymmr_is_not_the_published_result() {
     let ours = |name| shares(&run(&study(&named(name), (3, 1, 1), 1_000_000, 1), 2))[0];

@@ -38,7 +38,7 @@ fn violations(outcome: &Outcome, property: Property) -> u64 {
     outcome.violations.get(&property).map_or(0, |violation| violation.runs)
 }
 
-/// Runs at most 150 seeds. `reports/simulation.md` reports on ten thousand.
+/// This test runs at most 150 seeds. `reports/simulation.md` has the results of ten thousand.
 #[test]
 fn the_default_faults_violate_no_property() {
     let setup = Setup::usual();
@@ -137,11 +137,13 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
     }
 }
 
-/// For twenty minutes, a node fails every six seconds while clients keep writing two keys. Contexts
-/// must not grow with each outage, or they would become too long for any put. They do grow in one
-/// case: a node restarts while a neighbour is silent. Without that neighbour, the node cannot tell
-/// whether its disk is an old backup (`marks.rs` in the core). It then starts a new incarnation,
-/// which adds an entry to contexts.
+/// For twenty minutes, a node fails every six seconds while clients keep writing two keys. The
+/// keys' contexts (version vectors) must not grow with each outage, or they would become too long
+/// for any put.
+///
+/// There is one exception. If a neighbour is silent when a node restarts, the node cannot tell
+/// whether its disk is an old backup (`marks.rs` in the core). The node then starts a new
+/// incarnation, which adds an entry to contexts.
 #[test]
 fn contexts_do_not_grow_with_the_number_of_outages() {
     let setup = usual(|setup| {
@@ -286,9 +288,9 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
             assert!(n > sample(3_000.0, 10_000.0));
             assert!((p - pbs.p).abs() <= most, "R={r} W={w} t={t}: {p} {pbs:?}");
             if (r, w) == (1, 1) {
-                // With R=1, the read uses only its coordinator's copy. That copy is fresh if this
-                // owner also coordinated the put (one case in three), or if the write has arrived
-                // since.
+                // With R=1, a get reads only its coordinator's copy. In one case of three, the same
+                // node coordinated the put, so the copy is fresh. Otherwise the copy is fresh only
+                // if the write has reached that node within `t` ms.
                 let exact = 1.0 - 2.0 / 3.0 * (-0.1 * t).exp();
                 assert!((p - exact).abs() <= most, "t={t}: {p} {exact}");
             }

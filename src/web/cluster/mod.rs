@@ -174,7 +174,8 @@ pub(crate) fn start(query: &Query, clusters: &Clusters) -> Result<Markup, Refusa
     let cluster =
         cluster.map_err(|why| Refusal::new(format!("The cluster does not start: {why}.")))?;
     let mut running = locked(&clusters.running);
-    // Stopping real nodes is slow, so do it after the lock on the other clusters is released.
+    // Collect the clusters to stop, and drop them only after the lock is released. Stopping real
+    // nodes is slow.
     let mut ended = Vec::new();
     while running.len() >= MAX_CLUSTERS {
         ended.extend(running.pop_first());

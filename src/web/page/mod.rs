@@ -17,8 +17,8 @@ use std::io::Write as _;
 pub enum Engine<'a> {
     /// The server that sent the page answers the queries.
     Server,
-    /// A WebAssembly module inside the page answers the queries. The field has the bytes of
-    /// `dynamo-wasm`.
+    /// A WebAssembly module inside the page answers the queries. The field is that module, compiled
+    /// from the crate `dynamo-wasm`.
     Module(&'a [u8]),
 }
 

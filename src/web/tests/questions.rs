@@ -1,4 +1,4 @@
-//! Tests that every section of the page renders, and that any text in a link gets a response.
+//! Tests that every section of the page renders, and that the page answers even a malformed link.
 
 use super::{ask, asked, links, run_in};
 use dynamo_web::Query;

@@ -98,7 +98,8 @@ pub struct Endpoint {
     to_clients: Transfers<Duration>,
     /// The id of the next frame. Ids only increase.
     next_message: u64,
-    /// Small frames, of at most one datagram each, that wait for the commit.
+    /// Small frames, of at most one datagram each. They wait until the node has committed its
+    /// writes to disk.
     queued: Vec<(SocketAddr, Packed)>,
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
     /// frames can be added. Only receivers that support several frames per datagram have an entry.
@@ -302,17 +303,19 @@ impl Endpoint {
         {
             return;
         }
-        // Let later frames share this datagram if the receiver supports that. Every release with
-        // encryption supports it. Without sharing, a first burst of frames could overflow the queue
-        // that waits for the encryption handshake.
+        // Let later frames share this datagram if the receiver can read shared datagrams. With
+        // encryption, assume that it can, because every release that encrypts also reads them.
+        // Without sharing, a first burst of frames could overflow the queue of datagrams that wait
+        // for the encryption handshake.
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push((to, packed));
     }
 
-    /// Whether to refuse a client's request because the send queues are too full. A put checks the
-    /// queue to members. A get checks the queues to this client and to all clients.
+    /// Whether to refuse a client's request because the send queues are too full. For a put, this
+    /// depends on the bytes queued for members. For a get, it depends on the bytes queued for this
+    /// client, and for all clients together.
     pub fn is_busy(&self, client: SocketAddr, is_put: bool) -> bool {
         if is_put {
             return self.to_peers.bytes() > self.rooms.busy;

@@ -38,8 +38,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The maximum number of channels. At the limit, the half that has been silent longest is dropped,
-/// and those peers must repeat the handshake.
+/// The maximum number of encrypted channels. At the limit, half of the channels are dropped, namely
+/// those that have been silent longest. Their peers must repeat the handshake.
 const MAX_CHANNELS: usize = 8192;
 
 /// The size of the replay window. A datagram is refused as a replay if this many later datagrams
@@ -54,8 +54,9 @@ const MAX_WAITING: usize = 64;
 /// because tombstone removal assumes that no message is delayed that long.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
-/// An encrypted channel is abandoned if the peer sends nothing back for this long. The peer may
-/// have removed the channel's secret, and then it cannot report the problem.
+/// An encrypted channel is abandoned if the peer sends nothing back for this long. An operator may
+/// have removed the channel's secret from the peer. Without the secret, the peer cannot even send
+/// an error.
 const MAX_SILENCE: Duration = Duration::from_secs(2);
 
 const HELLO_EVERY: Duration = Duration::from_millis(100);
@@ -73,7 +74,8 @@ pub struct Seal {
     /// The secret salt from which handshake tickets are computed. It changes whenever channels are
     /// dropped. Otherwise an old ticket could reopen a channel, which would then reuse its nonces.
     salt: [u8; 32],
-    /// The open channels, keyed by the name of their incoming direction.
+    /// The open encrypted channels. Each direction of a channel has its own `Name`, and the key of
+    /// this map is the `Name` of the incoming direction.
     channels: BTreeMap<Name, Channel>,
     /// For each address, the encrypted channel that is used to send to it.
     current: BTreeMap<SocketAddr, Name>,
@@ -92,14 +94,15 @@ struct Channel {
     /// sent since the peer's last datagram.
     unanswered: Option<Duration>,
     /// The last datagram sent, and when. It is resent if the peer reports that it does not know the
-    /// channel. This saves a client's first request after a node restarts. The content may then
-    /// arrive twice, as any datagram may.
+    /// channel. Without this, a client's first request after a node's restart would be lost. The
+    /// content may then arrive twice, as any datagram may.
     last: Option<(Duration, Datagram)>,
 }
 
 impl Channel {
-    /// Whether the channel's keys must be replaced soon. Both sent and received datagrams count,
-    /// because the client must start the new handshake for both directions: a node cannot.
+    /// Whether the channel has carried so many datagrams that it needs new keys. Received datagrams
+    /// count as well as sent ones. A node cannot start a handshake with a client, so the client
+    /// must also notice when the node's key is used up.
     fn is_worn(&self) -> bool {
         self.sent.max(self.seen.highest) >= REKEY_AFTER
     }
@@ -226,7 +229,8 @@ impl Seal {
             Kind::Welcome if self.awaits(from, name, secret.role) => {
                 self.establish(from, &secret, name, now);
             }
-            // Compare the channel names without `sender`: a new node may have the peer's address.
+            // The peer does not know our current channel, so stop using it. Ignore the peer's node
+            // id in this comparison, because a new node may have taken over the address.
             Kind::Unknown
                 if self
                     .current
@@ -252,8 +256,8 @@ impl Seal {
                 channel.seen.add(number);
                 (channel.heard, channel.unanswered) = (now, None);
                 // Reply on the channel that the peer last used, because a node cannot start a
-                // handshake with a client. Do not switch back to a channel whose keys are due for
-                // replacement: the datagram may just be late.
+                // handshake with a client. But if this channel needs new keys, keep the current
+                // channel. This datagram may be a late one, sent before the peer switched.
                 if !channel.is_worn() || !self.current.contains_key(&from) {
                     self.current.insert(from, name);
                 }
@@ -281,7 +285,8 @@ impl Seal {
             return true;
         }
         let is_sender = |(_, node): &(SocketAddr, NodeId)| node.0 == name.sender;
-        // Also accept an unknown sender: a new node may have taken over the address.
+        // Accept the member that has this address. Also accept a sender whose id belongs to no
+        // member, because a new node may have taken over the address.
         let is_right = there.any(is_sender) || !members.iter().any(is_sender);
         is_right && role == Some(Role::Member)
     }

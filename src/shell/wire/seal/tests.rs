@@ -32,8 +32,8 @@ fn sealed(from: &mut Seal, to: u64) -> Vec<u8> {
     from.next(NOW).unwrap().bytes
 }
 
-/// Sends one datagram from `a` to `b`, and delivers all traffic until both are silent. Returns the
-/// sender's role once for each delivery of the content.
+/// Sends one datagram from `a` to `b`, and delivers all traffic until both are silent. The result
+/// has one entry for each time that `b` received the content: the role of `a`, as `b` sees it.
 fn tell(a: &mut Seal, b: &mut Seal) -> Vec<Role> {
     tell_at(a, b, NOW)
 }
@@ -225,8 +225,8 @@ fn little_waits_for_a_silent_end_and_not_for_long() {
     assert_eq!((a.next(MAX_WAIT), a.next_deadline()), (None, None));
 }
 
-/// The network keeps every datagram, and delivers any of them again, to any end and from any
-/// address.
+/// Simulates a hostile network that records every datagram. It may replay any of them to any
+/// receiver, with any source address.
 #[test]
 fn no_network_makes_a_datagram_open_twice_or_a_nonce_repeat() {
     for seed in 0..50 {
