@@ -75,6 +75,7 @@ impl Policy {
 decisions! {
     // A: versions.
 
+    // An actor is the identity of a writer in a version vector.
     // Correct: a new version's actor is the coordinator, with its incarnation and epoch.
     // Museum bugs A2, A6, A15, B1, B2 and G5: the actor is only the node id.
     // Museum bug A5: the actor is the node's start time, which other nodes may share.
@@ -88,9 +89,10 @@ decisions! {
     // Museum bug A15: the counter comes from the client's context.
     "counter": "recorded", CounterOfCopy = "of-copy", CounterOfContext = "of-context";
 
-    // Correct: after a put, the version vector has the dots of the old copy, the dots of the
-    // client's context, and the new dot. Museum bug A16: the vector also gets all earlier dots of
-    // the coordinator's actor, even those that the coordinator's copy has not seen.
+    // Correct: after a put, the version vector has the dots (write ids) of the old copy, the dots
+    // of the client's context, and the new dot.
+    // Museum bug A16: the vector also gets all earlier dots of the same writer (actor), even those
+    // that the coordinator's copy has not seen.
     "claims": "known", ClaimsAllBefore = "all-before";
 
     // Correct: a put replaces the versions that its client has read.

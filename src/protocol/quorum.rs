@@ -13,8 +13,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tally {
     need: Need,
-    /// During a layout change, the key's owners in each of the two layouts. Each set must give
-    /// `need` answers. If the list is empty, all answers count together.
+    /// During a layout change, the key's owners in each of the two layouts. The request needs a
+    /// quorum in each set. If the list is empty, there is one quorum among all replicas that were
+    /// asked.
     quorums: Vec<BTreeSet<NodeId>>,
     silent: BTreeSet<NodeId>,
     yes: BTreeSet<NodeId>,
@@ -158,9 +159,10 @@ impl Tally {
     /// Counts the distinct replicas among `nodes`. An owner and its fallback count as one replica,
     /// because only one copy remains after the handoff.
     ///
-    /// During a layout change there are two quorums, and the result is the lower count. The caller
-    /// compares it with the larger quorum size, [`Tally::need`]. To keep that comparison correct,
-    /// the count of the smaller quorum is first raised by the difference of the two sizes.
+    /// During a layout change, the old and the new owners are counted separately, and the result is
+    /// the lower count. The two quorum sizes may differ, but the caller compares the result with
+    /// the larger one, [`Tally::need`]. So the owners with the smaller quorum start with a bonus.
+    /// For example, with the sizes 2 and 3, their count starts at 1.
     fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
         if self.homes.is_empty() && self.quorums.is_empty() {
             return nodes.count() as u8;
@@ -174,8 +176,8 @@ impl Tally {
         counts.min().unwrap_or(places.len()) as u8
     }
 
-    /// Returns how close the request is to the plain quorum size `need`. Ignores any consistency
-    /// level.
+    /// Returns how many answers the request has, and how many its R or W requires. Ignores any
+    /// consistency level that the request asks for.
     pub(crate) fn score(&self) -> Score {
         Score { standing: self.standing(), got: self.got(), need: self.need() }
     }

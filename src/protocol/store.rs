@@ -85,8 +85,8 @@ pub enum Record {
         versioning: Versioning,
         /// The indexes that are complete on this disk.
         indexes: Indexes,
-        /// Whether the last run of the node buffered clients' data, so that a crash may have lost
-        /// some of it.
+        /// Whether the last run of the node buffered its writes of clients' data. If so, a crash
+        /// may have lost some of these writes.
         buffered: bool,
     },
     /// The content of [`RecordKey::Sessions`]: a summary of the client sessions.
@@ -133,8 +133,8 @@ pub struct Refill {
     /// The nodes whose copies this node has merged completely.
     pub merged: BTreeSet<NodeId>,
     /// The other nodes that are known to have lost their disks, with their incarnations. When this
-    /// node learns of a new loss, it fetches again from all owners. The copies fetched so far may
-    /// lack a put that was stored on the lost disk.
+    /// node learns of a new loss, it fetches again from all owners. It does so because the copies
+    /// fetched so far may lack a put that was stored on the lost disk.
     pub lost: BTreeSet<(NodeId, Incarnation)>,
 }
 
@@ -142,7 +142,8 @@ pub struct Refill {
 /// count towards read quorums yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Missing {
-    /// No copy counts, because the node has lost its disk or has missed a layout change.
+    /// None of the node's copies counts towards read quorums, because the node has lost its disk or
+    /// has missed a layout change.
     All,
     /// The node lacks only the keys that it gains in the current layout change. Its other copies
     /// still count towards read quorums. If the change alters N, R or W, they count only for gets
@@ -211,8 +212,8 @@ pub trait Store: 'static {
         merkle::update(self, range, key, hash, durability);
     }
 
-    /// The most keys in a leaf of a Merkle tree. All nodes of a cluster must use the same number.
-    /// Only the model checker lowers it.
+    /// The maximum number of keys in a leaf of a Merkle tree. All nodes of a cluster must use the
+    /// same number. Only the model checker lowers it.
     #[doc(hidden)]
     fn leaf_keys(&self) -> usize {
         merkle::LEAF_MAX
@@ -231,8 +232,9 @@ pub trait Store: 'static {
     /// A hook that runs after the node has handled an input. It receives the input's effects.
     fn ends(&mut self, _effects: &Effects) {}
 
-    /// Whether a record other than a rollback counter was written since the last commit. Only the
-    /// shell calls this, not the core.
+    /// Whether any record was written since the last commit, not counting rollback counters. The
+    /// shell uses this to decide when to raise those counters, which detect a restored backup. The
+    /// core does not call it.
     fn has_news(&self) -> bool {
         false
     }

@@ -10,8 +10,8 @@
 //! | `line`, `tls` | a connection's bytes, its deadlines, and whether its client has given up |
 //! | `pauses` | notices a pause of the process |
 //! | `wire` | reads commands, writes replies |
-//! | `commands` | which commands exist; those about the connection |
-//! | `pipeline` | which commands overlap |
+//! | `commands` | lists all commands, and implements those that concern the connection |
+//! | `pipeline` | decides which commands run concurrently |
 //! | `store` | gets and puts, contexts and siblings |
 //! | `writes` | orders slow writes of one key across connections |
 //! | `scan` | cursors and patterns |
@@ -46,7 +46,7 @@ const BUFFER_BYTES: usize = 32 << 10;
 
 /// The settings of a gateway.
 pub struct Settings {
-    /// The nodes to ask.
+    /// The addresses of the cluster nodes to which the gateway sends its requests.
     pub nodes: Vec<SocketAddr>,
     /// The cluster's client secrets, if it has any.
     pub secrets: Option<Secrets>,

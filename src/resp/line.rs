@@ -100,8 +100,9 @@ impl Line {
     }
 
     /// Call this when a reply is ready. If the reply was slow, checks whether the client has given
-    /// up and closed the connection. During the next command it would be too late: the close would
-    /// then look like a half-close by a client that still reads replies.
+    /// up and closed the connection. The check cannot wait until the next command. By then the wait
+    /// time is reset, so the close would look like that of a client that has only stopped sending
+    /// and still reads replies.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
             self.peer();
@@ -117,8 +118,8 @@ impl Line {
         self.read_ahead().map_or(Peer::GaveUp, |()| self.0.peer.get())
     }
 
-    /// Reads all available input into a buffer, without blocking. This is needed to detect a closed
-    /// connection, because the end of input comes after all the client's commands.
+    /// Reads all available input into a buffer, without blocking. This is how the gateway detects a
+    /// closed connection: it sees the end of input only after it has read all commands before it.
     fn read_ahead(&self) -> Result<()> {
         let Shared { socket, backlog, peer, pauses, .. } = &*self.0;
         let (mut backlog, mut buffer) = (backlog.borrow_mut(), [0; 8192]);
@@ -169,8 +170,9 @@ impl Write for Line {
                 written => return written,
             }
             if self.0.is_logged_in.get() {
-                // The client has not read its earlier replies, so the gateway is not the cause of
-                // this delay. Reset the time since which the client counts as waiting.
+                // The write blocks because the client has not read its earlier replies. So the
+                // client is not waiting for the gateway: restart the measurement of its waiting
+                // time.
                 self.begin_wait();
                 self.read_ahead()?;
             }

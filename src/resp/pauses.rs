@@ -10,8 +10,8 @@ const BEAT: Duration = Duration::from_millis(100);
 /// A gap longer than this between two clock readings counts as a pause.
 const PAUSE: Duration = Duration::from_millis(300);
 
-/// After the process was paused, the pause counts as recent for this long. By then the gateway
-/// should have read all commands that arrived during the pause.
+/// How long a pause of the process counts as recent after the process has resumed. Within this
+/// time, the gateway should have read all commands that arrived during the pause.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]

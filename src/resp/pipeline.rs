@@ -69,8 +69,8 @@ impl Store<'_> {
     }
 
     /// Runs `action` on each key of a multi-key command, and returns the replies. Stops after the
-    /// first batch that has an error. If that batch has a "maybe applied" error, this error is
-    /// returned. Any other error would wrongly tell the client that nothing was applied.
+    /// first batch that has an error. If the batch has several errors, "maybe applied" takes
+    /// priority, because the other errors would wrongly tell the client that nothing was applied.
     pub(crate) fn each(&mut self, mut keys: &[&[u8]], action: Action<'_>) -> Outcome<Vec<Reply>> {
         let (mut replies, mut bytes) = (Vec::new(), 0);
         while !keys.is_empty() {

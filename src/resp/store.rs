@@ -188,9 +188,9 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
-            // Drop each write whose client has given up, even if the key had no value. The client
-            // may have written the key again. The old write could then hide the new value, or
-            // replace it under last-writer-wins.
+            // Drop each write whose client has given up, because the client may have written the
+            // key again since then. The abandoned write could hide that newer value, or replace it
+            // under last-writer-wins. This holds even if the read found no value for the key.
             let peer = self.line.peer();
             let is_abandoned = |write: &mut Write| match peer {
                 Peer::Open => false,

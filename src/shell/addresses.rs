@@ -98,16 +98,16 @@ impl AddressBook {
         self.members.clone_from(&self.listed);
         for (node, mine) in &self.resolved {
             let Some(known) = self.members.get_mut(node) else { continue };
-            // Drop an address from the layout if a host name now resolves to that address. One
-            // container may have taken over the address of another.
+            // Stop using an address from the layout if some member's host name now resolves to it.
+            // That member's container may have taken over the address from another container.
             known.retain(|listed| self.resolved.values().all(|other| other.address != *listed));
             known.insert(mine.address);
         }
     }
 
-    /// Returns the members that have a new address, with that address. A member has a new address
-    /// if its last message came from the address that its host name resolves to. A member is left
-    /// out if that is already its only address in the layouts.
+    /// Returns the members that have moved to a new address, with that address. The new address is
+    /// the one that the member's host name resolves to, and its last message must have come from
+    /// there. A member has not moved if the layouts already list this address as its only one.
     pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
         let used = self.resolved.iter().filter(|(_, it)| it.is_used == Some(true));
         used.map(|(node, it)| (*node, it.address)).filter(|(node, address)| {

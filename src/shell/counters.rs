@@ -23,8 +23,8 @@ const OF_A_NODE: &str = "\
 pub struct Counters(BTreeMap<&'static str, u64>);
 
 impl Counters {
-    /// Returns all of a node's counters, set to 0. Prometheus misses the first event of a series
-    /// that does not begin at 0.
+    /// Returns all of a node's counters, set to 0. They must be exported from the start, because
+    /// Prometheus misses the first event of a counter that it has never seen at 0.
     pub fn zeros() -> Counters {
         let refusals = Refused::ALL.iter().map(|why| why.name());
         Counters(OF_A_NODE.split(' ').chain(refusals).map(|name| (name, 0)).collect())

@@ -101,9 +101,9 @@ impl Delays {
             Timer::Request(id) if node.is_forwarded(id) => {
                 ms(self.lengths.request_timeout_ms) * 5 / 2
             }
-            // Retry sooner while the node fetches its missing data (refills). A page of that data
-            // is easily lost, because it needs many datagrams, and reads wait until the node has
-            // finished.
+            // Retry sooner while the node fetches its missing data (refills). There are two
+            // reasons: a page of that data needs many datagrams and is easily lost, and the node
+            // serves no reads of that data until it has fetched it.
             Timer::Exchange(_) if node.is_refilling() => ms(self.lengths.exchange_ms) / 8,
             _ => self.usual(timer, delay, chance()),
         }
@@ -127,7 +127,8 @@ impl Delays {
             // same time.
             (Delay::Exchange, _) => ms(lengths.exchange_ms).mul_f64(0.5 + chance),
             (Delay::Reap, _) => ms(lengths.reap_ms),
-            // There is no separate timer for each peer: one gossip clock serves all (`gossip.rs`).
+            // This delay is not used for each peer separately. The shell has one gossip clock for
+            // all peers (`gossip.rs`).
             (Delay::Gossip, _) => ms(lengths.gossip_ms),
             (Delay::Settle, _) => ms(lengths.settle_ms),
         }

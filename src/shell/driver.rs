@@ -43,7 +43,8 @@ pub trait Driver {
         Ok(())
     }
 
-    /// Whether all datagrams that have arrived were read. See [`Shell::tick`].
+    /// Whether the driver has read all datagrams that have arrived. The event loop passes the
+    /// result to [`Shell::tick`].
     fn is_drained(&self) -> bool {
         true
     }

@@ -12,12 +12,12 @@
 //! | `delays`, `timers` | how long the core's delays are, and which timers run |
 //! | `gossip` | when to gossip, and with which peer |
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
-//! | `counters`, `metrics` | counts of what the core notes; all figures for Prometheus |
+//! | `counters`, `metrics` | counts of the core's events; all metrics for Prometheus |
 //! | `log` | the store: an append-only log |
 //! | `trees` | a store whose Merkle trees are in memory |
 //! | `latency`, `leg` | distributions of network latency, for each leg of a request |
 //! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
-//! | `text` | text files as people save them |
+//! | `text` | reads text files that users supply |
 //! | `moment` | points in time |
 #![warn(missing_docs)]
 

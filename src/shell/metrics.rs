@@ -6,7 +6,7 @@ use dynamo_protocol::message::Answer;
 use std::fmt::{Display, Write as _};
 use std::time::Duration;
 
-/// The upper bounds of the buckets, in microseconds.
+/// The upper bounds of the buckets of the latency histograms, in microseconds.
 const BOUNDS_US: [u64; 14] = [
     100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
     1_000_000, 2_500_000,

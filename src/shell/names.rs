@@ -4,8 +4,9 @@ use dynamo_protocol::membership::Membership;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// Replaces each word of `text` that is a node id with that member's name. The core puts quotes
-/// around names in its messages, so the name "n1" is not mistaken for the id n1.
+/// Replaces each word of `text` that is a node id with that member's name. A member may also have a
+/// name that looks like an id, such as "n1". Such a name is not replaced, because the core's
+/// messages put quotes around names.
 pub(crate) fn named(text: &str, known: Option<&Arc<Membership>>) -> String {
     let name = |word: &str| {
         let id = word.trim_end_matches([',', ';']);

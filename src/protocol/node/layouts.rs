@@ -83,8 +83,9 @@ impl Node {
         if !is_sound {
             return base.ignore(Ignored::OtherCluster);
         }
-        // If this node is not a member yet, it adopts the peer's membership without merging.
-        // Merging would add nothing except possibly outdated addresses.
+        // A node that is not a member yet takes the peer's membership as it is, if both have the
+        // same version and this node knows of no layout change. A merge would add nothing except
+        // this node's addresses of the members, which may be outdated.
         let is_outside = !mine.has(base.id);
         let merged = match mine.change() {
             None if is_outside && theirs.version() == mine.version() => (**theirs).clone(),
@@ -140,8 +141,8 @@ impl Node {
         // If a node was declared down, this node no longer needs to fetch data from it. So check
         // whether fetching is now complete.
         refill::review(base);
-        // If a node was declared up again, restart the timers for anti-entropy and data fetching.
-        // The timer for that node may have stopped while the node was down.
+        // If an operator has declared a node up again, restart the timers for anti-entropy and data
+        // fetching. The timer for that node may have stopped while it was declared down.
         if !before.down.is_subset(&base.rings.down) {
             base.set_exchange_timers();
         }

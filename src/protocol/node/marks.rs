@@ -12,14 +12,16 @@
 //! forgotten dots that it issued. It also exchanges no copies with a neighbour until that neighbour
 //! answers, because an outdated copy could bring a deleted value back.
 //!
-//! The first release has no rollback counters and never answers. So the node stops asking a
-//! neighbour that sends other messages but no answer, provided that it has never received a counter
-//! from that neighbour. Any other neighbour is late or has missed the question.
+//! Nodes of the project's first release have no rollback counters, and never answer the query. The
+//! node assumes that a neighbour runs that release, and stops asking it, if the neighbour sends
+//! other messages but has never sent a counter. The node keeps asking any other silent neighbour,
+//! whose answer is late or whose query was lost.
 //!
-//! A bootstrapping node asks too, but serves meanwhile: if a neighbour holds a counter for it, it
-//! has lost its disk.
+//! A node that starts for the first time (bootstraps) asks too, but serves requests while it waits.
+//! If a neighbour stores a counter for it, the node has run before and has lost its disk.
 //!
-//! The check misses a backup made after the last raise, so the counters rise when the disk changes.
+//! The check cannot detect a backup that was made after the counters were last raised. So the node
+//! raises them when the content of its disk changes.
 
 use super::Node;
 use super::base::Base;
@@ -42,10 +44,11 @@ pub(super) struct Check {
     /// The highest id that a client session could have had when the node started.
     latest: ClientId,
     silent: BTreeSet<NodeId>,
-    /// Neighbours that have not answered, but have sent other messages since the last
-    /// [`Timer::Verify`].
+    /// The neighbours that have not answered the query of this rollback check, but have sent other
+    /// messages since [`Timer::Verify`] last fired.
     heard: BTreeSet<NodeId>,
-    /// Whether the node still refuses requests because it waits for the answers.
+    /// Whether the node still refuses requests, because it waits for its neighbours to say whether
+    /// its disk is an old backup.
     waits: bool,
     /// Whether the node serves requests without knowing yet if its disk is an old backup.
     doubts: bool,
@@ -79,8 +82,9 @@ impl Node {
         if silent.is_empty() {
             return;
         }
-        // If this start has created the incarnation `life`, the node already treats its disk as new
-        // or as restored. So it can serve requests without waiting for its neighbours' answers.
+        // `own == life` means that the node has just begun a new incarnation, so it already treats
+        // its disk as new or as restored. It then serves requests without waiting for its
+        // neighbours' answers.
         let waits = own != life;
         if !waits && self.base.refill().is_some() {
             expect_any(&mut self.base, &silent);
@@ -129,8 +133,9 @@ impl Node {
         if check.heard.insert(from) && check.doubts {
             self.base.set(Timer::Verify, Delay::Request);
         }
-        // Do not repeat the query in response to `News`. If this node is no longer a member, the
-        // peer answers every query with `News`, and the two nodes would loop forever.
+        // Do not repeat the query in response to `News`, the message that carries a membership. If
+        // this node is no longer a member, the peer answers every query with `News`, and the two
+        // nodes would loop forever.
         if !matches!(message, Message::AnyLayout(AnyLayout::KnownMark { .. } | AnyLayout::News(_)))
         {
             self.base.send(from, AnyLayout::AskMark { life: check.life });
@@ -231,7 +236,8 @@ pub(super) fn layout_changed(check: &mut Option<Check>, base: &Base) {
     check.take_if(|check| check.silent.is_empty());
 }
 
-/// The nodes that keep this node's rollback counters: its neighbours, or all members if N = 1.
+/// Returns the nodes that store this node's rollback counters. These are its neighbours, the nodes
+/// that share a key with it. If N = 1, it has no neighbours and uses all other members.
 fn witnesses(base: &Base) -> BTreeSet<NodeId> {
     let mut witnesses = BTreeSet::clone(&base.rings.neighbours);
     if witnesses.is_empty() && base.rings.contains(base.id) {
@@ -275,7 +281,8 @@ fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
     }
 }
 
-/// Raises the rollback counter for `peer` above both its last value and `known`, and sends it.
+/// Raises this node's rollback counter for `peer`, and sends it to `peer`. The new value is higher
+/// than the last one, and higher than `known`, the value that `peer` has reported.
 fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     let name = RecordKey::MarkFor(peer);
     let mark = match (number(base, &name), known) {
@@ -287,8 +294,8 @@ fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     base.send(peer, AnyLayout::Marked { mark });
 }
 
-/// Sends `from` its own rollback counter, as this node has stored it. `from` uses the answer to
-/// detect that its disk is an old backup.
+/// Answers a rollback check: sends `from` the last rollback counter that this node has received
+/// from it. `from` uses the answer to detect that its disk is an old backup.
 pub(super) fn answer(base: &mut Base, from: NodeId, life: Incarnation) {
     let mark = number(base, &RecordKey::MarkOf(from));
     base.send(from, AnyLayout::KnownMark { life, mark });

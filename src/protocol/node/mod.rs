@@ -5,12 +5,12 @@
 //! |---|---|
 //! | `requests/` | coordinates puts and gets, forwards puts, keeps client sessions |
 //! | `replica.rs` | serves other coordinators as an owner or a fallback |
-//! | `hints.rs` | gives hints back to their home |
+//! | `hints.rs` | delivers hints to the owners that they are kept for |
 //! | `exchange.rs` | compares Merkle trees with other owners |
 //! | `marks.rs` | finds out whether the disk is a restored backup |
 //! | `refill.rs` | fetches copies after a lost disk or a change of the layout |
 //! | `reap.rs` | removes tombstones |
-//! | `change/` | gossips about layouts, obeys operators, settles what a change leaves behind |
+//! | `change/` | gossips about layouts, runs operator commands, cleans up after a layout change |
 //!
 //! Each mechanism keeps its own part of the volatile state. It calls only the layer below, `base/`,
 //! which handles configuration, layouts, copies and the choice of replicas. Code that involves
@@ -246,8 +246,8 @@ impl Node {
     /// different layouts. It also drops messages from non-members, with two exceptions:
     ///
     /// - Answers, because the sender may have left since it was asked.
-    /// - Announcements of a newer layout. All members that this node knows may have been replaced
-    ///   while it was down. A joining node also learns this way that it is a member.
+    /// - Announcements of a newer layout, because all members that this node knows may have been
+    ///   replaced while it was down. These messages also tell a joining node that it is a member.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let base = &mut self.base;
         let is_known = base.rings.contains(from) || change::gossips_with(base, from);

@@ -42,9 +42,9 @@ pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key,
     }
 }
 
-/// Returns the sets of owners in which a put needs a quorum. Correct code returns `owners`
-/// unchanged, with one set for each layout in use. Museum bugs E1, E3 and E6 unite the sets or drop
-/// the second set.
+/// Returns the sets of owners in which a put needs a quorum. `owners` has one set for each layout
+/// in use, and correct code returns it unchanged. Museum bug E6 joins the sets into one. Museum
+/// bugs E1 and E3 drop the set of the next layout.
 pub(super) fn put_quorums(
     policy: &Policy,
     owners: Vec<BTreeSet<NodeId>>,

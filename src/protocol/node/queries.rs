@@ -60,14 +60,15 @@ impl Node {
         self.base.refill().is_some()
     }
 
-    /// Whether this node can lack only the keys that it gains in the next layout. This is true if
-    /// the node is a member of the current layout and has not lost its disk.
+    /// Whether this node already has all its data, except perhaps the keys that it gains in the
+    /// next layout. This is true if the node is a member of the current layout and has not lost its
+    /// disk.
     #[doc(hidden)]
     pub fn only_gains(&self) -> bool {
         self.base.rings.current.contains(self.base.id) && !self.base.has_lost_its_disk()
     }
 
-    /// Whether the indexes are being rebuilt.
+    /// Whether the node is rebuilding its indexes (the Merkle trees and the list of tombstones).
     pub fn is_sweeping(&self) -> bool {
         self.base.sweep.is_some()
     }
@@ -157,12 +158,13 @@ impl<S: ?Sized> Node<S> {
     }
 }
 
-/// Marks an encoded `Node::memory` that starts with the list of removed tombstones. These bytes are
-/// an invalid varint, so no other encoding can start with them.
+/// A prefix for the bytes that `Node::memory` returns. It says that the list of removed tombstones
+/// follows. The prefix is an invalid varint, so bytes without that list can never start with it.
 pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
-/// Encodes the last part of a node's memory snapshot: the running check for an old disk. `None`
-/// adds no bytes, so the encoding still matches the journals of releases without this check.
+/// Serializes the last field of a node's in-memory state: the unfinished check for an old disk, if
+/// any. `None` adds no bytes, so the encoding still matches the journals (recorded runs) of
+/// releases that had no such check.
 #[derive(PartialEq, Eq, Hash)]
 struct Tail<'a>(&'a Option<Check>);
 

@@ -40,14 +40,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Reaper {
     asking: Option<Question>,
-    /// The last key of the previous batch, if more tombstones follow it.
+    /// The key after which the next batch of tombstones to vote on begins. `None` means that the
+    /// next batch begins at the first tombstone.
     asked_up_to: Option<Key>,
     /// The tombstones whose removal this node has voted for, with the hashes of their objects. An
     /// entry is dropped when the node sees another version of its key.
     watched: BTreeMap<Key, Hash>,
-    /// The tombstones that this owner has removed and refuses to store again. Entries are kept
-    /// across votes; otherwise two tombstones could alternately come back forever. State digests
-    /// omit this map, so that traces from earlier releases still replay.
+    /// The tombstones that this owner has removed and refuses to store again. An entry must outlive
+    /// the votes on other keys. Otherwise each of two tombstones could come back while the other is
+    /// being removed, forever. The hash of the node's state omits this map, so that traces from
+    /// earlier releases still replay.
     #[serde(skip)]
     pub(super) removed: BTreeMap<Key, Hash>,
 }
@@ -136,8 +138,9 @@ impl Reaping<'_> {
             // therefore means that its previous vote is over, so stop watching the keys of that
             // vote.
             self.reaper.watched.retain(|key, _| self.base.reaper(key) != Some(reaper));
-            // This owner may already have removed some of these tombstones. It can vote yes only if
-            // it stores the tombstone, so allow it to store them again.
+            // This node may already have removed some of these tombstones, and then refuses to
+            // store them again. End that refusal, because an owner can vote yes only for a
+            // tombstone that it stores.
             tombstones.iter().for_each(|(key, _)| _ = self.reaper.removed.remove(key));
         }
         tombstones.retain(|(key, hash)| {
@@ -233,8 +236,9 @@ impl Reaper {
     }
 
     /// Records the votes of `from` for removing tombstones, and restarts the delay before the next
-    /// round. The delay lets all messages that the voter sent before its vote expire. That is why
-    /// even a duplicate vote restarts it.
+    /// round. During that delay, every message that the voter sent before its vote arrives or is
+    /// lost. A duplicate vote restarts the delay too, because the voter may have voted again, after
+    /// sending more messages.
     pub(super) fn answered(
         &mut self,
         base: &mut Base,
@@ -260,7 +264,8 @@ impl Reaper {
     }
 
     /// Records that this node has seen `object` for `key`. If the node has voted to remove a
-    /// different object of this key, it will refuse the removal in later rounds.
+    /// tombstone of this key, and `object` differs from that tombstone, the node will not vote yes
+    /// in the later rounds.
     pub(super) fn has_moved(&mut self, key: &Key, object: &Object) {
         if let Some(watched) = self.watched.get(key)
             && Hash::of_object(key, object) != *watched

@@ -85,9 +85,10 @@ impl Refiller {
         }
     }
 
-    /// Merges a page of fetched objects, unless the page is unexpected or does not advance. Then
-    /// asks for the next page. If the page reports a lost disk that this node did not know of,
-    /// restarts the fetching from all peers instead.
+    /// Merges a page of objects fetched from `from`, and asks for the next page. Ignores a page
+    /// that is unexpected, or that does not end at a later key than the previous page. If the page
+    /// shows for the first time that `from` has lost its disk, this node starts to fetch from all
+    /// peers again.
     pub(super) fn take_page(
         &mut self,
         base: &mut Base,
@@ -152,7 +153,8 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
         None if has_ended && !is_withdrawn => {
             owned_by(before.target().preference_list_at(position))
         }
-        // A withdrawn change never moved data, so `before` has only one ring.
+        // No layout change has completed, so the node has the keys that it owned in `before`. This
+        // includes a change that was cancelled (withdrawn), because it moved no data.
         None => before.owns_at(base.id, position),
         Some(Missing::All) => false,
         // N, R or W have changed, so copies from the old layout no longer count towards quorums.
@@ -167,7 +169,8 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     if known.is_none() && !begins_to_resize && positions().all(had) {
         None
     } else if positions().filter(|&position| current(position)).all(had) {
-        // The node gains keys only in the next layout, so its other copies still count.
+        // The node has all its keys of the current layout, so those copies still count towards read
+        // quorums. It can lack only the keys that it gains in the next layout.
         Some(Missing::Gained)
     } else {
         Some(Missing::All)

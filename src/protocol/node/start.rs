@@ -72,8 +72,8 @@ fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     } else if indexes != base.indexes() {
         base.rebuild_indexes();
     }
-    // Do not rewrite the identity record while the indexes are being rebuilt. It must keep saying
-    // "no indexes", so that a restart rebuilds them again.
+    // Do not rewrite the identity record while the indexes are being rebuilt. The record must keep
+    // saying that the disk has no complete indexes, so that a restart begins the rebuild again.
     if base.sweep.is_none() && (buffered != base.buffers() || indexes != base.indexes()) {
         base.write_identity(incarnation);
     }
@@ -81,8 +81,8 @@ fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
 }
 
 /// Starts a new incarnation on a disk that was restored from a backup. The node keeps the objects
-/// and hints, and resets everything else. Keeping old data is safe, because a delayed message could
-/// deliver the same data.
+/// and hints, and resets everything else. Keeping old objects is safe, because the protocol must
+/// tolerate them anyway: a delayed message could deliver them too.
 fn restored(base: &mut Base, incarnation: Incarnation, latest: ClientId) -> Option<Incarnation> {
     let has_identity = base.store.get(&RecordKey::Identity).is_some();
     if base.config.settings().reap || (has_identity && !is_own_disk(base)) {

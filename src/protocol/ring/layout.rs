@@ -149,8 +149,8 @@ impl Layout {
         &self.members
     }
 
-    /// Under strategy 3, the first owner of each partition. Otherwise empty, because the tokens
-    /// determine the owners.
+    /// Returns the first owner of each partition, under partitioning strategy 3. Under strategies 1
+    /// and 2 the list is empty, because the tokens determine the owners.
     pub fn owners(&self) -> &[NodeId] {
         &self.owners
     }

@@ -7,10 +7,10 @@
 //! methods never need to move a partition between two members that stay (Balinski and Young, *Fair
 //! Representation*, 1982).
 //!
-//! With equal weights, each of S members owns Q/S partitions, rounded up or down. With unequal
-//! weights, moving one partition never brings two members' partitions per weight closer together.
-//! But a large member among many small ones can be more than one partition away from its exact
-//! share; no method of this kind avoids that.
+//! With equal weights, each of S members owns Q/S of the Q partitions, rounded up or down. With
+//! unequal weights, compare the partitions per unit of weight of any two members: moving one
+//! partition between them would not reduce the difference. But a large member among many small ones
+//! can be more than one partition away from its exact share; no method of this kind avoids that.
 
 use super::Position;
 use super::strategy::Member;
@@ -20,8 +20,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// A member's priority for getting one more partition, as the fraction `halves / 2 / weight`. The
-/// member with the lowest claim gets the next partition.
+/// A member's priority for getting one more partition: (its partitions + 1/2) / its weight.
+/// `halves` is twice the numerator, so that it is an integer. The member with the lowest value gets
+/// the next partition. A member without partitions has the value 0.
 #[derive(Clone, Copy, Debug)]
 struct Claim {
     halves: u64,

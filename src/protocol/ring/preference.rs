@@ -8,8 +8,9 @@ use core::fmt;
 /// The preference list of a key: all nodes, each once, in the order in which they are asked to
 /// store the key (paper §4.3).
 ///
-/// The value only points to a place on the ring. The first N nodes are precomputed for each place.
-/// The fallbacks are computed on demand, by walking further along the ring.
+/// This struct does not contain the list, but refers to a place on the ring. The first N nodes are
+/// precomputed for each place. The fallbacks are computed on demand, by walking further along the
+/// ring.
 #[derive(Clone, Copy)]
 pub struct PreferenceList<'ring> {
     lists: &'ring Lists,

@@ -10,8 +10,8 @@
 //!   (`node/refill.rs`).
 //! - A get that restarts under a new layout ignores copies served under the earlier layout. The
 //!   owner may have sent such a copy before it fetched its keys (`node/mod.rs`).
-//! - Fewer than R owners of a key may be declared down. These owners keep using the old layout,
-//!   where R of them could answer a get by themselves (`node/base/rings.rs`).
+//! - Operators may declare at most R-1 owners of a key down. Such owners keep using the old layout,
+//!   so R of them could answer a get by themselves (`node/base/rings.rs`).
 
 use super::LayoutError;
 use crate::settings::Settings;

@@ -23,8 +23,8 @@ pub enum Strategy {
     },
     /// Strategy 2: the ring is cut into equal partitions, and nodes have random tokens as in
     /// strategy 1. To find a partition's owners, walk the tokens clockwise from the partition's
-    /// end, including a token exactly at that end. Strategy 1 gives the same owners to the
-    /// partition's last position.
+    /// end, including a token exactly at that end. So the whole partition gets the owners that its
+    /// last position would have under strategy 1.
     RandomTokensEqualPartitions {
         /// T: the number of tokens for each unit of a member's weight.
         tokens: u32,

@@ -32,7 +32,7 @@ pub struct BadSetting {
     pub problem: Problem,
 }
 
-/// A value for a setting that is not checked yet.
+/// An unchecked value for one setting, as a user has given it.
 pub(super) struct Choice<'k> {
     pub(super) key: &'k str,
     pub(super) value: Given,
@@ -76,8 +76,8 @@ impl Choice<'_> {
         }
     }
 
-    /// Reads R or W: a number, or `one`, `quorum` or `all`. Levels that depend on zones are
-    /// refused.
+    /// Parses R or W: a number, or `one`, `quorum` or `all`. Refuses the consistency levels that
+    /// depend on zones (`Count::LocalQuorum` and `Count::EachQuorum`).
     pub(super) fn quorum_size(&self, n: u8, why: &str) -> Result<u8, Problem> {
         let (key, Given::Text(text)) = (self.key, &self.value) else {
             return self.replicas(n.into(), "n", why);

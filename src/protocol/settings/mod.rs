@@ -85,7 +85,7 @@ pub struct Settings {
 }
 
 impl Versioning {
-    /// The name in files, flags and JSON.
+    /// Returns the name of this versioning scheme in files, flags and JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Versioning::Dotted => table::VERSIONINGS[0].0,

@@ -21,14 +21,14 @@ fn plans(current: &Layout) -> Vec<Layout> {
     (0..3).map(|i| current.join(member(10 * next + i, 1, None)).unwrap()).collect()
 }
 
-/// Describes how to build a membership that a node could have during a run. `version` is the number
-/// of finished layout changes. The proposal with the largest hash won each of these changes, so all
-/// nodes agree on the earlier layouts.
+/// A recipe for a membership that a node could have during a run. `version` is the number of
+/// finished layout changes. In each of them the proposal with the largest hash wins, so all recipes
+/// give the same earlier layouts.
 #[derive(Clone, Debug)]
 struct Way {
     version: usize,
-    /// The index of the proposed layout, if there is a proposal. After the first stage of a change,
-    /// only the proposal with the largest hash is left.
+    /// Which of the competing layouts from `plans` is proposed, if any. The index matters only in
+    /// the first stage of a change. Later stages always use the layout with the largest hash.
     proposed: Option<usize>,
     /// Whether the proposal is being withdrawn.
     withdrawn: bool,
@@ -286,8 +286,9 @@ fn a_withdrawal_wins_over_all_that_is_proposed_and_over_nothing_that_moves() {
         assert_eq!(moving.merge(&withdrawn), moving);
         assert_eq!(withdrawn.merge(&moving), moving);
     }
-    // A change that moves data wins even if the withdrawal (its cancellation) is in its second
-    // round. The node that moves data cannot have confirmed both rounds.
+    // Cancelling (withdrawing) a change takes two rounds of confirmation. A change that moves data
+    // wins the merge even against a cancellation in its second round, because the node that moves
+    // data cannot have confirmed both rounds.
     let sealed = withdrawn.advance();
     assert_eq!(sealed.view(), founding.view());
     let moving = founding.propose(plans(founding.current())[0].clone()).advance();

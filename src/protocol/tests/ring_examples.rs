@@ -53,7 +53,8 @@ fn figure_2_d_stores_the_three_ranges_before_it() {
     let ring = figure_2();
     let stored: Vec<usize> =
         (0..7).filter(|range| ring.ranges().nth(*range).unwrap().1.contains_primary(D)).collect();
-    // Range i ends at the token of node i, so these are (A,B], (B,C] and (C,D].
+    // Range i ends at the token of node i. So D stores the ranges from A to B, from B to C and from
+    // C to D, which are the positions 100 to 399.
     assert_eq!(stored, [1, 2, 3]);
     for (position, stores) in [(99, false), (100, true), (399, true), (400, false), (701, false)] {
         let list = ring.preference_list_at(Position(position));
@@ -65,8 +66,8 @@ fn figure_2_d_stores_the_three_ranges_before_it() {
 fn figure_2_load_is_what_a_node_stores_of_three_ranges() {
     let load = figure_2().load();
     assert_eq!(load[&D], 300, "(A,B], (B,C] and (C,D]");
-    // The large range from 700 wraps around to 100, and ends at A. Each of A, B and C stores this
-    // range and two ranges of 100 positions.
+    // One large range starts at position 700, wraps around, and ends at A's token, 100. `around` is
+    // its size. Each of A, B and C stores this range and two ranges of 100 positions.
     let around = u128::MAX - 599;
     assert_eq!((load[&A], load[&B], load[&C]), (around + 200, around + 200, around + 200));
     let everywhere = Ring::from_tokens(2, &[(Position(7), A), (Position(9), B)]).unwrap();

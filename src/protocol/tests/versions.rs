@@ -19,8 +19,8 @@ const NODES: usize = 3;
 enum Step {
     /// A client reads the copy of this node.
     Read(usize),
-    /// A client puts through `node`, with the context of the earlier read that `over` selects. Read
-    /// 0 has an empty context, so a put with it replaces nothing.
+    /// A client puts through `node`, with the context of an earlier read. `over` is an index into
+    /// the list of reads. Index 0 gives an empty context, so such a put replaces nothing.
     Put { node: usize, over: Index, clock: u64 },
     /// `to` merges the copy of `from`.
     Merge { from: usize, to: usize },

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct WriteStamp {
     /// The time on the coordinator's clock. If the coordinator or the client has already seen an
-    /// equal or later timestamp, this is that timestamp plus one.
+    /// equal or later timestamp, the write gets that timestamp plus one instead.
     pub stamp: Stamp,
     /// The coordinator of the write.
     pub node: NodeId,

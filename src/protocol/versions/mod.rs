@@ -94,7 +94,7 @@ pub struct NewVersion {
 }
 
 impl NewVersion {
-    /// Creates the stamps of a new version, with no known bug enabled.
+    /// Combines the write id and the timestamp of a new version. No deliberate bug is enabled.
     pub fn new(dot: Dot, stamp: Stamp) -> NewVersion {
         NewVersion { dot, stamp, policy: Policy::default() }
     }

@@ -27,12 +27,13 @@ impl VectorClock {
         self.0.get(&node).map_or(0, |&(counter, _)| counter)
     }
 
-    /// Whether `other` is an ancestor of this clock or equal to it: none of its counters is higher.
+    /// Whether `other` is an ancestor of this clock or equal to it: no counter of `other` is higher
+    /// than the same node's counter in this clock.
     pub fn descends(&self, other: &VectorClock) -> bool {
         other.lacking(self) == 0
     }
 
-    /// The number of nodes for which `other` has a lower counter.
+    /// Returns the number of nodes whose counter is lower in `other` than in this clock.
     pub(super) fn lacking(&self, other: &VectorClock) -> usize {
         self.0.iter().filter(|&(&node, &(counter, _))| counter > other.counter(node)).count()
     }

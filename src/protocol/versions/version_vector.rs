@@ -90,8 +90,8 @@ impl VersionVector {
         });
     }
 
-    /// Finds the last range of `dot.actor` that starts at or before `dot`, and returns its last
-    /// counter.
+    /// Finds the last range of counters of `dot.actor` that starts at or before `dot`. Returns the
+    /// counter at which that range ends.
     fn end_near(&self, dot: Dot) -> Option<u64> {
         let (near, end) = self.0[..self.0.partition_point(|(first, _)| *first <= dot)].last()?;
         (near.actor == dot.actor).then_some(*end)
@@ -122,7 +122,7 @@ impl VersionVector {
         other.lacking(self) == 0
     }
 
-    /// The number of ranges that `other` does not contain completely.
+    /// Returns how many of this vector's ranges of counters contain a dot that `other` lacks.
     pub fn lacking(&self, other: &VersionVector) -> usize {
         self.0.iter().filter(|&&(first, last)| !other.contains_range(first, last)).count()
     }
@@ -137,14 +137,15 @@ impl VersionVector {
         self.0.iter().all(is_range) && self.0.iter().zip(self.0.iter().skip(1)).all(is_apart)
     }
 
-    /// Returns the highest dot that `node` has issued in this set, ordered by actor and then by
-    /// counter.
+    /// Returns the highest dot in this set that `node` has issued. Dots are compared by actor
+    /// first, and then by counter.
     pub fn last_of(&self, node: NodeId) -> Option<Dot> {
         let mut latest = self.0.iter().rev().filter(|(first, _)| first.actor.node == node);
         latest.next().map(|&(first, last)| first.at(last))
     }
 
-    /// The number of ranges: one for each actor, and one more for each gap.
+    /// Returns how many ranges of consecutive counters the vector stores. Each actor has one range,
+    /// and one more for each gap in its counters.
     pub fn len(&self) -> usize {
         self.0.len()
     }

@@ -26,11 +26,12 @@ const MAX_WAIT: Duration = Duration::from_secs(1);
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// While fewer than this many large requests are in progress, a node admits a request of any size.
-/// So one request can arrive while another is being replicated.
+/// The value 2 lets the node receive one request while it replicates another.
 const MIN_REQUESTS: usize = 2;
 
-/// An idle node admits this many bytes of requests for each millisecond of the request timeout. At
-/// 10 Mbit/s, transferring those bytes takes half of the timeout.
+/// Sets the limit on admitted bytes for a node that was idle: the limit is this value times the
+/// request timeout in milliseconds. At 10 Mbit/s, transferring that many bytes takes half of the
+/// timeout.
 const IDLE_BYTES_PER_MS: usize = 256;
 
 /// The limit on the total size of the admitted requests, in bytes. The values of the waiting

@@ -38,9 +38,9 @@ pub const MAX_PAUSE: Duration = Duration::from_millis(16);
 /// piece takes longer too.
 const LATENCIES_A_PAUSE: u32 = 4;
 
-/// The longest pause between two pieces of background work during a layout change. An export's
-/// request may wait behind eight others, with one pause for each. The total must stay below 3 s,
-/// the export's default timeout.
+/// The longest pause between two pieces of background work during a layout change. A request of
+/// `dynamo export` may be queued behind eight other pieces, and waits one pause for each. That
+/// total must stay below 3 s, the export's default timeout.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
 /// The node limits concurrent requests per group of keys, and this is the number of groups. A key's
@@ -65,8 +65,9 @@ struct Window {
     began: Duration,
     answers: u32,
     slow: u32,
-    /// The sum of the answers' latencies. Each latency is capped at the target latency, because a
-    /// timeout does not show how high the load is.
+    /// The sum of the latencies of the requests answered in this window. Each latency is capped at
+    /// the target latency, because the latency of a request that timed out does not measure the
+    /// load.
     latencies: Duration,
     has_bulk: bool,
 }
@@ -83,8 +84,8 @@ pub(crate) struct Admission {
     usual: Option<Duration>,
     /// Whether the node answered at least `MIN_ANSWERS` requests in the last window.
     pub(crate) has_clients: bool,
-    /// Whether a layout change is in progress and all old owners are up. Puts are slower then, so
-    /// their latency must not be averaged into `usual`.
+    /// Whether a layout change or its cleanup is in progress, and no member is declared down. Puts
+    /// are slower then, so their latency must not be included in the average `usual`.
     pub(crate) is_changing: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
@@ -176,8 +177,9 @@ impl Admission {
             true => MIN_ALLOWANCE.max(self.allowance / 2),
             false => MAX_ALLOWANCE.min(self.allowance + MIN_ALLOWANCE),
         };
-        // Background work counts as disturbing clients if their requests are 25 % slower than
-        // usual. If the usual latency is not known yet, it always counts as disturbing them.
+        // Background work counts as disturbing clients if their mean latency is more than 25 %
+        // above the usual latency. While the usual latency is unknown, any mean latency counts as
+        // too high.
         let has_bulk = window.has_bulk || self.is_changing;
         let is_disturbed = has_bulk && mean > self.usual.map(|usual| usual * 5 / 4);
         let pause = match is_congested || is_disturbed {

@@ -124,9 +124,9 @@ impl Delay {
 
     /// Turns [`LANES`] uniform numbers in (0, 1] into delays, by inverse transform sampling.
     ///
-    /// Each delay uses one number of 52 bits, so an exponential delay never exceeds 36 times its
-    /// mean. A mixture uses some of the bits to choose a part. In the built-in distributions, the
-    /// rarest part loses 6 bits of resolution this way.
+    /// Each delay comes from one random number of 52 bits. This limits the tail: an exponential
+    /// delay never exceeds 36 times its mean. A mixture of distributions spends some of the bits on
+    /// choosing one of its parts. In the built-in mixtures, the rarest part loses 6 bits this way.
     pub fn draw(&self, uniform: &[f64; LANES]) -> [f64; LANES] {
         self.draw_from(&Numbers::new(*uniform))
     }
@@ -263,7 +263,10 @@ mod tests {
     #[test]
     fn each_distribution_has_the_tail_of_its_formula() {
         let close = |delay: &Delay, exceeds: &dyn Fn(f64) -> f64| {
-            // Exponential and Pareto delays decrease with the uniform number, the others increase.
+            // `quantiles` turns each uniform number `u` into a delay `x`, and `exceeds(x)` must
+            // give `u` back. For exponential and Pareto delays, `x` falls as `u` rises, so
+            // `exceeds` is the probability of a longer delay. For the others, it is the probability
+            // of a shorter one.
             for (i, x) in quantiles(delay).into_iter().enumerate() {
                 let u = (i as f64 + 0.5) / LANES as f64;
                 assert!((exceeds(x) - u).abs() < 1e-8, "{delay:?} at {u}: {x}");

@@ -21,8 +21,8 @@ pub(super) struct Layout<'a> {
     /// The cells of the heading row. Empty if the file has no heading.
     pub(super) heading: Vec<&'a str>,
     pub(super) column: usize,
-    /// The unit of numbers that are written without one, in milliseconds. For example, 1000 means
-    /// seconds.
+    /// The column's default unit, for numbers that are written without a unit. The value is the
+    /// unit's length in milliseconds, so 1000 means seconds.
     pub(super) unit: f64,
     /// The line number of the heading, or of the row of units below it. The data starts after this
     /// line.
@@ -93,8 +93,9 @@ fn separator(text: &str) -> Option<char> {
     [';', '\t', ','].into_iter().filter(|it| *it != ',' || !is_list).find(splits)
 }
 
-/// Finds the heading of a table with several columns. Prefers the widest row without numbers that
-/// names the column of delays, because a title row is narrower.
+/// Finds the heading row of a table with several columns. The best candidates are rows that have no
+/// numbers and contain the name of the delay column. Of these, the row with the most filled cells
+/// wins, because a title row has fewer.
 fn heading_of_table<'r, 'a>(first: &'r [Row<'a>], name: Option<&str>) -> Option<&'r Row<'a>> {
     let start = first.iter().position(|row| !row.is_comment && has_number(row))?;
     let is_words = |row: &&Row<'_>| !row.is_comment && !has_number(row);

@@ -8,7 +8,8 @@
 
 use std::f64::consts::LOG2_E;
 
-/// ln 2 in two parts. The first has so few bits that its product with an exponent is exact.
+/// ln 2 as the sum of two numbers. The first has so few significant bits that multiplying it by a
+/// float's exponent gives no rounding error.
 const LN_2: [f64; 2] = [6.931_471_803_691_238e-1, 1.908_214_929_270_587_7e-10];
 
 /// ln(1+f) = 2s + s * (LN[0] s^2 + LN[1] s^4 + ...) with s = f / (2 + f), as in FreeBSD's
@@ -25,7 +26,8 @@ const LN: [f64; 7] = [
 
 const MANTISSA: u64 = (1 << 52) - 1;
 const ONE: u64 = 1.0f64.to_bits();
-/// About sqrt(1/2). `ln` scales its argument into the range from here to twice this value.
+/// The bits of a float close to sqrt(1/2). `ln` scales its argument by a power of two, so that it
+/// lies between this float and twice this float.
 const ROOT: u64 = 0x3fe6_a09e_0000_0000;
 
 /// The natural logarithm of a positive normal number, correct to one unit in the last place.

@@ -35,10 +35,10 @@ struct Sample<'a> {
     line: usize,
     cell: &'a str,
     number: Option<Number>,
-    /// The summary word from [`SUMMARIES`] that appears in this cell's row, if any.
+    /// The word that may mark this cell's row as a summary, such as `total` (see [`SUMMARIES`]).
     label: Option<&'static str>,
-    /// Whether this cell's row has fewer non-empty cells than the last row without a summary word.
-    /// That suggests a summary row, such as a total.
+    /// Whether this cell's row has fewer filled cells than the previous ordinary row (one without a
+    /// word such as `total`). Summary rows are often that sparse.
     is_sparse: bool,
 }
 
@@ -102,8 +102,8 @@ fn label(cell: &str) -> Option<&'static str> {
     words.find_map(|word| SUMMARIES.split(' ').find(|label| label.eq_ignore_ascii_case(word)))
 }
 
-/// Drops totals and other summary rows. A summary word alone does not make a row a summary: `count`
-/// may be the name of a request.
+/// Drops totals and other summary rows from `samples`. A word such as `count` in a row is not
+/// enough to drop the row, because it may be the name of a measured request.
 fn drop_summaries(samples: &mut Vec<Sample<'_>>) {
     let body = samples.iter().rposition(|sample| sample.label.is_none()).map_or(0, |last| last + 1);
     let (mut names, mut place) = (BTreeSet::new(), 0);

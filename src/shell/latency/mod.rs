@@ -38,9 +38,9 @@ pub struct Legs {
     pub r: Delay,
     /// The delay of a replica's response to a read.
     pub s: Delay,
-    /// The extra delay of each message to or from a remote replica, in milliseconds. All replicas
-    /// except one are remote. That one is drawn at random, separately for the write and for the
-    /// read.
+    /// The extra delay of each message to or from a remote replica, in milliseconds. One replica is
+    /// local, and all others are remote. The local replica is drawn at random, separately for the
+    /// write and for the read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote: Option<f64>,
     /// Whether each coordinator is itself a replica, so that messages to itself take no time. The

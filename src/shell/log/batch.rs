@@ -120,8 +120,9 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// Builds a batch without records that is `length` bytes long, at least [`HEAD_BYTES`]. The padding
-/// looks like an entry that is too long for any batch, so [`entries`] stops there.
+/// Builds a batch without records, padded to `length` bytes. `length` must be at least
+/// [`HEAD_BYTES`]. The padding looks like an entry that is too long for any batch, so [`entries`]
+/// stops there.
 pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
     let mut batch = vec![0; length];
     let endless = [0, 0, 0, 0, 0, 0xff];

@@ -20,7 +20,8 @@ const LEAST_STEP: usize = if cfg!(test) { 1 << 10 } else { 64 << 10 };
 /// space free, and runs only if at least this many bytes are outdated.
 const STEP_BYTES: u64 = if cfg!(test) { 1 << 12 } else { 1 << 20 };
 
-/// [`Log::compact`] copies at most this many bytes of current records for each byte that it frees.
+/// Limits the cost of [`Log::compact`]: it copies at most this many bytes of live records for each
+/// byte that it frees.
 const WORTHWHILE: u64 = 32;
 
 #[derive(Debug, Default)]
@@ -91,8 +92,8 @@ impl<F: Files> Log<F> {
         // `rest` is 0 if recovery found no intact batch in this file. Then there is nothing to
         // copy.
         if rest > 0 {
-            // Fail if the batch is damaged. When the node restarts, recovery keeps all readable
-            // records.
+            // Return an error if the batch is damaged. Recovery handles the damage at the node's
+            // next start, and keeps all readable records.
             let damaged = || io::Error::new(io::ErrorKind::InvalidData, "the log is damaged");
             let batch = Batch::parse(&bytes).ok_or_else(damaged)?;
             self.copy(file, at + HEAD_BYTES as u64, batch.entries);

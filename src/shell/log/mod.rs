@@ -1,5 +1,5 @@
-//! The store of a node: an append-only log, and in memory an ordered index of where each record
-//! lies.
+//! The store of a node: an append-only log on disk, and a sorted in-memory index with the position
+//! of each record.
 //!
 //! A commit appends one batch, and waits for the disk if one of its records is durable. There is
 //! one log, so a durable commit makes all earlier ones durable too. A crash of the process loses no
@@ -12,11 +12,11 @@
 //! | module | purpose |
 //! |---|---|
 //! | `batch`, [`records`] | the format |
-//! | `index` | where each record lies |
-//! | `recover` | reads a log after a start, and tells a torn end from damage |
-//! | `patch` | closes the gaps of a damaged log in place |
-//! | `clean` | gives back the room of outdated records |
-//! | [`files`] | what a log needs of a disk, so that a simulated one can tear pages |
+//! | `index` | the position of each record |
+//! | `recover` | reads a log at a start; distinguishes an unfinished last write from damage |
+//! | `patch` | repairs a damaged log in place |
+//! | `clean` | compaction: frees the space of outdated records |
+//! | [`files`] | the interface to the disk, so that tests can simulate partial writes |
 
 mod batch;
 mod clean;
@@ -174,8 +174,9 @@ impl<F: Files> Log<F> {
     /// Returns the first record after `name`, or the very first record if `name` is `None`.
     pub fn next(&self, name: Option<&RecordKey>) -> Result<Option<(RecordKey, Record)>, Failure> {
         let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
-        // Use the cached record if there is one. If the store has no hints, each search for hints
-        // ends at the membership record. Decoding that record takes as long as a hundred puts.
+        // Use the cached record if there is one. This matters for the membership record, which
+        // takes as long to decode as a hundred puts. In a store without hints, every search for the
+        // next hint finds that record instead.
         let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }

@@ -79,9 +79,9 @@ impl<F: Files> Log<F> {
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {
         let (end, room) = (gap.next.number, (gap.bytes.len() / HEAD_BYTES) as u64);
         let first = gap.before.map_or(end.checked_sub(1), |before| before.checked_add(1))?;
-        // Each lost commit is replaced by an empty batch, but not all of these may fit into the
-        // damaged bytes. Batches from number `middle` on are written there. Batches with lower
-        // numbers are appended to the previous file.
+        // Each lost commit is replaced by an empty batch. The damaged bytes may be too few to hold
+        // all these batches. So only the batches from number `middle` on overwrite the damaged
+        // bytes. Batches with lower numbers are appended to the previous file.
         let middle = end - end.checked_sub(first)?.min(room);
         let mut patches = Vec::new();
         if first < middle {

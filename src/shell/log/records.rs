@@ -1,8 +1,8 @@
 //! The format of records in a log.
 //!
-//! A record's name is one tag byte and the rest below, so that names sort like [`RecordKey`].
-//! Numbers in names are big-endian. A record's content is a CRC-32 (little-endian) of name and
-//! content, then the [`Record`] in postcard.
+//! A record's name is one tag byte, followed by the fields in the table below. The encoded names
+//! sort in the same order as [`RecordKey`]. Numbers in names are big-endian. A record's content is
+//! a CRC-32 (little-endian) of name and content, then the [`Record`] in postcard.
 //!
 //! | tag | record | rest of the name | content |
 //! |---|---|---|---|
@@ -11,15 +11,15 @@
 //! | 2 | `Session` | client id | highest sequence number of a put |
 //! | 3 | `Object` | key | the whole object |
 //! | 4 | `Counter` | key | epoch and counter of this node's last dot |
-//! | 5 | `Hint` | id of the home, key | the object kept for the home |
+//! | 5 | `Hint` | id of the owner, key | the object kept for that owner |
 //! | 6 | `Refill` | | which copies are missing, and which nodes' copies are merged |
 //! | 7 | `Tombstone` | key | nothing: an index of objects that are only tombstones |
-//! | 8 | `Tree` | range, one byte a nibble of the path | a node of the Merkle tree |
+//! | 8 | `Tree` | range, path (one byte per nibble) | a node of the Merkle tree |
 //! | 9 | `Membership` | | the layouts that are known; absent until the first change |
 //! | 10 | `Staged` | | the steps of an operator's plan |
 //! | 11 | `Founding` | | a hash of the settings that the cluster was founded on |
-//! | 12 | `MarkFor` | id of a node | the highest mark that this node has told it, by which it recognises an old copy of this disk |
-//! | 13 | `MarkOf` | id of a node | the highest mark that this node has told |
+//! | 12 | `MarkFor` | id of a node | highest rollback counter sent to it, to detect an old disk |
+//! | 13 | `MarkOf` | id of a node | highest rollback counter received from it |
 
 use dynamo_protocol::encoding;
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
@@ -31,7 +31,7 @@ const CHECKSUM_BYTES: usize = 4;
 
 pub(super) const OBJECT_TAG: u8 = 3;
 
-/// Appends a record's name. The order of the bytes is the order of [`RecordKey`].
+/// Appends a record's encoded name to `to`. Encoded names sort in the same order as [`RecordKey`].
 pub fn append_key(key: &RecordKey, to: &mut Vec<u8>) {
     spell(key, |part| to.extend_from_slice(part));
 }

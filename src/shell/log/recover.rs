@@ -114,8 +114,8 @@ impl<F: Files> Log<F> {
         end as u64
     }
 
-    /// Applies a batch's entries to the index. Returns false if an entry has an unknown kind of
-    /// name.
+    /// Applies a batch's entries to the index. Returns false if the record name of some entry
+    /// cannot be decoded.
     fn apply(&mut self, begins: usize, entries: &[u8]) -> bool {
         let mut are_known = true;
         for (at, name, content) in batch::entries(entries) {
@@ -142,8 +142,8 @@ struct Survey {
     last: Option<Commit>,
     /// The number of the oldest file that the log still needed at its last commit.
     oldest: u64,
-    /// A value that contains this store's random id. After damaged bytes, recovery searches for
-    /// that id to find the next batch. The generation count in this value is not used.
+    /// A generation of this log. Only the store's random id in it is used: after damaged bytes,
+    /// recovery searches for that id to find the next batch.
     life: Generation,
     has_gap: bool,
     /// Whether some file contained no intact batch at all.
@@ -152,9 +152,9 @@ struct Survey {
 }
 
 impl Survey {
-    /// Decides whether to keep `batch`. Returns false if an earlier commit is missing and was never
-    /// synced, because the log then ends before that commit. If the missing commit was synced, sets
-    /// `has_gap` instead.
+    /// Returns whether recovery keeps `batch`. If an earlier commit is missing and was never
+    /// synced, the log ends before that commit, and the result is false. If the missing commit was
+    /// synced, the function sets `has_gap` and keeps `batch`.
     fn takes(&mut self, batch: &Batch<'_>, is_after_damage: bool, durable: u64) -> bool {
         let commit = batch.commit;
         match self.last {

@@ -6,7 +6,7 @@ use super::Log;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
     pub(crate) objects: u64,
-    /// The length of all files.
+    /// The total size of the log's files, in bytes.
     pub(crate) bytes: u64,
     /// The size of the records that are still current. It is a part of `bytes`.
     pub(crate) live_bytes: u64,

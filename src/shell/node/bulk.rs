@@ -17,8 +17,9 @@ impl Shell {
         if !span.values {
             copies.objects.values_mut().for_each(|object| _ = object.replace_values(Vec::new()));
         }
-        // Set `lacks` only if the node is fetching all its data again. If it fetches just the keys
-        // that it gains in a layout change, the scan gets those keys from their old owners.
+        // `lacks` tells the scanning client that this node's copies are incomplete. Set it only if
+        // the node is fetching all its data again. If the node fetches just the keys that it gains
+        // in a layout change, the client gets those keys from their old owners.
         let refill = self.node.store().get(&RecordKey::Refill);
         let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
         // `holders` is the number of nodes that certainly store an acknowledged write. With durable

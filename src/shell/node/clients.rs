@@ -154,9 +154,10 @@ impl Shell {
 
     /// Makes the core accept new client sessions again after the clock was set back.
     ///
-    /// When the core forgets a session, it refuses all sessions that started at that time or
-    /// earlier. If the clock was ahead, that time is now in the future. Without this correction,
-    /// the node would refuse all puts until then.
+    /// A session id contains the session's start time. When the core forgets a session, it also
+    /// refuses all sessions that started earlier. If the clock was ahead, the forgotten session's
+    /// start time is now in the future. Without this correction, the node would refuse all puts
+    /// until that time.
     pub(super) fn correct_forgotten_sessions(&mut self) {
         let now_ms = self.now.clock_us / 1000;
         if self.node.forgotten_sessions() > Some(last_session_of(now_ms + MAX_SESSION_LEAD_MS)) {

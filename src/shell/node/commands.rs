@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// The maximum number of remembered answers. The oldest is dropped first.
+/// The maximum number of answers to operator commands that a node remembers. The oldest is dropped
+/// first.
 const MAX_ANSWERS: usize = 256;
 
 /// The answers to the latest commands, each with its command's nonce. If a command arrives twice,

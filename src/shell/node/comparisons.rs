@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The maximum number of queued subtree comparisons. At the limit, the one nearest to a root is
-/// dropped.
+/// The maximum number of queued comparisons of Merkle subtrees. At the limit, the comparison whose
+/// subtree is nearest to the root of its tree is dropped.
 const MAX_WAITING: usize = 1024;
 
 /// The number of Merkle subtrees that the node compares before it pauses. Together they contain

@@ -10,8 +10,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
-/// Events that the shell or its driver must react to. The counters cannot be used for this, because
-/// they are only for display and a driver may reset them.
+/// Records the events that the shell or its driver must react to. The node's event counters cannot
+/// serve this purpose: they are only for display, and a driver may reset them.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
     old_disk: bool,
@@ -24,9 +24,9 @@ pub(super) struct Observed {
 }
 
 impl Shell {
-    /// Whether the node must stop before it commits or sends anything more. It must stop if its
-    /// disk is an old backup and tombstones are removed (`reap = "on"`). Otherwise deleted values
-    /// could come back.
+    /// Whether the node must stop before it commits or sends anything more. This is so if its disk
+    /// is an old backup and the cluster removes tombstones (`reap = "on"`). If the node continued,
+    /// the backup could bring deleted values back.
     #[doc(hidden)]
     pub fn must_stop(&self) -> bool {
         self.observed.old_disk && self.config.settings().reap

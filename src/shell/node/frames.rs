@@ -13,15 +13,16 @@ const MAX_DEFERRED: usize = 8;
 
 /// Whether the frame asks for heavy background work, and may be deferred.
 ///
-/// Never defer a frame that carries a peer's object. A later query of the tombstone-removal
-/// protocol could then be handled before that object.
+/// Never defer a frame that carries a peer's object. If it were deferred, a later request to vote
+/// on removing a tombstone could overtake the object.
 fn is_bulk(frame: &Frame) -> bool {
     match frame {
         Frame::Peer { message, .. } => {
             matches!(message, Message::SameLayout(SameLayout::RefillAsk { .. }))
         }
-        // Do not defer a scan of hints: there are usually none to read. Each page of hints is
-        // followed by a page of objects, and deferring that page slows the whole scan enough.
+        // Do not defer a scan of hints, because there are usually none to read. The scan is still
+        // slowed down enough: after each page of hints it asks for a page of objects, and that
+        // request is deferred.
         Frame::Scan { scan, .. } => !scan.hints,
         Frame::Import { .. } | Frame::AskWhole { .. } => true,
         _ => false,

@@ -67,8 +67,8 @@ impl Shell {
     /// If `message` carries a peer's Merkle roots, compares them with this node's, and records
     /// which ranges are equal.
     pub(super) fn confirm(&mut self, peer: NodeId, view: View, message: &Message) {
-        // `AskMark` shows that the peer has restarted. It may have missed writes, so the ranges
-        // shared with it no longer count as equal.
+        // A peer sends `AskMark` after a restart, to check whether its disk is an old backup. The
+        // peer may have missed writes, so the ranges shared with it no longer count as equal.
         if matches!(message, Message::AnyLayout(AnyLayout::AskMark { .. })) {
             self.confirmations.take_back(peer);
         }
@@ -96,8 +96,9 @@ impl Shell {
         self.config.settings().anti_entropy && !self.node.is_sweeping()
     }
 
-    /// Counts the ranges that are not known to be equal on this node and on another owner. A range
-    /// counts once for each such owner. Owners with a higher id than this node are left out.
+    /// Counts the ranges whose data is not known to be equal on this node and on another owner. A
+    /// range counts once for each such owner. Only owners with a lower id are considered, because
+    /// in each pair the node with the higher id compares the Merkle roots.
     pub(super) fn unconfirmed_ranges(&self) -> usize {
         let me = self.node.id();
         let owners = own_lists(self.node.ring(), me).flat_map(PreferenceList::primaries);
@@ -124,9 +125,9 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
-            // Refilling (fetching data) makes a node unready, unless it fetches only the keys that
-            // it gains in a layout change. When N, R or W change, all members fetch such keys at
-            // the same time. If they were unready, a load balancer would drop them all.
+            // A node that is fetching its data (refilling) is not ready. The exception is a node
+            // that fetches only for the next layout. When N, R or W change, all members do that at
+            // the same time. If none of them were ready, a load balancer would drop them all.
             (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
             (self.node.store().is_full(), "disk full"),
         ];
@@ -150,10 +151,11 @@ fn own_lists(ring: &Ring, me: NodeId) -> impl Iterator<Item = PreferenceList<'_>
     ring.ranges().map(|(_, list)| list).filter(move |list| list.contains_primary(me))
 }
 
-/// Whether `me` reaches too few nodes for R or W in every range that it owns.
+/// Whether the node `me` is cut off: in each range that it owns, it reaches fewer nodes than the
+/// larger of R and W.
 ///
-/// One range without a quorum is not enough. If it were, two dead nodes could make all healthy
-/// nodes unready, and a load balancer would drop them.
+/// A node that lacks a quorum in only some of its ranges is not cut off. Otherwise two dead nodes
+/// could make all healthy nodes report "not ready", and a load balancer would drop them.
 fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<NodeId>) -> bool {
     let reached = |nodes: &[NodeId]| nodes.iter().filter(|node| !suspects.contains(node)).count();
     let most = match settings.quorum {
@@ -163,7 +165,8 @@ fn is_cut_off(ring: &Ring, settings: &Settings, me: NodeId, suspects: &BTreeSet<
         // With a sloppy quorum any node can be a fallback, so count all reachable nodes.
         Quorum::Sloppy => reached(ring.nodes()),
     };
-    // `most` is 0 only if the node owns no range. Such a node does not count as cut off.
+    // `most` is the number of nodes that this node reaches in its best range. It is 0 only if the
+    // node owns no range, and such a node is not cut off.
     (1..usize::from(settings.r.max(settings.w))).contains(&most)
 }
 

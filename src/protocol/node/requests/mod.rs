@@ -180,9 +180,9 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Handles the answer that `from` cannot serve a request. `stores` is true if the reason is
-    /// that `from` is still fetching its data. Such a node accepts writes, including those of
-    /// blocking read repair.
+    /// Handles a reply in which the replica `from` refuses a request. `stores` is true if `from`
+    /// refuses because it is still fetching its data. Such a node still accepts writes, including
+    /// those of blocking read repair.
     pub(crate) fn has_no_copy(&mut self, from: NodeId, id: RequestId, stores: bool) {
         match self.requests.take(id) {
             Some(Pending::Put(put)) => self.put_answered(id, put, from, false),
@@ -191,8 +191,9 @@ impl Coordinator<'_> {
         }
     }
 
-    /// Ignores an answer that no request is waiting for. `found` is the request with that id, if
-    /// the caller has removed one from the table; it is put back unchanged.
+    /// Ignores an answer that no request is waiting for. The caller may already have taken a
+    /// request with this id out of the open requests. It passes that request as `found`, and this
+    /// function puts it back unchanged.
     fn stale(&mut self, id: RequestId, found: Option<Pending>) {
         if let Some(pending) = found {
             self.requests.keep(id, pending);
@@ -223,8 +224,8 @@ impl Coordinator<'_> {
 
     // Changes of the layout.
 
-    /// Sends `node` the messages of unfinished requests again. It dropped them while it used an
-    /// older layout, and it now has the current one.
+    /// Sends the messages of unfinished requests to `node` again. `node` dropped them because it
+    /// used an older layout, but it now has the current layout.
     pub(crate) fn ask_again(&mut self, node: NodeId) {
         if !self.requests.behind.remove(&node) {
             return;
@@ -357,9 +358,9 @@ impl Node {
         }
     }
 
-    /// Whether the request is a get whose missing copies can affect only the read repair after the
-    /// answer. This requires asynchronous read repair, and that some replica has already returned
-    /// an object.
+    /// Whether `id` is a get for which only read repair depends on the copies that have not arrived
+    /// yet. Returns true if read repair is asynchronous and some replica has already returned an
+    /// object.
     pub fn only_repairs_are_open(&self, id: RequestId) -> bool {
         match self.requests.open.get(&id) {
             Some(Pending::Get(get)) if get.has_met_an_object() => {

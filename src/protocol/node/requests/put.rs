@@ -252,8 +252,9 @@ fn send_replicas(
     }
 }
 
-/// Returns the reason to refuse a put: its new object exceeds a limit, or its context is invalid.
-/// Trimming the object instead would keep the replicas from converging.
+/// Returns the reason to refuse a put, if any: its new object exceeds a limit, or its context is
+/// invalid. An oversized object must not be trimmed to fit, because the replicas would then not
+/// converge.
 fn too_much(
     base: &Base,
     key: &Key,
@@ -262,9 +263,10 @@ fn too_much(
     id: RequestId,
 ) -> Option<Refusal> {
     if object.context().actors() > limits::MAX_CONTEXT_ACTORS {
-        // The version vector is too large. Refuse the put only if its context adds entries that
-        // this node's copy lacks: clients can invent entries, and none is ever removed. A client
-        // that has read this copy can therefore always put and delete the key.
+        // The version vector is too large. Clients can invent entries, and no entry is ever
+        // removed. So refuse the put if its context has writes that this node's copy has not seen.
+        // Allow other puts, so that a client that has read this copy can still put and delete the
+        // key.
         let copy = base.copy(key).unwrap_or_else(|| base.config.versioning().empty_object());
         if context.unknown_to(&copy) > 0 {
             return Some(Refusal::ForeignContext);

@@ -23,7 +23,8 @@ pub(super) fn admit(base: &mut Base, origin: Origin, id: RequestId) -> bool {
     // First check whether the node has forgotten this session. The disk may still have a record of
     // a forgotten session, but that record can be out of date.
     if let Some(after) = known(base).1.filter(|forgotten| id.client <= *forgotten) {
-        // The put may have been applied before its session was forgotten.
+        // The node cannot tell whether this put is a duplicate: it may have applied the put before
+        // it forgot the session.
         answer(base, origin, id, Answer::OtherSession { after });
         return false;
     }
@@ -79,8 +80,8 @@ pub(crate) fn forget(base: &mut Base, latest: ClientId) {
 }
 
 /// Lowers the highest forgotten session id to `latest`, after the clock ran ahead and was
-/// corrected. `latest` is the highest id that an existing session can have. No session with a
-/// higher id has started yet, so none of them can really have been forgotten.
+/// corrected. Session ids grow with time, and `latest` is the highest id that a session can have
+/// now. No session with a higher id has started yet, so none can really have been forgotten.
 pub(crate) fn clock_shows(base: &mut Base, latest: ClientId) {
     let (count, forgotten) = known(base);
     if forgotten <= Some(latest) {

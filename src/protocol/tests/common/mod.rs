@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The key of most tests.
+/// The key that most tests read and write.
 pub(crate) const KEY: &str = "cart-of-client-1";
 
 /// A session id that is older than every session that the tests use.

@@ -91,8 +91,9 @@ fn every_list_has_its_limit() {
         let comparison = compared(&all, &but(children), &[]);
         assert_eq!(comparison, Comparison { descend: expected, ..NONE });
     }
-    // More children differ than one comparison can descend into. Repeated puts change the first
-    // child each time, but the comparisons must still reach the other children.
+    // One comparison descends into at most `MAX_DESCEND` children of a tree node, but here more
+    // children differ. Puts keep changing the first child. Repeated comparisons must still reach
+    // all differing children.
     let (mut busy, mut followed) = (but(limit + 1), BTreeSet::new());
     for counter in 3..9 {
         busy.merge(&keys_under(&[0], 1)[0], counter);

@@ -18,7 +18,8 @@ fn hash(content: u8) -> Hash {
     Hash([content; 16])
 }
 
-/// The first `count` keys "key 0", "key 1", ... whose paths begin with these nibbles.
+/// Returns the first `count` of the keys "key 0", "key 1", ... whose path in the Merkle tree begins
+/// with `nibbles`.
 fn keys_under(nibbles: &[u8], count: usize) -> Vec<Key> {
     let path = Path::from_nibbles(nibbles).unwrap();
     let keys = (0..).map(|i| Key::from(&*format!("key {i}")));

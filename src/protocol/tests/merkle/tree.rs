@@ -28,7 +28,8 @@ static KEYS: LazyLock<Vec<Key>> = LazyLock::new(|| {
     near.into_iter().chain(far).collect()
 });
 
-/// Random changes: the number of a key, and its new content, or `None` to remove the entry.
+/// Generates random changes to a tree. Each change is an index into `KEYS`, with the key's new
+/// content. `None` removes the key.
 fn changes() -> impl Strategy<Value = Vec<(usize, Option<u8>)>> {
     let change = prop_oneof![3 => (1..4_u8).prop_map(Some), 2 => Just(None)];
     vec((0..KEYS.len(), change), 0..200)

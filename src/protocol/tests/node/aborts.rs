@@ -193,8 +193,8 @@ fn a_newcomer_takes_over_the_addresses_that_the_members_know() {
     assert_eq!(town.membership(1), founding, "a member knows better");
 }
 
-/// A withdrawal (the cancellation of a layout change) has only two stages. So a membership whose
-/// withdrawal is in the third stage, `Reading`, is invalid.
+/// A withdrawal (the cancellation of a layout change) goes through only the first two of the three
+/// stages of a change. So a membership with a withdrawal in the third stage, `Reading`, is invalid.
 #[test]
 fn a_withdrawal_that_is_read_from_does_not_fit() {
     let mut town = ghost();

@@ -69,7 +69,7 @@ type Broken = fn(&mut World);
 
 struct World {
     town: Town,
-    /// For each version, the layout that was first seen with that version on any node.
+    /// For each membership version, the layout of the first node that was seen with that version.
     ends: BTreeMap<u64, Layout>,
 }
 
@@ -132,7 +132,7 @@ impl World {
         self.town.network = others;
     }
 
-    /// Checks that two nodes with the same version have the same layout.
+    /// Checks that nodes with the same membership version have the same layout.
     fn check(&mut self) -> Result<(), String> {
         for id in 0..NODES {
             let known = self.town.membership(id);

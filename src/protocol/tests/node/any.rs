@@ -417,8 +417,8 @@ pub(crate) fn input_of_member(founding: Founding) -> BoxedStrategy<Input> {
     .boxed()
 }
 
-/// Replaces the placeholders in a generated input with values from `host`: its view of the layout,
-/// and the hash of its staged plan.
+/// Replaces the placeholders in a generated input with values from `host`: the layouts that it
+/// uses, and the hash of the layout change that an operator has planned on it.
 pub(crate) fn fitted(host: &Host, input: Input) -> Input {
     match input {
         Input::Peer { from, view, message, ambient } if view == View::default() => {

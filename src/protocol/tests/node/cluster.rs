@@ -24,8 +24,8 @@ enum Step {
     Lose(usize),
     Repeat(usize),
     Fire(usize),
-    /// Advances the removal of tombstones by one step. First, every message that was sent before
-    /// the removal timer was set is delivered or lost.
+    /// Advances the removal of tombstones by one step. Before that, the test delivers or drops
+    /// every message that was sent before the removal timer was set.
     Reap,
     Crash(usize),
     LoseDisk(usize),

@@ -153,8 +153,8 @@ fn a_handoff_is_merged_and_never_overwrites() {
 }
 
 /// Guards against museum bug A16: a fallback's new put must not replace its earlier puts, which it
-/// has already delivered to the owner. The fallback also reuses one version-vector entry in all
-/// outages of the owner.
+/// has already delivered to the owner. The test also checks that the fallback uses the same
+/// version-vector entry each time that the owner is down.
 #[test]
 fn a_fallback_counts_on_after_its_hint_was_released_and_claims_nothing_that_it_gave_away() {
     let (mut n0, mut n1) = (home(), fallback());
@@ -179,9 +179,9 @@ fn a_fallback_continues_its_epoch_while_it_keeps_the_hint() {
     assert!(!noted.iter().any(|note| matches!(note, Note::FreshEpoch(_))), "{noted:?}");
 }
 
-/// The fallback n3 has two hints for one key, and delivers the hint that contains its latest put.
-/// Its next put must continue counting from that put, although the remaining hint does not contain
-/// it.
+/// The fallback n3 keeps two hints of one key, for two different owners. It delivers the hint that
+/// contains its latest put, so no remaining hint contains that put. Its next put must still
+/// continue the same write counter, and not start a new epoch.
 #[test]
 fn a_fallback_counts_on_when_one_of_its_hints_was_released() {
     let setup = Setup { n: 2, nodes: 4, w: 1, ..USUAL }.sloppy();

@@ -116,8 +116,8 @@ fn who_talks_and_cannot_answer_is_believed() {
     assert_eq!(sent(&n0.hear(3, read_for(8))), [(3, ask())], "n3 has said nothing before");
 }
 
-/// A neighbour that has sent its own rollback counter runs a release that supports these counters.
-/// So n0 keeps waiting for its answer: the answer is late, or the query was lost.
+/// n2 has sent n0 a rollback counter, so n2 is not an old release that cannot answer a rollback
+/// check. Its answer is only late, or the query was lost. So n0 must keep waiting for the answer.
 #[test]
 fn a_neighbour_with_marks_is_waited_for() {
     let mut n0 = in_doubt();
@@ -143,8 +143,9 @@ fn a_neighbour_that_missed_a_new_disk_does_not_take_it_for_old() {
     assert_eq!(sent(&effects), [(3, marked(6))]);
 }
 
-/// A node may raise its rollback counter and restart before all neighbours have answered its query.
-/// It must still be able to detect that its disk is an old backup.
+/// n0 raises its rollback counters and restarts while some neighbours have not yet answered its
+/// rollback check. After the restart, an answer from such a neighbour must still reveal that n0's
+/// disk is an old backup.
 #[test]
 fn doubt_outlives_a_restart() {
     let mut n0 = in_doubt();

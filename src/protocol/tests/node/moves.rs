@@ -241,8 +241,8 @@ fn a_new_owner_takes_writes_and_answers_no_reads_before_that() {
 #[test]
 fn where_too_many_are_declared_down_everybody_is_waited_for_after_all() {
     let mut scene = usual();
-    // A single node would refuse to declare this many members down. But two operators can cause
-    // this state by giving commands to different nodes.
+    // Declaring n0 down would leave too few members, so a node would refuse that command. But two
+    // operators can cause such a state by giving commands to different nodes.
     let without_n0 = scene.moving.declare_down(NodeId(0));
     scene.town.tell(2, 1, &without_n0);
     scene.page(2, 1, Vec::new());

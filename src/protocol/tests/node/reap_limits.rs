@@ -143,7 +143,8 @@ fn spread_ring(nodes: u64) -> Ring {
 #[test]
 fn what_a_reaper_has_given_up_is_forgotten() {
     let mut n3 = reaping().node(3);
-    // n0 restarts after each voting request, and so forgets which tombstones it has asked about.
+    // Simulate an n0 that restarts after each request for votes, and so never finishes a vote. n3
+    // must drop the tombstones of the earlier requests, or it would reach `MAX_WATCHED`.
     for round in 0..2 * MAX_WATCHED / REAP_BATCH {
         let effects = n3.hear(0, many(round * REAP_BATCH, REAP_BATCH));
         assert_eq!(agreed(&effects), REAP_BATCH, "after {round} questions");

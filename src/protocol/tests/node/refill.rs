@@ -264,8 +264,8 @@ fn what_others_cannot_own_or_read_is_not_merged() {
     assert_eq!((n0.copy(), !n0.node.is_refilling()), (None, false));
 }
 
-/// Returns n1's answer to the page request `pull`. Before that, n1 loses its disk and fetches the
-/// data of the nodes in `merged`.
+/// Simulates an n1 that has lost its disk and has since fetched the data of the nodes in `merged`.
+/// Returns its answer to `pull`, a request for a page of its data.
 fn page_of_lost(pull: Message, life: u64, merged: &[u64]) -> Message {
     let (mut n1, _) = Setup { nodes: 3, ..USUAL }.amnesiac(1, life);
     let refill = RefillId { life: Incarnation(life), losses: 0 };
@@ -301,8 +301,8 @@ fn in_refill(losses: u32, page: Message) -> Message {
 }
 
 /// A node that is fetching its data must start again when it learns of another lost disk. Suppose
-/// that n0 and n1 both lose their disks, and a put survives only on n2. n2 may have received that
-/// put after it sent its page to n0.
+/// that n0 and n1 both lose their disks, and a put survives only on n2. If n2 received that put
+/// after it had sent its data to n0, n0 gets the put only by fetching again.
 #[test]
 fn whoever_hears_of_another_lost_disk_fetches_from_all_others_again() {
     let mut n0 = lost(3);

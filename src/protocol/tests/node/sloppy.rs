@@ -74,8 +74,9 @@ fn where_too_few_are_healthy_suspects_are_asked_after_all() {
     assert_eq!(homes(&n0.ask(put(1, "a"))), [(3, Some(1)), (2, None)]);
 }
 
-/// An owner and its fallback count as one replica. If the coordinator spent two of its N messages
-/// on such a pair, another owner would get none. The request could then miss its quorum.
+/// n0 suspects the owners n1 and n2, and has only one fallback, which replaces n1. n0 must still
+/// send the request to n2. An owner and its fallback count as one replica, so sending to n1 instead
+/// of n2 could not reach the quorum of three.
 #[test]
 fn suspicion_alone_does_not_fail_a_request() {
     let setup = Setup { nodes: 4, w: 3, r: 3, ..USUAL }.sloppy();
@@ -246,9 +247,9 @@ fn suspects_are_not_asked_again() {
     assert_eq!(homes(&n0.fire(timer(2))), [(5, Some(1)), (6, Some(2))]);
 }
 
-/// The fallback n2 coordinates a put, and delivers its hint to n0 before the put finishes. n2's
-/// copy then lacks the put. If n2 sends that copy to another node, the acknowledgement must not
-/// count towards W.
+/// The fallback n2 coordinates a put. Before the put finishes, n2 delivers its hint to n0, so n2's
+/// own copy no longer contains the put. n2 must not replicate that copy for the put: the receiver
+/// would count towards W without storing the put.
 #[test]
 fn a_put_whose_hint_has_gone_home_is_not_counted_where_it_is_not() {
     let setup = Setup { n: 2, nodes: 6, w: 2, ..USUAL }.sloppy();

@@ -15,7 +15,8 @@ use dynamo_protocol::versions::Incarnation;
 /// A number of keys for which the index rebuild after a start needs more than two batches.
 const MANY: u64 = 2 * SWEEP_BATCH as u64 + 50;
 
-/// Two owners with all indexes and buffered writes. One replica is enough for a put.
+/// A cluster of two nodes that both own every key, with W=1 and buffered writes. The nodes keep all
+/// indexes: Merkle trees and the list of tombstones.
 const BUFFERED: Setup = Setup {
     n: 2,
     nodes: 2,
@@ -103,7 +104,8 @@ fn indexes_are_made_anew_in_batches_while_the_node_serves() {
     }
     assert!(turns > 4, "{turns}");
     assert_indexed(&host);
-    // Test the comparison itself: it must notice a missing index entry.
+    // Check that this test can fail: remove one index entry, and assert that the comparison with
+    // the expected indexes notices it.
     let mut damaged = host.clone();
     let first = damaged.node.store().next(Some(&RecordKey::Tombstone(Key::default())));
     damaged.node.store_mut().remove(&first.expect("a tombstone").0, Durability::Durable);

@@ -1,5 +1,5 @@
-//! Tests that no input makes a node panic. Also tests that a node rebuilt from another node's
-//! memory and disk behaves exactly like the original.
+//! Tests that no input makes a node panic. Also tests that a node rebuilt from a copy of its memory
+//! and disk behaves exactly like the original.
 
 use super::any::*;
 use crate::common::*;
@@ -17,7 +17,7 @@ fn cases(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }
 
-/// The node's hash with fixed keys, as a model checker computes it.
+/// Hashes the node's state with a deterministic hasher, as a model checker does.
 fn hash(host: &Host) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(&host.node)
 }
@@ -48,9 +48,10 @@ fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     };
     let requests = host.node.pending().filter(|&id| !is_waiting(id)).map(Timer::Request);
     let suspects = host.node.suspects().map(Timer::Retry);
-    // In each pair of nodes, the node with the lower id starts anti-entropy. A node that is
-    // fetching its data also needs a timer for each peer that it fetches from. The test does not
-    // know these peers, so it requires at least one such timer.
+    // Work out which `Exchange` timers the node needs. For anti-entropy, it needs one for each peer
+    // with a higher id that shares a key with it. While it fetches its data, it also needs one for
+    // each peer that it fetches from. The test does not know those peers, so it then only requires
+    // that some `Exchange` timer runs.
     let me = host.node.id();
     let begins = |peer: &NodeId| host.setup.settings.anti_entropy && me < *peer;
     let config = host.setup.config();
@@ -76,7 +77,8 @@ fn kept(host: &Host) -> impl Iterator<Item = Timer> {
 }
 
 /// Returns the request, retry and handoff timers in `running` that have no work left to do. Other
-/// timers, such as those of anti-entropy and reaping, may fire one more time.
+/// timers, such as those of anti-entropy and tombstone removal, are never returned, because they
+/// are allowed to fire once more without work.
 fn without_reason(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     let kept: BTreeSet<Timer> = kept(host).collect();
     let is_idle = |timer: &&Timer| match timer {

@@ -34,8 +34,8 @@ pub(crate) fn layouts() -> impl Strategy<Value = Layout> {
     layouts_of(1..=3)
 }
 
-/// Layouts of the strategies with these `numbers`, with up to seven members. Weights are up to 3,
-/// and some members are in one of three zones.
+/// Generates layouts of up to seven members. `numbers` selects among the paper's partitioning
+/// strategies 1 to 3. Weights are at most 3, and each member has one of three zones, or none.
 pub(crate) fn layouts_of(numbers: RangeInclusive<u32>) -> impl Strategy<Value = Layout> {
     let zone = prop::sample::select(vec![None, Some("x"), Some("y"), Some("z")]);
     let member_parts = prop::collection::btree_map(0u64..100, (1u32..=3, zone), 1..=7);
