@@ -1,5 +1,5 @@
-//! The files of this folder, which the web page shows. They are a crate, because a package cannot
-//! embed files outside of itself.
+//! Embeds the reports in this folder, so that the web page can show them. The folder is a crate of
+//! its own, because a Cargo package cannot embed files from outside its folder.
 
 use include_dir::{Dir, include_dir};
 

@@ -28,7 +28,7 @@ use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Ring;
 use std::collections::BTreeMap;
 
-/// A swap of keys: a permutation that is its own inverse.
+/// Maps each key to the key that it is swapped with. If `a` maps to `b`, then `b` maps to `a`.
 type Exchange<'a> = BTreeMap<&'a str, &'a str>;
 
 impl ClusterModel {
@@ -53,7 +53,8 @@ impl ClusterModel {
     }
 
     /// Whether symmetry reduction lets `client` send its first request. Interchangeable clients
-    /// start in a fixed order, so the previous such client, if any, must have started.
+    /// must start in a fixed order, so `client` waits until its predecessor in that order has
+    /// started.
     pub(super) fn is_next_of_its_like(&self, state: &State, client: usize) -> bool {
         let before = self.begins_after.get(client).copied().flatten();
         before.is_none_or(|before| {

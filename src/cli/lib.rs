@@ -189,7 +189,7 @@ fn first_sentence(error: &clap::Error) -> String {
     sentence.trim_start_matches("error: ").into()
 }
 
-/// The longest line of tables and paragraphs, in characters.
+/// The maximum line width of tables and paragraphs, in characters.
 const WIDTH: u16 = 100;
 
 /// Creates a table with borders. Its cells wrap, so that the table is at most [`WIDTH`] wide.

@@ -35,7 +35,8 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         self.0.iter().map(|(key, value)| format!(" --{key} {value}")).collect()
     }
 
-    /// Returns the value of `--n`. Returns `n` if that flag is missing or does not fit in a `u8`.
+    /// Returns the value of the flag `--n`. Falls back to the argument `n` if the flag is missing
+    /// or does not fit in a `u8`.
     pub(crate) fn n_or(&self, n: u8) -> u8 {
         match self.0.get("n") {
             Some(Given::Number(given)) => u8::try_from(*given).unwrap_or(n),
@@ -43,8 +44,8 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         }
     }
 
-    /// The settings of a new cluster. It has `n` replicas of each key, unless a flag gives another
-    /// N.
+    /// Returns the settings of a new cluster. Unless flags override them, N is `n`, and R and W are
+    /// a majority of N.
     pub(crate) fn new_cluster(&self, n: u8, nodes: Option<u32>) -> anyhow::Result<Settings> {
         let n = self.n_or(n);
         let majority = n / 2 + 1;

@@ -5,10 +5,11 @@ use anyhow::{Context as _, Result};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-/// Calls `stop` on a background thread whenever SIGINT, SIGTERM or SIGHUP arrives. SIGHUP is left
-/// alone if the process ignores it, or if that cannot be determined.
+/// Calls `stop` on a background thread whenever SIGINT, SIGTERM or SIGHUP arrives. SIGHUP is
+/// handled only if the process is known not to ignore it.
 pub(super) fn on_stop(mut stop: impl FnMut() + Send + 'static) -> Result<()> {
-    // Do not handle an ignored SIGHUP: a handler would undo `nohup`, also for child processes.
+    // `nohup` makes the process ignore SIGHUP. Install no handler then, because a handler would
+    // cancel that effect, also for child processes.
     let hangup = (is_ignored(SIGHUP) == Some(false)).then_some(SIGHUP);
     let signals = Signals::new([SIGINT, SIGTERM].into_iter().chain(hangup));
     let mut signals = signals.context("cannot listen for Ctrl-C")?;

@@ -47,7 +47,8 @@ pub struct Bulk {
 }
 
 impl Bulk {
-    /// Learns the members from one of `nodes`. Later it waits up to `timeout` for each answer.
+    /// Connects to a cluster: asks one of `nodes` for the list of members. Later requests wait up
+    /// to `timeout` for each answer.
     ///
     /// # Errors
     /// None of `nodes` answers.
@@ -131,8 +132,8 @@ impl Bulk {
         }
     }
 
-    /// Asks all members for `span` once, and merges their pages. Returns `None` if too many members
-    /// gave no complete page, or if a member has a newer layout.
+    /// Asks each member once for its copies of the keys in `span`, and merges the answers. Returns
+    /// `None` if too many members gave no complete answer, or if a member has a newer layout.
     fn scan_once(&mut self, span: &Span) -> Result<Option<Copies>> {
         let (mut copies, mut holders, view) = (Copies::default(), 0, self.membership.view());
         let (members, mut absent) = (self.members(), BTreeSet::new());

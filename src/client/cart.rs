@@ -43,8 +43,8 @@ impl Cart {
         self.contents.add(self.merge, item, Tag(rand::random()));
     }
 
-    /// Removes an item. The item stays if another client has added it concurrently, so that this
-    /// cart has not seen that addition.
+    /// Removes an item. If another client has added the item concurrently, this cart has not seen
+    /// that addition, and the item stays.
     pub fn remove(&mut self, item: &str) {
         self.contents.remove(item);
     }

@@ -18,7 +18,7 @@ const ALONE_FOR_ONE_IN: u32 = 4;
 /// A batch of concurrent gets.
 struct Gets<'a> {
     keys: &'a [Key],
-    /// The best answer so far for each key.
+    /// The latest answer for each key. Once it is `Found` or `NotFound`, later answers are ignored.
     answers: Vec<Option<Answer>>,
     /// For each outstanding request: its node, and the index of its key.
     open: BTreeMap<RequestId, (SocketAddr, usize)>,

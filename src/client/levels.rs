@@ -19,9 +19,9 @@ pub(super) struct Levels {
 impl Client {
     /// Sets the consistency level of the following gets. `Level::default()` is the cluster's R.
     ///
-    /// A local level refers to the zone of the node that the client contacts. So give the client
-    /// only nodes of its own zone. With a local level, even a partition-aware client contacts no
-    /// other nodes.
+    /// A local level (`local-quorum`) counts replicas in the zone of the node that the client
+    /// contacts. So give the client only nodes of its own zone. Even a partition-aware client sends
+    /// requests with a local level only to the nodes that it was given.
     ///
     /// ```no_run
     /// # use dynamo_client::{Client, Count};

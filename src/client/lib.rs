@@ -57,8 +57,8 @@ use std::time::{Duration, Instant};
 use suspects::suspects;
 
 /// The default time to wait for an answer. It is longer than a coordinator needs to ask the owners
-/// and then the fallbacks. Even a coordinator's failure is therefore reported before the client
-/// times out.
+/// and then the fallbacks. So even if the coordinator gets no quorum, its answer arrives before the
+/// client times out.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client of a cluster.
@@ -101,7 +101,7 @@ pub struct Client {
     /// The id of the latest request.
     last: RequestId,
     recorder: Option<Recorder>,
-    /// The put that was written to the history file as sent, and whose answer is not recorded yet.
+    /// The put that the history file shows as sent, but not yet as answered.
     recorded: Option<recorder::Open>,
 }
 
@@ -196,8 +196,8 @@ impl Client {
         self.current = self.preferred;
     }
 
-    /// Makes later requests go first to the node that follows the current node in the client's
-    /// list.
+    /// Sets the preferred node to the one after the current node in the client's list. Later
+    /// requests try the preferred node first.
     fn turn_away(&mut self) {
         let place = self.nodes.iter().position(|node| *node == self.current);
         self.preferred = self.nodes[place.map_or(0, |place| (place + 1) % self.nodes.len())];
@@ -277,16 +277,17 @@ impl Client {
         Ok(Some(id))
     }
 
-    /// Corrects the client's time by a node's clock. This matters because session ids contain their
-    /// start time. A put in flight keeps its id.
+    /// Adjusts the client's time to a node's clock, `clock_ms`. Session ids contain their start
+    /// time, and nodes refuse ids that are too far from their own time. A put in flight keeps its
+    /// id.
     fn compare_clocks(&mut self, clock_ms: u64) {
         self.knows_clock = true;
         self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
     }
 
     /// Makes this client's later requests get higher ids than `id`. A reader can then tell from the
-    /// ids which of two siblings was written later. Request ids contain a timestamp. If that of
-    /// `id` is too far in the future, this does nothing, because nodes would refuse the new ids.
+    /// ids which of two siblings was written later. Does nothing if the timestamp within `id` is
+    /// too far in the future, because nodes would refuse the new ids.
     pub fn continue_after(&mut self, id: RequestId) {
         self.sessions[0].pass(id.client);
     }

@@ -22,8 +22,7 @@ pub struct Put {
     pub value: Option<Value>,
     /// The context from an earlier get. The put replaces the versions that this get returned.
     pub context: Option<Context>,
-    /// The client gives the put a higher request id than all of these, as
-    /// [`Client::continue_after`] does.
+    /// Request ids that this put's id must exceed. See [`Client::continue_after`].
     pub after: Vec<RequestId>,
 }
 
@@ -179,8 +178,9 @@ impl Client {
         Ok(())
     }
 
-    /// Waits for the current node to answer the `open` puts. If the client has other nodes
-    /// (`has_choice`), it gives up once the node has ignored pings for half of the timeout.
+    /// Waits for the current node to answer the puts in `open`. If `has_choice` is true, the client
+    /// has other nodes to try. It then stops waiting once the node has ignored pings for half of
+    /// the timeout.
     fn await_puts(
         &mut self,
         has_choice: bool,

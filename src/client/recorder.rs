@@ -14,7 +14,7 @@ use std::io::{Error, Result, Write};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Values of this many bytes or more are recorded as their first bytes and a hash.
+/// A value of at least this many bytes is shortened in the history, to its beginning and a hash.
 const MAX_VALUE_BYTES: usize = 40;
 
 /// Records the requests of one client in a history file. [`Recorder::of`] creates recorders for

@@ -22,7 +22,7 @@ pub const POLL_EVERY: Duration = Duration::from_secs(10);
 /// The time before the client asks for the layout again, if its last request got no answer.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// If a node does not answer, the client tries all other nodes first for this long.
+/// After a node has failed to answer, the client tries it last for this period.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
 /// The layout that a client knows, and the nodes that did not answer.
@@ -45,11 +45,12 @@ pub(super) struct Routing {
 struct Known {
     membership: Arc<Membership>,
     view: View,
-    /// The ring that gets are routed by. During a layout change, the phase of the change decides
-    /// whether this is the old or the new ring.
+    /// The ring used to route get requests. During a layout change, this is the old or the new
+    /// ring, depending on the phase of the change.
     gets: Ring,
-    /// The ring by which puts are routed. During a layout change this is the new ring, because its
-    /// owners keep their keys after the change. A put still needs a quorum in both layouts.
+    /// The ring used to route put requests. During a layout change this is the new ring, because
+    /// the new owners will still store the key after the change. A put still needs a quorum in both
+    /// layouts.
     puts: Ring,
     addresses: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
 }

@@ -15,15 +15,15 @@ use dynamo_shell::wire::{
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Session ids contain a start time. When a node tells many clients to start later sessions, each
-/// client picks a random start time in a window of this many milliseconds. Otherwise two clients
-/// could pick the same id.
+/// When a client corrects its clock, it starts a new session at a random time within a window of
+/// this many milliseconds. A node may tell many clients to start after the same time. The start
+/// time is part of the session id, so without this spread two clients could pick the same id.
 const SPREAD_MS: u64 = 4096;
 
 const _: () = assert!(SPREAD_MS < MAX_SESSION_LEAD_MS, "nodes would refuse these sessions");
 
-/// The client does not correct its clock if it differs from a node's clock by at most
-/// `MAX_DIFFERENCE_MS + SPREAD_MS` milliseconds.
+/// The tolerated clock skew, in milliseconds. When the client compares its clock with a node's, it
+/// ignores a difference of up to this value plus `SPREAD_MS`.
 const MAX_DIFFERENCE_MS: u64 = 1000;
 
 /// How long a client uses one session for puts before it starts a new one. Old sessions are risky:
@@ -86,8 +86,8 @@ impl Session {
     }
 
     /// Makes sure that the session id is at least `other`, by starting a new session if needed.
-    /// Session ids contain a start time. Does nothing if that time would be so far in the future
-    /// that nodes refuse the session.
+    /// Does nothing if the new id would contain a start time so far in the future that nodes would
+    /// refuse it.
     pub(super) fn pass(&mut self, other: ClientId) {
         let begins = self.now_ms().max(session_started_ms(other) + 1);
         if self.id.client < other && begins < self.now_ms() + 2 * SPREAD_MS {
@@ -119,9 +119,9 @@ impl Session {
     }
 }
 
-/// Returns a new id for a session that starts at `ms` (milliseconds since 1970). A process can
-/// start hundreds of sessions in one millisecond, so ids with random low bits could collide. The
-/// low bits therefore come from a counter with a random start and a random odd step.
+/// Returns a new id for a session that starts at `ms` (milliseconds since 1970). The id's low bits
+/// come from a counter with a random start and a random odd step. Purely random bits could collide,
+/// because a process can start hundreds of sessions in one millisecond.
 fn beginning_at(ms: u64) -> ClientId {
     static COUNTER: LazyLock<(AtomicU64, u64)> =
         LazyLock::new(|| (AtomicU64::new(rand::random()), rand::random::<u64>() | 1));

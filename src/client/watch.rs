@@ -15,8 +15,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 /// The client pings a node when a request has waited for this time plus twice the average latency.
-/// The interval doubles after each ping. The latency is added so that a busy cluster does not get
-/// extra pings and repeated gets.
+/// The interval doubles after each ping. Without the latency term, a busy and therefore slow
+/// cluster would get extra pings and repeated gets.
 const PING_AFTER: Duration = Duration::from_millis(10);
 
 /// The longest interval between pings to a node that a request waits for.
@@ -26,8 +26,8 @@ const MAX_PING_INTERVAL: Duration = Duration::from_millis(160);
 /// delay the detection of dead nodes.
 const MAX_USUAL: Duration = Duration::from_millis(100);
 
-/// A node becomes a suspect if a ping stays unanswered for this long, plus twice the latency of
-/// pings or requests.
+/// The client suspects that a node is down if a ping stays unanswered for this time plus twice the
+/// latency. The latency is that of pings or of requests, whichever is higher.
 const SUSPECT_AFTER: Duration = Duration::from_millis(20);
 
 /// The client sends a put only to a node that has answered within this time. If the put went to a
@@ -116,8 +116,8 @@ impl Client {
                     // because pings were lost or the node was paused.
                     self.round_trip = (now - since).min(2 * self.round_trip + PING_AFTER);
                 }
-                // Use the node's time if the client has none yet, or if the reply came quickly. The
-                // time in a late reply is out of date.
+                // Compare clocks only if the client has never done so, or if this reply came
+                // quickly. The node's time in a late reply is out of date.
                 if !self.knows_clock || now < watch.began + PING_TIMEOUT {
                     self.compare_clocks(clock_ms);
                 }
@@ -135,9 +135,9 @@ impl Client {
         Ok(event)
     }
 
-    /// Returns when to stop waiting for the watched node. Normally that is after the request
-    /// timeout. The shorter ping timeout applies if the client has never heard from the node, or
-    /// not since a request to it timed out.
+    /// Returns when to stop waiting for the watched node. Normally the request timeout applies. The
+    /// shorter ping timeout applies if the node has never answered, or has not answered since a
+    /// request to it timed out.
     pub(super) fn deadline(&self, watch: &Watch) -> Instant {
         let round_trips = if self.is_sealed { 2 } else { 1 };
         match self.heard.contains_key(&watch.node) {
@@ -146,9 +146,9 @@ impl Client {
         }
     }
 
-    /// Finds a live node, removes it from `nodes` and returns it. Pings the nodes in order, and
-    /// adds the next node whenever a pinged node is too slow to answer. If no node answers, `nodes`
-    /// is empty afterwards.
+    /// Finds a live node, removes it from `nodes` and returns it. Pings the first node. Whenever a
+    /// pinged node is too slow to answer, also pings the next one. If no node answers, `nodes` is
+    /// empty afterwards.
     pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
         let mut watches: Vec<Watch> = Vec::new();
         loop {

@@ -112,7 +112,8 @@ pub fn serve(
                 break;
             }
             let Ok(stream) = stream else {
-                // The client has disconnected, or the process is out of file descriptors.
+                // `accept` failed: the client has disconnected, or the process is out of file
+                // descriptors. Pause briefly, then try again.
                 std::thread::sleep(Duration::from_millis(10));
                 continue;
             };

@@ -38,10 +38,11 @@ pub(crate) struct Tape {
     replaced: BTreeMap<RecordKey, Content>,
     /// The writes of the current step that a crash can undo.
     pub(crate) buffered: Vec<RecordKey>,
-    /// Whether a write of the current iteration must survive a crash.
+    /// Whether the current event-loop iteration has made a durable write: one that must survive a
+    /// crash.
     pub(crate) is_durable: bool,
-    /// The first mismatch between the replay and the journal. All later reads return meaningless
-    /// results.
+    /// The first mismatch between the replay and the journal. Once it is set, reads from this store
+    /// return meaningless results.
     pub(crate) trouble: Option<Mismatch>,
 }
 

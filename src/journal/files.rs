@@ -20,8 +20,8 @@ const SEGMENTS: u64 = 4;
 /// The maximum number of buffered bytes. Above it, the buffer is written to the file.
 const MAX_WAITING_BYTES: usize = 64 << 10;
 
-/// How long bytes may stay buffered, in microseconds. The first iteration after this time writes
-/// them.
+/// How long journal data may stay buffered, in microseconds. There is no timer: the buffer is
+/// written when the next event-loop iteration is recorded after this time.
 const MAX_WAITING_US: u64 = 100_000;
 
 /// The journal files of one node. Several nodes can share a folder.
@@ -41,7 +41,8 @@ pub struct Files {
 
 impl Files {
     /// Creates a journal in `folder`. Its size is at most `limit` bytes, plus the data of one
-    /// event-loop iteration. New segments are numbered after those that earlier runs have left.
+    /// event-loop iteration. If the folder already has files of this node, the new files continue
+    /// their numbering.
     pub fn new(folder: &Path, header: Header, limit: u64) -> Files {
         Files {
             folder: folder.into(),

@@ -70,7 +70,7 @@ pub struct Header {
     pub segment: u64,
     /// The number of inputs that the node's process handled before this segment began.
     pub inputs: u64,
-    /// The table `[cluster]` of the node.
+    /// The settings in the `[cluster]` section of the node's configuration file.
     pub settings: Settings,
     /// The cluster's initial layout.
     pub founding: Layout,

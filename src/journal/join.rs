@@ -15,13 +15,13 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The minimum number of recently sent messages to remember. They are needed to match each received
+/// The join remembers at least this many recently sent messages, so that it can match each received
 /// message with the step that sent it.
 const MESSAGES: usize = 1 << 18;
 
-/// How far to search the sender's journal for the step that sent a received message, in
-/// microseconds of journal time. After that, the step counts as missing. The value must exceed the
-/// longest message delay.
+/// When a node receives a message, the join looks this far ahead in the sender's journal for the
+/// step that sent it, in microseconds. If the step is not found by then, it counts as missing. The
+/// value must exceed the longest message delay.
 const PATIENCE_US: u64 = 10_000_000;
 
 /// An iterator that merges the replayed runs of several nodes into one sequence. Each item is an
@@ -41,8 +41,8 @@ struct Node<R> {
 }
 
 impl<R: Iterator<Item = Event>> Joined<R> {
-    /// Joins the replayed `runs` of several nodes. If the run of a message's sender is not among
-    /// them, the message is accepted although no step has sent it.
+    /// Joins the replayed `runs` of several nodes. A node may receive messages from a sender that
+    /// is not in `runs`. Such a step does not wait for a matching send.
     pub fn new(runs: impl IntoIterator<Item = (NodeId, R)>) -> Joined<R> {
         let nodes = runs.into_iter().map(|(id, run)| {
             let mut node = Node { id, run, head: None, awaits: None };
@@ -110,8 +110,9 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
 
     fn next(&mut self) -> Option<(usize, Event)> {
         let left = self.nodes.iter().enumerate().filter(|(_, node)| node.head.is_some());
-        // Prefer a node whose next step can run now. If every node waits for a message, the
-        // journals lack the step that sent one. Then pick the earliest timestamp.
+        // Pick the node with the earliest timestamp among those whose next step does not wait for a
+        // message. If all nodes wait, a sending step is missing from the journals, so pick the
+        // earliest of all.
         let (at, _) = left.min_by_key(|(_, node)| (self.waits(node), node.time_us()))?;
         let event = self.nodes[at].advance()?;
         if let Event::Step(step) = &event {

@@ -29,8 +29,9 @@ pub(crate) fn weight(record: Option<&Record>) -> usize {
     }
 }
 
-/// A fast hasher for hashes that never leave the process. Hashing a record with it is several times
-/// faster than encoding the record and hashing the bytes, and gives no more collisions.
+/// A fast hasher, for hashes that are used only within this process. It hashes a record directly.
+/// That is several times faster than encoding the record and hashing the bytes, and causes no more
+/// collisions.
 pub(crate) type Quick = BuildHasherDefault<Folded>;
 
 /// The state of the `Quick` hasher. For each input word it computes a 128-bit product and XORs the

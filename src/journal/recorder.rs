@@ -25,8 +25,8 @@ use std::io;
 use std::ops::{Deref, DerefMut};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The size limit for each half of the recorder's cache, as the total bytes of the cached records.
-/// The cache stores just their hashes.
+/// The size limit of each of the two generations of the recorder's cache, in bytes. A record counts
+/// with its approximate full size, although the cache stores only its hash.
 ///
 /// The journal omits the content of a cached record that is read unchanged. The replay's cache is
 /// four times as large, so that it still has every omitted record.
@@ -35,7 +35,7 @@ pub(crate) const KNOWN_BYTES: usize = 4 << 20;
 /// Records larger than this many bytes are not cached.
 pub(crate) const MAX_KNOWN_RECORD: usize = KNOWN_BYTES / 4;
 
-/// The journal records a hash of the node's in-memory state once every this many inputs.
+/// The interval, in inputs, at which the journal records a hash of the node's in-memory state.
 const HASH_EVERY: u64 = 4096;
 
 /// A wrapper around a store that records its reads and writes while a journal is open.
@@ -50,15 +50,16 @@ struct Tape {
     /// Whether the node is handling an input. Store reads at other times, for example for status
     /// requests, are not recorded.
     is_on: bool,
-    /// The frame of this iteration: space for its header, followed by the inputs so far.
+    /// The journal entry (frame) of the current event-loop iteration. It has space for a header,
+    /// followed by the inputs recorded so far.
     turn: Vec<u8>,
     /// Writes and effects of the current input.
     outcome: Vec<u8>,
     /// Maps the hash of each record's name to the hash of the record's latest content.
     known: RecordCache<u64, u64>,
-    /// Whether this iteration must be written to the journal file without buffering. This is true
-    /// if the iteration writes a record. It is also true if it starts a put, because other nodes
-    /// may store the put first.
+    /// Whether this event-loop iteration must go to the journal file at once, without buffering.
+    /// True if the iteration writes to the store. Also true if it receives a client's put, because
+    /// other nodes may store that put before this node does.
     is_urgent: bool,
     inputs: u64,
     /// When the count of inputs reaches this number, the journal records the next hash of the
@@ -108,9 +109,9 @@ pub fn handle<S: Store>(node: &mut Node<Recorder<S>>, input: Input) -> Effects {
     node.handle(input)
 }
 
-/// Ends an event-loop iteration: writes everything recorded since the last call to the journal.
-/// `time_us` is the time in microseconds since 1970, and `commit` is the number of the store's last
-/// commit.
+/// Ends an event-loop iteration: appends to the journal everything that was recorded during the
+/// iteration. `time_us` is the time in microseconds since 1970, and `commit` is the number of the
+/// store's last commit.
 ///
 /// # Errors
 /// The journal cannot be written. It ends here, and the node goes on without it.
@@ -166,8 +167,8 @@ impl Tape {
         let is_urgent = std::mem::take(&mut self.is_urgent);
         self.files.write(&mut self.turn, time_us, is_urgent)?;
         self.turn.truncate(FRAME_BYTES + TURN_BYTES);
-        // Shrink the buffer, so that one iteration with large values does not hold their memory for
-        // ever.
+        // Shrink the buffer. Otherwise it would stay large forever after one iteration with large
+        // values.
         self.turn.shrink_to(KNOWN_BYTES);
         Ok(())
     }

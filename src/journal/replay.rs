@@ -22,7 +22,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// One input, with the effects and writes that the core produces for it.
 #[derive(Debug)]
 pub struct Step {
-    /// The number of the input since the start of the node's process, from 1.
+    /// The input's sequence number. The first input after the node's process starts has number 1.
     pub number: u64,
     /// When the event-loop iteration that handled the input ended, in microseconds since 1970.
     pub time_us: u64,
@@ -58,9 +58,9 @@ pub enum Mismatch {
     Store {
         /// The record.
         name: RecordKey,
-        /// Its content when it was last written or read.
+        /// The record's content when it was last written or read.
         known: Content,
-        /// Its content now.
+        /// The content that the store returned this time.
         answer: Content,
     },
     /// After this step, the recorded node and the re-executed core have different in-memory state.
@@ -88,9 +88,9 @@ pub struct Replay {
     commit: u64,
     /// The number of the last commit that is known to be synced to disk.
     durable: u64,
-    /// Set if the node restarted with a store that had lost a synced commit. When the replay
-    /// reaches the node's start, it reports this mismatch, unless the node detected the loss
-    /// itself.
+    /// A mismatch to report later: the node restarted with a store that had lost a synced commit.
+    /// The replay reports it at the node's `Start` input, unless that input shows that the node
+    /// detected the loss.
     lost: Option<Mismatch>,
 }
 
@@ -107,9 +107,9 @@ impl Replay {
         Ok(Replay { run: header.run, config, node, inputs, time_us, memory, commit, durable, lost })
     }
 
-    /// Continues with the node's next journal file. Returns `Ok(Some(reason))` if the replay can
-    /// continue but has skipped something: either inputs that are missing before this file, or a
-    /// comparison.
+    /// Continues the replay with the node's next journal file. Returns `Ok(Some(reason))` if the
+    /// replay can continue, but has left something unchecked. Either inputs are missing before this
+    /// file, or the store could not be compared before and after a restart.
     pub fn enter(
         &mut self,
         header: &Header,
@@ -200,9 +200,9 @@ impl Replay {
         Err(Box::new(Difference { what, step, pending, reads }))
     }
 
-    /// Handles a start of the node's process. After a normal restart, the store must be intact, so
-    /// any lost commit is returned as a mismatch. After any other kind of start, the replay
-    /// discards its cached records.
+    /// Handles a start of the node's process. After a normal restart the store must be intact, so a
+    /// lost commit is returned as a mismatch. After other starts, such as one with an empty disk,
+    /// the store may have changed, so the replay discards its cached records.
     fn starts(&mut self, start: Start) -> Option<Mismatch> {
         if matches!(start, Start::Restart { .. }) {
             return self.lost.take();

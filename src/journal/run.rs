@@ -10,7 +10,7 @@ use crate::replay::{Difference, Replay, Step};
 use crate::segment::{Segment, SkipReason};
 use std::io::{self, Read};
 
-/// The next result of re-executing a journal.
+/// One result of replaying a journal: a matching step, a skipped part, or a differing step.
 #[expect(clippy::large_enum_variant, reason = "nearly every event is a step")]
 #[derive(Debug)]
 pub enum Event {

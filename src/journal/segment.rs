@@ -16,17 +16,18 @@ pub enum SkipReason {
         "is no journal of a node, or of another format; name a file that `dynamo node --journal` wrote"
     )]
     NotAJournal,
-    /// The frame at this byte is incomplete.
+    /// The file ends in the middle of a journal entry (frame). The field is that entry's byte
+    /// offset.
     #[error("is cut off at byte {0}: the last turn of the node is missing")]
     CutOff(u64),
-    /// The frame at this byte has a wrong checksum.
+    /// A journal entry (frame) has a wrong checksum. The field is that entry's byte offset.
     #[error("is damaged at byte {0}: the checksum is wrong")]
     Damaged(u64),
     /// The operating system cannot read the file.
     #[error("cannot be read: {0}")]
     Io(#[from] io::Error),
-    /// This many of the node's inputs are missing before this journal file. None of the given files
-    /// contains them.
+    /// Some of the node's inputs before this journal file are in none of the given files. The field
+    /// is the number of missing inputs.
     #[error("begins after {0} inputs of the same run that no given file has")]
     Missing(u64),
     /// The node restarted with a store whose last commit is not the last commit in the journal. The
@@ -46,8 +47,8 @@ pub enum SkipReason {
 }
 
 impl SkipReason {
-    /// Whether the replay skipped some inputs for this reason. If false, it skipped just the
-    /// comparison of the store before and after a restart.
+    /// Whether this reason means that some inputs were not replayed. The only exception is
+    /// `OtherCommit`, which skips just the comparison of the store before and after a restart.
     pub fn is_loss(&self) -> bool {
         !matches!(self, SkipReason::OtherCommit)
     }

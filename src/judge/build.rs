@@ -1,5 +1,5 @@
-//! Announces a hash of this crate's sources. Crates that store the history checker's results use
-//! the hash to identify the code that produced them.
+//! Passes a hash of this crate's source code to the crates that depend on it. When they save
+//! results of the history checker, the hash identifies the code that produced those results.
 
 fn main() -> std::io::Result<()> {
     dynamo_sources::announce()

@@ -1,4 +1,4 @@
-//! Deprecated names from earlier releases, re-exported from the modules that had them.
+//! Deprecated names from earlier releases. Each is re-exported at its old path.
 
 #[deprecated(note = "use `clients::EventKind`")]
 pub type What = crate::clients::EventKind;

@@ -10,10 +10,11 @@ use alloc::{collections::BTreeSet, vec::Vec};
 
 pub struct Judge<'a> {
     pub ghost: &'a Ghost,
-    /// Maps an operation to the number of its put; `None` if the operation is not a put.
+    /// Maps an operation's index in the history to its index among the puts; `None` if the
+    /// operation is not a put.
     pub put_of: &'a dyn Fn(usize) -> Option<usize>,
     pub of_key: &'a dyn Fn(usize) -> bool,
-    /// Whether a put replaces the whole set (last-writer-wins).
+    /// Whether a put replaces all values of its key (last-writer-wins).
     pub register: bool,
 }
 

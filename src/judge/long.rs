@@ -58,8 +58,8 @@ impl History {
     }
 
     /// Records that a client starts a write, and returns the write's number. `read` lists the
-    /// writes to `key` that the client had read. Record those writes first. Only
-    /// [`History::covered_by`] also works if they are recorded later.
+    /// writes to `key` that the client had read. Those writes must already be recorded: otherwise
+    /// [`History::covered_by`] is the only query that still gives correct results.
     pub fn call(&mut self, key: u32, read: &[Write]) -> Write {
         self.writes.push(Past { key, read: read.into(), ..Past::default() });
         self.writes.len() as Write - 1
@@ -142,9 +142,10 @@ impl History {
         &self.keys[key as usize].frontier
     }
 
-    /// Returns the key's lost writes, and removes them from its frontier so that each loss is
-    /// reported once. A write in the frontier is lost if no node stores it, and it was not
-    /// overwritten by a stored write or a garbage-collected tombstone.
+    /// Returns the key's lost writes. The candidates are the acknowledged writes that are not
+    /// replaced (the frontier). A candidate is lost if no node stores it, and neither a stored
+    /// write nor a garbage-collected tombstone overwrote it. Lost writes are removed from the
+    /// frontier, so that each is reported once.
     pub fn take_lost(&mut self, key: u32) -> Vec<Write> {
         let held = &self.keys[key as usize].held;
         let lost = self.uncovered(key, held, self.frontier(key));
@@ -167,8 +168,8 @@ impl History {
         !returned.iter().any(is_old) && self.covers(key, returned, &begun.frontier)
     }
 
-    /// Whether a read of `key` returned each of `writes`, or a write that overwrote it. The read
-    /// may omit a deleted write whose tombstone was garbage-collected.
+    /// Whether the read result `returned` contains, for each write in `writes`, that write or one
+    /// that overwrote it. A deleted write may be missing if its tombstone was garbage-collected.
     pub fn covers(&self, key: u32, returned: &[Write], writes: &[Write]) -> bool {
         self.uncovered(key, returned, writes).is_empty()
     }

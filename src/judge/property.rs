@@ -66,14 +66,14 @@ named! {
 /// The part of a run that a property depends on. This decides when the property is evaluated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
-    /// An invariant over the stores, hints, messages and history of one state.
+    /// One state: its stores, hints, messages and history. Such a property is an invariant.
     Stores,
     /// The answer that the last step gave to a client, if any.
     Answer,
     /// The change that the last step made.
     Step,
-    /// The states that can follow (liveness and availability). One state alone cannot refute such a
-    /// property.
+    /// The possible futures of a state. Liveness and availability depend on them, so one state
+    /// alone cannot refute these properties.
     Continuations,
 }
 

@@ -21,7 +21,7 @@ pub struct Etcd {
     used: u32,
 }
 
-/// The type of an HTTP/2 data frame. The other frame types and the frame flags follow.
+/// HTTP/2 frame types (`DATA` to `WINDOW`), followed by frame flags.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const SETTINGS: u8 = 4;

@@ -31,8 +31,8 @@ const MAX_SCAN: usize = 100;
 
 const WARM_UP_READS: usize = 16;
 
-/// With a fixed request rate, operations can fall behind schedule. After the benchmark's planned
-/// end, they get at least this much time to finish.
+/// With a fixed request rate, operations can fall behind schedule. To send them, the benchmark may
+/// run past its end: for its planned duration again, or for this time if that is longer.
 const MIN_GRACE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args, Serialize)]

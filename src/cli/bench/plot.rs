@@ -4,7 +4,7 @@ use super::Outcome;
 use dynamo_plot::{self as plot, Area, BLUE, Drawn, VERMILION};
 use plotters::prelude::*;
 
-/// The plot ends at the percentile with this many nines: 99.99 %.
+/// The highest percentile in the plot, as a number of nines: 4 means 99.99 %.
 const NINES: u32 = 4;
 
 pub fn svg(title: &str, outcome: &Outcome) -> anyhow::Result<String> {

@@ -38,8 +38,8 @@ pub(super) fn callers() -> Vec<Process> {
     callers
 }
 
-/// Returns the processes at the start of `callers` that belong to the calling script or shell,
-/// including its subshells. A subshell is recognised because it has the same command line as its
+/// Returns the calling script or shell and its subshells. These are the first processes in
+/// `callers` that all have the same command line, because a subshell has the command line of its
 /// shell.
 pub(super) fn script(callers: &[Process]) -> &[Process] {
     let program = |process: &Process| fs::read(format!("/proc/{}/cmdline", process.id)).ok();

@@ -65,8 +65,8 @@ struct ContextFile {
     /// The ancestor processes of the get, starting with its parent (see [`callers`]).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     callers: Vec<Process>,
-    /// The hash that identifies the cluster since its founding. Addresses are not enough, because a
-    /// different cluster may use them later.
+    /// The cluster's identity: a hash of its initial configuration. Addresses are not enough,
+    /// because a different cluster may use them later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cluster: Option<String>,
     /// The random id of each node's store, by node name (see [`Origin`]).
@@ -146,9 +146,9 @@ impl Contexts {
         [&[myself()], script(&self.callers)].concat()
     }
 
-    /// Returns every folder that may contain this terminal's saved contexts: one for each ancestor
-    /// process. A get names its folder after the oldest ancestor that it can see. That ancestor may
-    /// not be the oldest one that this command can see.
+    /// Returns every folder that may contain this terminal's saved contexts. A get names the folder
+    /// after its oldest visible ancestor process. That can be any ancestor of this command, not
+    /// only the oldest, so the result has a folder for each ancestor.
     fn folders(&self) -> Vec<PathBuf> {
         let callers = [&[myself()], &self.callers[..]].concat();
         callers.iter().filter_map(|terminal| self.folder(*terminal)).collect()

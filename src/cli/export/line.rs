@@ -147,8 +147,9 @@ impl Entry {
     /// Builds the object to import into a cluster that uses `versioning`.
     pub(super) fn object(&self, versioning: Versioning) -> Result<Object> {
         let Some(object) = self.exported()? else { return self.with_new_versions(versioning) };
-        // Refuse an object that uses a different versioning scheme. Converting it would create new
-        // versions, so importing a later export would not replace its values.
+        // Refuse an object that uses a different versioning scheme. A conversion would give its
+        // values new versions. A later export from the same source would not know those versions,
+        // so importing it would not replace these values.
         let other = "it is of another `versioning`; to import it once, remove each `context`";
         ensure!(versioning.admits(&object), other);
         Ok(object)

@@ -63,8 +63,9 @@ impl Export {
             }
             length += text.length as u64;
         }
-        // Check that the cluster still stores the last exported object, to make sure that it is the
-        // same cluster. A cluster that is re-created from the same files would have the same name.
+        // Make sure that the export resumes on the same cluster: it must still store the last
+        // exported object. The name is not enough, because a cluster that is re-created from the
+        // same configuration files has the same name.
         if let Some((key, object)) = last {
             let now = cluster.scan(&Span { count: 1, ..Span::of(key.clone()) })?;
             let is_held = now.objects.get(&key).is_some_and(|now| now.includes(&object));
@@ -129,7 +130,8 @@ impl Import {
         (objects, Ok(true))
     }
 
-    /// Reads a line, and returns its length.
+    /// Reads one line, and returns its length. If the line is a key to import, appends the key and
+    /// its object to `objects`.
     fn read(&mut self, objects: &mut Vec<(Key, Object)>) -> Result<usize> {
         let (text, is_open) = (Text::read(&mut self.file)?, self.is_open);
         let incomplete = "the export ends early, and keys are missing";

@@ -20,8 +20,7 @@ const MAX_STRING: usize = 2 * MAX_VALUE_BYTES;
 /// The maximum number of characters in all strings of one line together.
 const MAX_STRINGS: usize = MAX_PEER_FRAME_BYTES / 2 * 3;
 
-/// The maximum number of bytes of a line that are outside of JSON strings. White space does not
-/// count.
+/// The maximum number of bytes outside of JSON strings in one line, not counting white space.
 const MAX_STRUCTURE: usize = 1 << 20;
 
 /// A line that is not parsed yet.
@@ -73,8 +72,8 @@ impl Text {
     }
 }
 
-/// The sizes of the strings and of the other parts of a JSON text. An escape sequence counts as one
-/// character.
+/// Counts the size of a JSON text, separately for its strings and for everything else. An escape
+/// sequence counts as one character.
 #[derive(Default)]
 struct Size {
     /// The length of the current string so far; `None` outside of a string.

@@ -43,8 +43,8 @@ fn coloured(line: &str) -> String {
     format!("{}{style}{word}{style:#}{end}", &line[..start])
 }
 
-/// Whether `line` is a trace line that shows a node's copy of a key, such as `n0: k = v1 {n0:1}`
-/// after seven spaces.
+/// Whether `line` is a trace line that shows a node's copy of a key. Such a line is indented by
+/// seven spaces, and looks like `n0: k = v1 {n0:1}`.
 fn is_changed_copy(line: &str) -> bool {
     let node = line.strip_prefix("       n").and_then(|rest| rest.split_once(": "));
     node.is_some_and(|(number, _)| number.parse::<u8>().is_ok())

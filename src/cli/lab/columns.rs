@@ -3,7 +3,7 @@
 use comfy_table::{CellAlignment, Table, TableStyle};
 use std::ops::Range;
 
-/// The longest line of tables and paragraphs, in characters.
+/// The maximum line width of tables and paragraphs, in characters.
 pub(super) const WIDTH: usize = crate::WIDTH as usize;
 
 /// Formats a table as text. The columns whose indices are in `numbers` are right-aligned.

@@ -76,7 +76,7 @@ pub(super) enum Test {
     Torture(torture::TortureArgs),
     Measure(measure::MeasureArgs),
     Audit(audit::AuditArgs),
-    /// A node that `dynamo replay` steps through a trace
+    /// Run a node that `dynamo replay` controls one step at a time
     #[command(hide = true)]
     SteppedNode,
 }

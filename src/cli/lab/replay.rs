@@ -61,8 +61,8 @@ struct Replayed {
     /// The command that repeats a random run.
     command: Option<String>,
     steps: usize,
-    /// The result in each environment: the replay's duration, or an error that describes the
-    /// difference from the model.
+    /// For each place of replay (model, simulator or real nodes): how long the replay took, or an
+    /// error that describes the difference from the model.
     results: Vec<(Venue, anyhow::Result<Duration>)>,
 }
 
@@ -248,7 +248,8 @@ fn show(trace: &Trace, venue: Venue, step: usize) {
     }
 }
 
-/// How many traces matched the model in each environment.
+/// Formats a table of how many traces matched the model, with a row for each place of replay
+/// (model, simulator or real nodes).
 fn summary(all: &[Replayed], venues: &[Venue]) -> String {
     let mut table =
         table(["replayed on", "traces", "steps", "equal", "differ", "median ms a trace"]);

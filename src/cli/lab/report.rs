@@ -33,7 +33,8 @@ pub(crate) struct ReportArgs {
     /// The folder to write to
     #[arg(long, value_name = "FOLDER")]
     out: PathBuf,
-    /// Save the museum's results in this folder, and reuse those that it already has
+    /// Save the results of the `museum` part (known bugs) in this folder, and reuse results that
+    /// are already there
     #[arg(long, value_name = "FOLDER")]
     resume: Option<PathBuf>,
     /// The scenarios of the suite: a folder, or one file
@@ -120,7 +121,8 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     Ok(is_whole)
 }
 
-/// Writes the page with the simulated figures of earlier papers, unless Ctrl-C comes first.
+/// Reproduces the figures of earlier papers by simulation, and writes them as a report page. Writes
+/// nothing if Ctrl-C stops the simulation.
 fn earlier_work(folder: &Path) -> anyhow::Result<()> {
     let started = Instant::now();
     let spinner = ProgressBar::new_spinner();

@@ -9,8 +9,8 @@ use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};
 
 /// Resolves `name` to scenario files, which [`load`] can read. `name` is a file, a folder, or the
-/// name of a default scenario or topic (a folder of scenarios). A name that fits both selects the
-/// topic. Use `TOPIC/NAME` to select the scenario.
+/// name of a default scenario or topic (a folder of scenarios). If a topic and a scenario have the
+/// same name, the topic is selected. Use `TOPIC/NAME` to select the scenario.
 pub(super) fn files(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let files = match name.exists() {
         true => Scenario::files(name)?,

@@ -28,7 +28,8 @@ Examples:
   for i in 0 1; do dynamo check --shard $i/2 --json > shard-$i.json; done
   dynamo merge shard-0.json shard-1.json")]
 pub(crate) struct MergeArgs {
-    /// Files with the output of `dynamo simulate`, `check` or `promises`, with --shard and --json
+    /// Files with the output of `dynamo simulate`, `check` or `promises`, each run with --shard and
+    /// --json
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     /// Print JSON: one object for a simulation, otherwise one for each answer
@@ -36,7 +37,7 @@ pub(crate) struct MergeArgs {
     json: bool,
 }
 
-/// The place of one result within the whole job.
+/// The position of one result within a job that is split into shards.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Part {
     /// A hash of the program's version and of all items of the job.
@@ -49,8 +50,8 @@ pub(super) struct Part {
 /// Returns the items that belong to `shard` (every n-th item), each with its position in the whole
 /// job. Without a shard, returns all items without positions.
 ///
-/// The job is identified by the texts that `name` returns. Each text must include everything that
-/// the item's result depends on.
+/// `name` describes an item as text, and the hash of all these texts identifies the job. So each
+/// text must include everything that the item's result depends on.
 pub(super) fn share<T>(
     all: Vec<T>,
     shard: Option<Shard>,

@@ -28,16 +28,16 @@ Examples:
   dynamo theorems 322-strict-off 322-sloppy-off --resume theorems.jsonl
   dynamo theorems 322-sloppy-off --trace regular")]
 pub(crate) struct TheoremsArgs {
-    /// The configurations to check, such as 322-sloppy-async (N=3, R=2, W=2, the kind of quorum,
-    /// the kind of read repair) [default: the lecture's five (N,R,W), strict and sloppy, with each
-    /// kind of read repair]
+    /// The configurations to check. For example, 322-sloppy-async means N=3, R=2, W=2, sloppy
+    /// quorums and asynchronous read repair [default: 311, 313, 322, 331 and 333, each strict and
+    /// sloppy, with each kind of read repair]
     #[arg(value_name = "NRW-QUORUM-REPAIR")]
     configurations: Vec<Configuration>,
     /// The maximum number of faults in one run, counting all kinds together
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=4))]
     faults: u8,
-    /// Stop one search after this time, as in 30s, 5m or 1h. The results already found for fewer
-    /// faults are kept
+    /// Time limit for one search, such as 30s, 5m or 1h. If a search times out, the results of
+    /// earlier searches with fewer faults are kept
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
     /// Number of gets in each scenario. With 3, the search takes ten times as long. It then also

@@ -164,8 +164,8 @@ fn incident_of(options: &Options, report: &Report) -> Incident {
     let operations = Op::ALL.iter().map(|op| (*op, true)).collect::<Vec<_>>();
     let outages = options.outages();
     let count = |kind| outages.iter().filter(|outage| outage.kind == kind).count() as u64;
-    // The run does not count lost and duplicated messages. If such a fault can happen at all, allow
-    // any number of them.
+    // The run does not count lost and duplicated messages. So if such a fault had a probability
+    // above 0, let the model search use it any number of times.
     let often = |chance: f64| if chance > 0.0 { u64::MAX } else { 0 };
     let faults = [
         (Fault::Crash, count(Kind::Kill)),

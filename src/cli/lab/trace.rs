@@ -143,8 +143,8 @@ impl TraceArgs {
             }
             eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
             match self.example(scenario, &[mechanism])? {
-                // No run reaches this protocol event. Keep the value of `found`, because an earlier
-                // search may have been inconclusive.
+                // No run reaches this protocol event. Leave `found` unchanged: if an earlier search
+                // was inconclusive, the overall result must stay inconclusive.
                 Found::Holds => {}
                 other => found = other,
             }

@@ -25,8 +25,8 @@ const CONFLICT: u8 = 2;
 /// line per sibling, with control characters escaped.
 ///
 /// Several siblings are a conflict: writers did not know of each other's values. On a terminal, or
-/// with --into or --json, the command outputs all siblings, and the next put replaces them all. To
-/// a file or a pipe it writes nothing, so the next put replaces nothing.
+/// with --into or --json, the command outputs all siblings, and the next put replaces them all.
+/// Otherwise, with a file or a pipe, a conflict outputs nothing, and the next put replaces nothing.
 ///
 /// The read's context is saved for the calling shell or script until its next put of the key. Other
 /// terminals and scripts do not use that context. Use --context FILE if the get and the put do not

@@ -4,8 +4,9 @@ use dynamo_protocol::level::{Count, Level};
 
 #[derive(clap::Args)]
 pub(super) struct ReadLevel {
-    /// Replicas that the read waits for: a number, one, quorum, all, each-quorum, or local-quorum
-    /// in the zone of --node [default: R of the cluster]
+    /// How many replicas the read waits for: a number, `one`, `quorum`, `all`, `each-quorum` (a
+    /// majority of the key's owners in each zone) or `local-quorum` (a majority of its owners in
+    /// the zone of --node) [default: R of the cluster]
     #[arg(long, value_name = "LEVEL")]
     r: Option<Count>,
     /// How many of the replicas that answer the read must be owners of the key, not fallbacks
@@ -15,8 +16,9 @@ pub(super) struct ReadLevel {
 
 #[derive(clap::Args)]
 pub(super) struct WriteLevel {
-    /// Replicas that the write waits for: a number, one, quorum, all, each-quorum, or local-quorum
-    /// in the zone of --node [default: W of the cluster]
+    /// How many replicas the write waits for: a number, `one`, `quorum`, `all`, `each-quorum` (a
+    /// majority of the key's owners in each zone) or `local-quorum` (a majority of its owners in
+    /// the zone of --node) [default: W of the cluster]
     #[arg(long, value_name = "LEVEL")]
     w: Option<Count>,
     /// How many of the replicas that acknowledge the write must be owners of the key, not fallbacks

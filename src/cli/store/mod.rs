@@ -38,8 +38,8 @@ fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) ->
     format!("{promises}\nto see why: dynamo promises --config {}{flags}", file.display())
 }
 
-/// Raises the limit on open files to the maximum. The default is often 1,024, and each client needs
-/// several.
+/// Raises the limit on open files to the maximum. The default is often only 1,024, and each client
+/// needs several file descriptors.
 fn allow_many_files() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let limit = getrlimit(Resource::Nofile);

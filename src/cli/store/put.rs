@@ -115,9 +115,9 @@ fn write(
     };
     match (&written, &loaded) {
         (Ok(_), Some(used)) => contexts.clear(used),
-        // After `--replace`, delete any context that an earlier get saved, because its values are
-        // replaced now. If it stayed, the next put would use it, and would not warn that it
-        // replaces nothing.
+        // After `--replace`, delete any context that an earlier get saved, because the values that
+        // this get read are now replaced. Otherwise the next put would use that outdated context,
+        // and would replace nothing without a warning.
         (Ok(_), None) if replace => contexts.forget(),
         _ => {}
     }

@@ -21,7 +21,7 @@ Examples:
   dynamo get cart --secrets private/client.secrets
   dynamo secrets private --add")]
 pub(crate) struct SecretsArgs {
-    /// The folder for the two files
+    /// The folder for the files member.secrets and client.secrets
     folder: PathBuf,
     /// Add new secrets beside the old ones
     #[arg(long)]

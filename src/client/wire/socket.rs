@@ -10,8 +10,8 @@ use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
 use std::net::{IpAddr, SocketAddr};
 
-/// The socket buffer size to request from the kernel. It is enough for a few of the largest
-/// objects, because an object's datagrams arrive in a burst.
+/// The socket buffer size to request from the kernel. All datagrams of an object arrive in one
+/// burst, so the buffer has room for a few objects of the maximum size.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]

@@ -153,8 +153,8 @@ fn a_record_that_a_restart_has_lost_is_found() {
     Host::start(folder.path(), (disk, commits), RESTART).work(20);
     let Some(Event::Differs(difference)) = events(folder.path()).pop() else { panic!("conforms") };
     assert!(format!("{:?}", difference.what).contains("Object"), "{:?}", difference.what);
-    // The difference is at the put of the third key. That is the third put since the node
-    // restarted.
+    // The replay finds the missing record at the put of key 3. That put is input 6 of the restarted
+    // node, after the start, two puts and two gets.
     assert_eq!(difference.step.number, 6);
 }
 

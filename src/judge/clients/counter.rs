@@ -12,8 +12,9 @@ use alloc::{
     vec::Vec,
 };
 
-/// To check a final read of a counter, the checker lists at most this many possible sums. If there
-/// are more, it compares the read only with the lowest and the highest sum.
+/// A final read (made after all faults and writes have ended) must equal one of the sums that the
+/// adds allow. The checker lists at most this many sums. If there are more, it only checks that the
+/// read lies between the lowest and the highest sum.
 const MOST_SUMS: usize = 4096;
 
 #[derive(Debug, Default)]
@@ -22,7 +23,7 @@ pub(super) struct Counter {
     /// The acknowledged adds as (time of acknowledgement, amount), sorted by time.
     acknowledged: Vec<(u64, i64)>,
     sums: Range,
-    /// The amounts of the unanswered adds, by the time of their call.
+    /// The amount of each unanswered add, keyed by the add's start time.
     unanswered: BTreeMap<u64, i64>,
 }
 

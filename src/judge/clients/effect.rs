@@ -5,7 +5,8 @@ use alloc::{format, string::ToString, vec, vec::Vec};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// Removes the listed values, or all if `None`, and adds one. A delete adds none.
+    /// Removes the values in `removes` (all values if it is `None`), then stores the value `adds`.
+    /// For a delete, `adds` is `None`.
     Put { removes: Option<Vec<Name>>, adds: Option<Name> },
     /// Compare-and-set: replaces the single value if it equals `from`.
     Swap { from: Name, to: Name },
@@ -29,9 +30,9 @@ impl Effect {
         }
     }
 
-    /// Interprets an operation as an add to a set or a removal from it. A history marks a set
-    /// operation by using the operation's own name as its context. Returns `None` for any other
-    /// operation.
+    /// Converts `operation` to an add to a set or a removal from it. Returns `None` if it is not a
+    /// set operation. By convention, a write or delete is a set operation if its `context` equals
+    /// its `name`.
     pub(super) fn on_set(operation: &Asked) -> Option<Effect> {
         let (Asked::Write { name, context } | Asked::Delete { name, context }) = operation else {
             return None;
@@ -58,7 +59,7 @@ impl Effect {
         }
     }
 
-    /// Whether the final value can depend on the order of this write and another one.
+    /// Whether this write may fail to commute with other writes, so that their order matters.
     pub(super) fn is_ordered(&self) -> bool {
         !matches!(self, Effect::Put { removes: Some(_), .. } | Effect::Add(_))
     }

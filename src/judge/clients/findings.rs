@@ -26,7 +26,8 @@ pub enum Verdict {
     Refuted,
     /// The checker hit a limit, or the history is ambiguous.
     Inconclusive,
-    /// The history lacks what this property needs, such as a final read.
+    /// The property cannot be checked on this history. For example, `no-lost-write` needs a read
+    /// made after all faults and writes have ended.
     NotJudged,
 }
 

@@ -47,7 +47,7 @@ pub(super) struct Key {
 enum Content {
     /// The kind is not known yet: nothing was written, and no read has returned a context.
     Undecided,
-    /// A register or siblings, tracked in `Key::writes`.
+    /// The key holds one value (a register) or siblings. `Key::writes` tracks its writes.
     Versions,
     Set(Set),
     Counter(Counter),
@@ -58,8 +58,8 @@ pub(super) struct Session {
     pub(super) own: Vec<Number>,
     /// The writes that the session's latest read returned.
     pub(super) seen: Vec<Number>,
-    /// The client's latest contexts. Each is stored with the writes returned by the read that gave
-    /// the context. Contexts outlive the session, because the client may still use them.
+    /// The contexts that the client's latest reads returned, each with the writes that the read
+    /// saw. They are kept when the session ends, because the client may still use them.
     contexts: VecDeque<(Name, Vec<Number>)>,
 }
 

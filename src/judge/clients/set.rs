@@ -17,7 +17,8 @@ use alloc::{
 #[derive(Debug, Default)]
 pub(super) struct Set {
     elements: BTreeMap<Name, Element>,
-    /// The unanswered writes by the time of their call, as (element, is an add, line).
+    /// The unanswered writes, keyed by their start time. Each has its element, `true` for an add or
+    /// `false` for a remove, and its line in the history.
     open: BTreeMap<u64, (Name, bool, u64)>,
     sessions: BTreeMap<Name, BTreeMap<Name, Known>>,
 }
@@ -35,26 +36,28 @@ struct Write {
     line: u64,
 }
 
-/// Either all adds or all removes of one set element. The lists `youngest` and `oldest` are each
-/// sorted by call time, and also by time of acknowledgement.
+/// The writes of one kind (adds or removes) to one element of a set. In `youngest` and in `oldest`,
+/// both the start times and the times of acknowledgement increase.
 #[derive(Debug, Default)]
 struct Writes {
-    /// Acknowledged writes, in order of acknowledgement. A write is appended only if it started
-    /// later than all writes in the list. Used by `latest_before`.
+    /// Lets `latest_before` find the latest start among the writes acknowledged before a given
+    /// time. An acknowledged write is appended only if it started later than all writes in the
+    /// list.
     youngest: Vec<Write>,
-    /// Acknowledged writes, in order of acknowledgement. A write is dropped when a newly
-    /// acknowledged write started no later than it did. Used by `surviving`.
+    /// Lets `surviving` find the earliest start among the writes acknowledged since a given time.
+    /// Each acknowledged write is appended, after the entries that did not start before it have
+    /// been removed.
     oldest: Vec<Write>,
     /// The call times of the unanswered writes.
     unanswered: BTreeSet<u64>,
 }
 
-/// One session's latest write and latest observation of a set element.
+/// Records what one session has written and read of one element of a set.
 #[derive(Clone, Copy, Debug, Default)]
 struct Known {
     /// The session's latest acknowledged write, and whether that is an add.
     own: Option<(Write, bool)>,
-    /// The session has read a write of this element that started at or after this time.
+    /// A lower bound on the start time of the newest add or remove that the session has read.
     seen: u64,
 }
 
@@ -72,8 +75,8 @@ impl Writes {
         self.youngest[..self.youngest.partition_point(|it| it.acknowledged < moment)].last()
     }
 
-    /// Returns the earliest start time among the writes that a write starting at `moment` does not
-    /// replace. These are the unanswered writes, and the writes acknowledged at `moment` or later.
+    /// Considers the writes that are unanswered, or were acknowledged at `moment` or later, and
+    /// returns their earliest start time. A write that starts at `moment` replaces none of them.
     fn surviving(&self, moment: u64) -> Option<u64> {
         let first = self.oldest.get(self.oldest.partition_point(|it| it.acknowledged < moment));
         first.map(|it| it.called).into_iter().chain(self.unanswered.first().copied()).min()
@@ -157,9 +160,9 @@ impl Set {
     }
 }
 
-/// Checks one element in a read of a set. If the element is present, some add must explain that; if
-/// it is absent, some remove must. An add or remove is no explanation if the read had to see a
-/// later write that replaced it.
+/// Checks one element in a read of a set. If the read returns the element, there must be an add of
+/// it; otherwise there must be a remove. That add or remove must not have been replaced by a write
+/// that the read was required to see.
 fn check(
     name: &Name,
     element: &Element,

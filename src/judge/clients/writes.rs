@@ -11,7 +11,7 @@ use alloc::{collections::VecDeque, vec, vec::Vec};
 /// The number of a write of one key, in call order.
 pub(super) type Number = u32;
 
-/// The name of "no value" in a register.
+/// The placeholder value of an empty register.
 const NOTHING: &str = "nothing";
 
 /// The checker always remembers at least this many of a key's latest writes.
@@ -27,7 +27,8 @@ pub(super) struct Past {
     pub(super) name: Name,
     is_delete: bool,
     pub(super) line: u64,
-    /// The writes that this one replaces, directly or transitively, sorted.
+    /// The numbers of the writes that this write replaces, directly or transitively, in ascending
+    /// order.
     covers: Vec<Number>,
     /// Whether this write was replaced by a delete that the checker has since forgotten.
     is_deleted: bool,
@@ -44,8 +45,8 @@ pub(super) struct Writes {
     frontier: Vec<Number>,
     /// A logical clock. It counts acknowledgements and starts of reads, to order them.
     moment: u64,
-    /// A summary of the forgotten writes: their highest number, and the latest time at which one of
-    /// them was replaced.
+    /// The checker forgets old, replaced writes to save memory. This field keeps two facts about
+    /// them: their highest write number, and the latest time at which one was replaced.
     forgotten: Option<(Number, u64)>,
     /// The next cleanup of replaced writes happens when `kept` grows beyond this length.
     room: usize,
@@ -67,7 +68,7 @@ pub(super) struct Returned {
     pub(super) unknown: Option<Name>,
 }
 
-/// The result of a comparison that may involve forgotten writes.
+/// The result of a search for a write. It can be uncertain, because the checker forgets old writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Found<T> {
     Nothing,
@@ -131,8 +132,8 @@ impl Writes {
         self.end_delete(write);
     }
 
-    /// Marks `write` as replaced if it is a delete in a store with siblings. A delete has no value,
-    /// so later reads need not return it.
+    /// If `write` is a delete and the store keeps siblings, marks the delete itself as replaced. A
+    /// delete has no value, so later reads must not be required to return it.
     pub(super) fn end_delete(&mut self, write: Number) {
         let (moment, is_register) = (self.moment, self.is_register);
         let delete = self.get_mut(write).filter(|past| past.is_delete && !is_register);
@@ -171,7 +172,7 @@ impl Writes {
         returned
     }
 
-    /// Whether a write that is still kept has this value.
+    /// Whether the checker still remembers a write of the value `name`.
     pub(super) fn has(&self, name: &Name) -> bool {
         self.kept.iter().any(|past| past.name == *name)
     }
@@ -201,9 +202,9 @@ impl Writes {
         }
     }
 
-    /// Returns the first write in `wanted` that the read missed. The read must return each wanted
-    /// write, or a write that may have replaced it. Reads do not show deletes, so the check accepts
-    /// any delete that could explain a missing write.
+    /// Returns the first write in `wanted` that the read missed. A write is not missed if the read
+    /// returned it, or returned a write that may have replaced it. Reads do not show deletes, so a
+    /// write is also not missed if some delete may have removed it.
     pub(super) fn missed(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let is_known = |write: &&Number| !returned.known.contains(write);
         let wanted: Vec<&Past> =
@@ -264,16 +265,16 @@ impl Writes {
         writes
     }
 
-    /// Returns the writes that a forgotten write may have replaced: those that are marked as
-    /// replaced, and are older than the newest forgotten write.
+    /// Returns the writes that are marked as replaced and are older than the newest write that the
+    /// checker has forgotten. Any of them may have been replaced by a forgotten write.
     pub(super) fn forgotten_neighbours(&self) -> impl Iterator<Item = Number> {
         let youngest = self.forgotten.map(|(number, _)| number);
         let near = self.kept.iter().filter(move |past| Some(past.number) < youngest);
         near.filter(|past| past.replaced.is_some()).map(|past| past.number)
     }
 
-    /// Returns the values that `write` removes from the key: those of the writes that it
-    /// overwrites. Skips values that an acknowledged write has already replaced.
+    /// Returns the values of the older writes that `write` overwrites. Omits the values that an
+    /// acknowledged write has already replaced.
     pub(super) fn removed_by(&self, write: Number) -> Vec<Name> {
         let covers = self.get(write).map_or(&[][..], |past| &past.covers);
         let covered = covers.iter().filter_map(|older| self.get(*older));

@@ -51,7 +51,8 @@ pub(super) struct ClientVerdicts {
     findings: Vec<Finding>,
     /// The number of nodes, and their settings.
     cluster: (u32, Settings),
-    /// The number of faults of each kind. A kind that journals do not record counts as `u64::MAX`.
+    /// The number of faults of each kind. Journals do not record network faults, so those have the
+    /// count `u64::MAX`, which means any number.
     faults: Vec<(Fault, u64)>,
 }
 
@@ -211,8 +212,8 @@ impl Clients {
         self.tell(client, EventKind::Call(request.key.to_string().into(), operation))
     }
 
-    /// Passes a request's first successful answer to the history checker. Other answers are
-    /// ignored, because the client may then send the request to another node.
+    /// Passes a request's first successful answer to the history checker. Failures are ignored,
+    /// because after a failure the client may send the same request to another node.
     fn end(&mut self, id: RequestId, answer: &Answer) -> Result<(), String> {
         let what = match answer {
             Answer::Stored { .. } => EventKind::Stored,

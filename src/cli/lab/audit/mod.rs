@@ -52,8 +52,8 @@ pub(crate) struct AuditArgs {
     /// List the kinds of step that occur in this scenario's state space but not in the journals
     #[arg(long, value_name = "SCENARIO", conflicts_with = "history")]
     coverage: Option<PathBuf>,
-    /// Start a model check from the recorded copies of one key (--key) after this step. Use --steps
-    /// to see the step numbers
+    /// Run the model checker, starting from the copies of one key (--key) that the nodes had after
+    /// this step of the journals. Use --steps to see the step numbers
     #[arg(long, value_name = "STEP", requires_all = ["key", "save"], conflicts_with_all = ["json", "steps", "minimise", "coverage", "history"])]
     from: Option<u64>,
     /// The key for --from

@@ -9,7 +9,8 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::node::Node;
 use serde::Serialize;
 
-/// A step that the protocol core also takes, but that the proved model does not allow.
+/// A recorded step that matches the protocol core, but that the proved abstract model does not
+/// allow.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Deviation {

@@ -147,8 +147,8 @@ impl Large {
     ) -> anyhow::Result<T> {
         use dynamo_workers::{Children, Hosts};
         let (mut team, children) = match (workers, self.worker) {
-            // The child processes use this process's temporary folder, so that a killed child
-            // leaves no files behind.
+            // Give the child processes this process's temporary folder. This process deletes it, so
+            // even a killed child leaves no files behind.
             (Workers::Here(count), None) => {
                 let spill = ["--spill".as_ref(), folder.as_os_str()];
                 Children::start(*count, if self.spill.is_none() { &spill } else { &[] })?

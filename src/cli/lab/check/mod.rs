@@ -66,8 +66,9 @@ pub(crate) struct CheckArgs {
     list: bool,
     #[command(flatten)]
     question: Question,
-    /// Leave out parts of the scenario: a client (c1), its second step (c1.2), a fault (crash), and
-    /// so on. If a limit stops the search, the output lists the parts that make the scenario large
+    /// Leave out parts of the scenario, such as c1 (a client), c1.2 (that client's second step) or
+    /// crash (a kind of fault). If a limit stops the search, the output lists the parts that make
+    /// the scenario large
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     without: Vec<Part>,
     #[command(flatten)]
@@ -262,9 +263,9 @@ impl CheckArgs {
         self
     }
 
-    /// Whether to try smaller variants of a scenario after a limit has stopped its check. This is
-    /// done only if the command checks one scenario by itself. Otherwise it would delay other
-    /// scenarios, shards or workers.
+    /// Whether to try smaller variants of a scenario after a limit has stopped its check. True only
+    /// for a single scenario without `--shard`, `--spill` or `--workers`. Otherwise the extra
+    /// searches would delay other scenarios, shards or workers.
     fn tries_smaller(&self, scenarios: usize) -> bool {
         scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
     }
@@ -274,8 +275,8 @@ impl CheckArgs {
         Options { reductions, limits: self.limits(1, 1), checkpoints: self.checkpoint.clone() }
     }
 
-    /// Returns the limits for the search of one scenario. The memory is divided among `jobs`
-    /// searches, and the threads among `sharing` searches.
+    /// Returns the limits for the search of one scenario. The search gets `1 / jobs` of the memory
+    /// and `1 / sharing` of the threads.
     fn limits(&self, jobs: usize, sharing: usize) -> Limits {
         let threads = self.threads.unwrap_or_else(cores).get();
         Limits {

@@ -98,8 +98,8 @@ impl Question {
         Ok(Some(scenario))
     }
 
-    /// Returns the scenario file that `--print` should print, chosen from the command's arguments
-    /// `named`. The result is empty if the user described the scenario with flags.
+    /// Returns the scenario file for `--print`. `named` lists the scenarios given on the command
+    /// line. The result is empty if the user described the scenario with flags instead.
     pub(super) fn file_to_print(&self, named: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
         match named {
             [] if self.scenario()?.is_some() => Ok(Vec::new()),

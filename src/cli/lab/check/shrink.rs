@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 const LONGEST: Duration = Duration::from_secs(30);
 /// The minimum time allowed for finding smaller scenarios, even if the original check was shorter.
 const SHORTEST: Duration = Duration::from_secs(2);
-/// Each candidate scenario gets at most `1 / TRIALS` of the time for finding a smaller scenario.
-/// This keeps one large candidate from using up all of that time.
+/// The time for finding a smaller scenario is divided by this number to give the limit for one
+/// candidate. This keeps one large candidate from using up all of that time.
 const TRIALS: u32 = 5;
 /// The maximum number of scenario parts that the output lists as causes of a large state space.
 const TOLD: usize = 3;
@@ -172,8 +172,8 @@ impl Answerable<'_> {
         })
     }
 
-    /// Returns the removed scenario parts whose effect on the state count was measured. The part
-    /// that multiplies the states most comes first.
+    /// Returns the parts that make the scenario large, starting with the part that increases the
+    /// state count by the largest factor. Includes only omitted parts whose factor was measured.
     fn costly(&self) -> Vec<Costly> {
         let left_out = self.found.iter().flat_map(|smaller| &smaller.left_out);
         let mut costly: Vec<Costly> = left_out.filter(|it| it.grew.is_some()).copied().collect();

@@ -136,7 +136,8 @@ fn topic(folder: &str) -> Option<&'static Topic> {
 
 fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     let folders = || reports.iter().filter_map(|(named, _)| named.folder());
-    // Prefer the topic `hints`: its example shows most quickly what a refuted property looks like.
+    // Suggest the example of the scenario folder `hints` if that folder was checked. It shows most
+    // quickly what a refuted property looks like.
     let preferred = folders().find(|folder| *folder == "hints").or_else(|| folders().next());
     let example = preferred.and_then(topic).map(|topic| {
         let (scenario, property) = topic.example;

@@ -217,8 +217,9 @@ fn is_f_asked(report: &Report) -> bool {
     report.judgements.iter().any(|judgement| counted.contains(&judgement.property))
 }
 
-/// Returns a line with two counts: the states in which all replicas agree, and the states in which
-/// they agree and store a write. If the second count is 0, `converges` holds trivially.
+/// Returns a line with two counts: the states in which all replicas agree, and how many of those
+/// states have a stored write. If none has, replicas agree only when empty, and `converges` holds
+/// trivially.
 fn agreement(report: &Report) -> Option<String> {
     let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
     let Progress { agreed, agreed_on_something, .. } =

@@ -20,8 +20,8 @@ use std::process::ExitCode;
 /// write is visible to reads).
 const SHARE: f64 = 0.999;
 
-/// The command prints the probability that a read returns one of the last k versions, for each of
-/// these values of k.
+/// The values of k for which the command prints the probability that a read returns one of the last
+/// k versions.
 const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
 /// Estimate how stale reads are, and how long reads and writes take.
@@ -51,9 +51,10 @@ Examples:
   dynamo pbs --distribution exponential:0.1:1 --r 2 --svg pbs.svg
   dynamo pbs --table --samples 100000")]
 pub(crate) struct PbsArgs {
-    /// The distribution of message delays: lnkd-ssd, lnkd-disk, ymmr, ymmr-code (as in the paper's
-    /// simulator), wan, exponential:RATE_OF_W:RATE_OF_THE_OTHERS per millisecond, or a file that
-    /// ends in .toml
+    /// The distribution of message delays. Presets from the PBS paper: lnkd-ssd, lnkd-disk, ymmr,
+    /// ymmr-code (ymmr as in the paper's simulator) and wan. Or
+    /// exponential:RATE_OF_W:RATE_OF_THE_OTHERS, with rates per millisecond for the write message
+    /// and for the other messages. Or a file that ends in .toml
     #[arg(long, value_name = "NAME", required_unless_present = "table")]
     distribution: Option<String>,
     /// Replicas of a key
@@ -85,10 +86,11 @@ pub(crate) struct PbsArgs {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
-    /// Also write a plot of P(consistent) over t to this file
+    /// Also write a plot to this file: the probability of a consistent read against the time since
+    /// the write
     #[arg(long, value_name = "FILE")]
     svg: Option<PathBuf>,
-    /// Reproduce the paper's Table 4, and print it as Markdown
+    /// Reproduce Table 4 of the PBS paper (Bailis et al.), and print it as Markdown
     #[arg(long, conflicts_with_all = ["distribution", "n", "r", "w", "t", "local", "json", "svg"])]
     table: bool,
 }

@@ -12,8 +12,8 @@ use std::path::Path;
 
 #[derive(clap::Args)]
 pub(super) struct OwnerFlags {
-    /// Also show the guarantees of reads that wait for this many owners (like Riak's pr): a number,
-    /// one, quorum or all
+    /// Also show the guarantees when each read waits for this many of the key's owners (like Riak's
+    /// pr). LEVEL is a number, `one`, `quorum` or `all`
     #[arg(long, value_name = "LEVEL", requires = "pw", conflicts_with_all = ["show", "every"])]
     pr: Option<Count>,
     /// With --pr: the number of a key's owners that writes wait for (like Riak's pw)
@@ -24,8 +24,9 @@ pub(super) struct OwnerFlags {
 pub(super) struct Levels(Vec<LevelAnswer>);
 
 impl Levels {
-    /// Computes the guarantees of the consistency levels `--pr` and `--pw`. If the node
-    /// configuration `file` has zones, also computes those of the zone-based levels.
+    /// Computes the guarantees for requests that wait for the numbers of owners given by `--pr` and
+    /// `--pw`. If the node configuration `file` has several zones, also computes the guarantees of
+    /// `local-quorum` and `each-quorum`.
     pub(super) fn of(flags: &OwnerFlags, file: Option<&Path>, cluster: &Cluster) -> Result<Levels> {
         let mut answers = Vec::new();
         if let Some((pr, pw)) = flags.pr.zip(flags.pw) {

@@ -69,18 +69,18 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "COUNT", default_value_t = 1,
         value_parser = value_parser!(u8).range(..=i64::from(MOST_FAULTS)))]
     faults: u8,
-    /// Show a run in which this promise breaks, step by step: no-lost-write, durable-f,
+    /// Show a run that breaks this guarantee, step by step. One of: no-lost-write, durable-f,
     /// concurrent-writes, read-your-writes, regular, monotonic-reads, linearizable or converges
     #[arg(long, value_name = "PROMISE", conflicts_with = "json")]
     show: Option<Promise>,
-    /// Stop looking for one answer after this time, as in 30s, 5m or 1h
+    /// Time limit for deciding one guarantee, such as 30s, 5m or 1h
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     timeout: Duration,
-    /// Run a search for every answer, even if the answer is already known from a proof, a saved
-    /// result or a rule
+    /// Decide every guarantee by a search, even if a proof, a saved result or a rule already gives
+    /// the answer
     #[arg(long)]
     search: bool,
-    /// Print a table with a row for each value of these settings
+    /// Vary these settings, and print a table with a row for each combination of their values
     #[arg(
         long,
         value_enum,
@@ -171,8 +171,8 @@ impl PromisesArgs {
         for promises in [known].into_iter().chain(open.into_iter().map(|promise| vec![promise])) {
             let before = answers.len();
             for promise in promises {
-                // Skip `durable-f` (writes survive f lost disks) if `no-lost-write` is already
-                // refuted. If one fault can lose a write, then those disk losses can lose one too.
+                // Skip `durable-f` if `no-lost-write` is already refuted. `durable-f` is stronger:
+                // writes must also survive the loss of one more disk. So it is refuted too.
                 let is_lost =
                     |it: &Answer| it.promise == Promise::NoLostWrite && it.holds() == Some(false);
                 if promise != Promise::DurableF || !answers.iter().any(is_lost) {

@@ -27,7 +27,8 @@ pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<
             outcome.faults(FaultKind::Partition) + outcome.faults(FaultKind::OneWayPartition),
         ),
         (Fault::Timeout, outcome.faults(FaultKind::Clog) + outcome.faults(FaultKind::SlowNode)),
-        // If the setup can lose or duplicate messages, allow any number of these faults.
+        // If the simulation can lose or duplicate messages, let the model search do so any number
+        // of times.
         (Fault::Drop, if setup.network.loss > 0.0 { u64::MAX } else { 0 }),
         (Fault::Duplicate, if setup.network.duplicate > 0.0 { u64::MAX } else { 0 }),
     ];

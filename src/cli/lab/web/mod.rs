@@ -47,8 +47,8 @@ pub(crate) struct WebArgs {
     #[arg(long)]
     no_browser: bool,
     /// Write the page to this file instead of serving it. The file works without a server or a
-    /// network. Needs a build with `--features page`; in a clone of the repository, any build works
-    /// but takes a few minutes
+    /// network. Needs a build with `--features page`. Without that feature, run the command in a
+    /// clone of the repository: it then compiles the page's engine, which takes a few minutes
     #[arg(long, value_name = "FILE", conflicts_with_all = ["port", "no_browser"])]
     output: Option<PathBuf>,
 }
@@ -76,7 +76,8 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     let clusters = Clusters::with_real(Box::new(real));
     let site = Site { address, page: page(Engine::Server), clusters, turns: Mutex::default() };
     http::serve(&listener, MAX_QUESTION, &INTERRUPTED, |request| site.respond(request));
-    // Stop the clusters. This also deletes the data of real nodes.
+    // Stop the clusters that the web page has started. For clusters of real node processes, this
+    // also deletes their data.
     site.clusters.end();
     ensure!(INTERRUPTED.load(Ordering::Relaxed), "the server cannot take requests any more");
     Ok(ExitCode::SUCCESS)
@@ -165,7 +166,8 @@ impl Site {
             *latest = turn.max(*latest);
             *latest
         };
-        // Record this query's navigation number, which cancels the page's earlier queries.
+        // Record `turn`, the page's count of user navigations. The page's running queries with a
+        // lower count then stop.
         latest(turn);
         let mut report = |_: &Progress| latest(turn) == turn;
         let limits = Limits { time: Some(PATIENCE), ..interruptible() };

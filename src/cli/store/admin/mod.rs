@@ -92,7 +92,7 @@ enum Verb {
         /// The member's new zone. Omit it to put the member in no zone
         zone: Option<String>,
     },
-    /// Change a member's address. It must already listen at the new one (staged until `commit`)
+    /// Change a member's address (staged until `commit`). The member must already listen there
     Address {
         /// The member's name
         name: String,
@@ -114,7 +114,7 @@ enum Verb {
         #[arg(long)]
         force: bool,
     },
-    /// Declare a member down, so that the change does not wait for it
+    /// Declare a member down, so that a layout change does not wait for it
     Down {
         /// The member's name
         name: String,
@@ -122,7 +122,7 @@ enum Verb {
         #[arg(long)]
         force: bool,
     },
-    /// Undo `down`, so that the change waits for the member again
+    /// Undo `down`, so that a layout change waits for the member again
     Up {
         /// The member's name
         name: String,

@@ -22,8 +22,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 pub(super) struct CommitArgs {
-    /// The hash that `dynamo admin plan` printed. If the plan has changed since then, it is not
-    /// committed
+    /// The plan's hash, as `dynamo admin plan` printed it. If the plan has changed since then,
+    /// nothing is committed
     plan: Option<String>,
     /// Wait until the change is complete, at most this many seconds [default: 600]
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "600")]
@@ -60,9 +60,9 @@ impl Plan {
         member.map_or_else(|| node.to_string(), |member| member.name.clone())
     }
 
-    /// Returns a lower bound on the data that the plan transfers. A result of 1 means one copy of
-    /// all keys. If N, R or W changes, each owner in the new layout fetches each of its keys from
-    /// all other current owners.
+    /// Returns a lower bound on the data that the plan transfers, in units of one full copy of all
+    /// keys. If N, R or W changes, a key is transferred many times: each of its owners in the new
+    /// layout fetches it from every other current owner.
     fn volume(&self) -> f64 {
         let Some([old, new]) = self.resize else {
             return self.moves.values().map(|m| m.share).sum();

@@ -55,9 +55,9 @@ impl Admin {
         Ok((old != new).then_some([old, new]))
     }
 
-    /// Refuses a plan that sets N, R and W if a member runs a release that cannot decode such a
-    /// plan. The layout change would wait for that member forever. If the cluster has never changed
-    /// these values, all current members must be reachable for this check.
+    /// Refuses a plan that sets N, R and W if some member runs a release too old to decode that
+    /// plan. Otherwise the layout change would wait for that member forever. The first time that a
+    /// cluster changes N, R or W, the plan is also refused if a current member does not answer.
     pub(super) fn check_versions(&self, members: &Members, after: &Layout) -> Result<()> {
         if after.replication().is_none() {
             return Ok(());

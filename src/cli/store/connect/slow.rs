@@ -7,11 +7,12 @@ use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// The longest wait for a status that requires the node to read all its objects. The node must keep
-/// answering pings in the meantime.
+/// The time limit for a status request that makes the node read all its objects. The wait ends
+/// earlier if the node stops answering pings.
 const MAX_READING: Duration = Duration::from_secs(3600);
 
-/// The longest wait for a status that only requires the node to count its hints.
+/// The time limit for a status request that makes the node count its hints, but not read its
+/// objects.
 const MAX_COUNTING: Duration = Duration::from_secs(30);
 
 /// Requests the status of `node`, and pings the node while waiting. Returns `None` if the node

@@ -68,9 +68,9 @@ pub(crate) struct NodeArgs {
     /// disk
     #[arg(long)]
     bootstrap: bool,
-    /// Tell the node that its data folder was restored from a backup. This is needed if all nodes
-    /// were restored: pass it at the first start of each. If only some were restored, the other
-    /// nodes detect that
+    /// Tell the node that its data folder was restored from a backup. If all nodes were restored,
+    /// pass this flag at the first start of each. If only some were restored, the other nodes
+    /// detect the restore without it
     #[arg(long, conflicts_with = "bootstrap")]
     restored: bool,
     /// Record a journal in this folder. `dynamo audit` checks the journal against the protocol core

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// The maximum for `--members`. With more members, the ring with the most tokens would exceed
-/// `MAX_PREFERENCE_PLACES`.
+/// The maximum for `--members`. With more members, the largest ring of the comparison would exceed
+/// the limit on tokens times members (`MAX_PREFERENCE_PLACES`).
 const MAX_STUDIED: i64 = 256;
 
 /// The options of `--balance`.

@@ -29,8 +29,8 @@ Examples:
   dynamo ring --token A=10 B=40 C=70,90 --n 2 --position 35 --join D=55
   dynamo ring --balance --rings 2 --svg balance.svg")]
 pub(crate) struct RingArgs {
-    /// Partitioning strategy of the paper: 1 random tokens, 2 random tokens over equal partitions,
-    /// 3 equal partitions shared out among the nodes.
+    /// The partitioning strategy, numbered as in the Dynamo paper. 1: random tokens. 2: random
+    /// tokens over equal partitions. 3: equal partitions divided among the nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=3))]
     strategy: u8,
 
@@ -62,8 +62,8 @@ pub(crate) struct RingArgs {
     #[arg(long, value_name = "NODE")]
     join: Option<String>,
 
-    /// For strategy 3: where to place a key's further replicas once every zone has one of them.
-    /// `ring` uses the next nodes on the ring, and `even` spreads them evenly over the zones
+    /// For strategy 3: where a key's remaining replicas go after each zone has received one. `ring`
+    /// uses the next nodes on the ring, and `even` spreads the replicas evenly over the zones
     /// [default: ring].
     #[arg(long, value_parser = ["ring", "even"])]
     placement: Option<String>,

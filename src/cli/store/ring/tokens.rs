@@ -15,8 +15,8 @@ impl Scale {
         Scale(args.size.unwrap_or(100))
     }
 
-    /// The number of 128-bit ring positions that one position of the small ring stands for, rounded
-    /// up.
+    /// Returns the size of the real 128-bit ring divided by the size of the small example ring,
+    /// rounded up.
     fn unit(self) -> u128 {
         u128::MAX / u128::from(self.0) + 1
     }

@@ -27,8 +27,8 @@ const NOT_WHOLE: u8 = 2;
 /// not enough, because at any moment puts in flight make some roots differ.
 const ROUNDS: u32 = 20;
 
-/// The pause between two status polls during the first [`ROUNDS`] polls. Later pauses are ten times
-/// as long.
+/// The pause between status polls while all members are healthy and only their Merkle roots differ,
+/// for up to [`ROUNDS`] polls. In all other cases the pause is ten times as long.
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// The maximum number of nodes that are queried at once. Each takes a thread and a socket.
@@ -119,8 +119,9 @@ impl StatusArgs {
     }
 }
 
-/// Polls the nodes until the cluster is fully healthy. Gives up when the `--wait` time is over, but
-/// compares Merkle roots up to [`ROUNDS`] times if all members are healthy and `--deep` is off.
+/// Polls the nodes until the cluster is fully healthy, or until the `--wait` time is over. If all
+/// members are healthy and only their Merkle roots differ, polling continues past that time, up to
+/// [`ROUNDS`] polls in total. With `--deep` there are no such extra polls.
 fn survey(args: &StatusArgs) -> Result<Survey> {
     let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
     let known = if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() };
@@ -139,7 +140,8 @@ fn survey(args: &StatusArgs) -> Result<Survey> {
     }
 }
 
-/// Fetches the status of all `nodes` in parallel, so that few puts happen between their answers.
+/// Fetches the status of all `nodes` in parallel. The answers are then close in time, so few puts
+/// can happen between them and make the replicas look different.
 fn ask(args: &StatusArgs, nodes: &[SocketAddr]) -> Result<Round> {
     let digests = if args.deep { Digests::Objects } else { Digests::Roots };
     let ask = |node| anyhow::Ok((node, args.sealing.examine(node, digests, args.timeout)?));

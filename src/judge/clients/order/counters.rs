@@ -4,8 +4,8 @@ use super::super::counter::number;
 use super::{Action, Order};
 
 impl Order {
-    /// Whether the counter is already greater than the value that a pending read returns. If no add
-    /// is negative, the counter never decreases. The order of operations being tried can then never
+    /// Whether the counter already exceeds the result of a pending read, and can never decrease
+    /// because no add is negative. If so, the order of operations that the search is trying cannot
     /// explain that read.
     pub(super) fn has_passed_a_read(&self) -> bool {
         if !self.adds_numbers || self.subtracts {

@@ -25,8 +25,8 @@ use alloc::{
 
 pub(super) type Id = u64;
 
-/// If more steps than this queue behind a pending operation, the search stops waiting and treats
-/// that operation as unanswered.
+/// The most calls and returns that may queue while the search waits for an operation's answer.
+/// Above this limit, the search treats that operation as unanswered.
 const MOST_WAITING: usize = 4096;
 
 /// The most search states to try. The count restarts at each read that overlaps no write. If the
@@ -47,7 +47,7 @@ pub(super) enum Action {
 pub(super) enum Outcome {
     /// The operation took effect before it returned.
     Done,
-    /// A write that takes effect now, later or never.
+    /// The write has no answer. It may take effect at any time after its call, or never.
     Maybe,
     /// The operation had no effect. This includes unanswered reads.
     Never,
@@ -55,8 +55,8 @@ pub(super) enum Outcome {
 
 #[derive(Debug)]
 pub(super) enum End {
-    /// The history is not linearizable: no order explains one operation. The fields are its line,
-    /// its action, and some of the values that the key could have had at that point.
+    /// The history is not linearizable: one operation fits no order. The fields are its line in the
+    /// history, its action, and some values that the key could have had at that point.
     NoOrder(u64, Action, Vec<Vec<Name>>),
     TooMany,
     /// An answer came after its operation was counted as unanswered (see [`MOST_WAITING`]).
@@ -66,7 +66,7 @@ pub(super) enum End {
 #[derive(Debug)]
 struct Operation {
     line: u64,
-    /// `None` for a read without an answer.
+    /// The read with its result, or the write. `None` for a read without an answer.
     action: Option<Action>,
     outcome: Option<Outcome>,
 }
@@ -120,9 +120,9 @@ pub(super) struct Order {
     /// The furthest position in `taken` at which the search got stuck, and the values that the key
     /// could have had there. Used to report a violation.
     furthest: (usize, BTreeSet<Vec<Name>>),
-    /// The pending reads that will be answered.
+    /// The reads that are in progress at the search's current position, and get an answer later.
     reads: BTreeSet<Id>,
-    /// The pending writes that will be acknowledged.
+    /// The writes that are in progress at the search's current position, and succeed later.
     writes: BTreeSet<Id>,
     /// The unanswered writes, grouped by the value that they add. Each may or may not take effect.
     maybes: BTreeMap<Option<Name>, BTreeSet<Id>>,
@@ -130,12 +130,12 @@ pub(super) struct Order {
     alone: BTreeSet<Id>,
     /// Whether any write is an append. If so, the search waits for the whole history.
     appends: bool,
-    /// All values that reads return or that swaps expect. Filled only if the history has appends.
+    /// The values that reads return or compare-and-sets expect. Empty unless there are appends.
     wanted: BTreeSet<Name>,
     is_set: bool,
     /// Whether the key is a counter.
     adds_numbers: bool,
-    /// Whether an add of a negative number was called.
+    /// Whether a client has tried to add a negative number to the counter.
     subtracts: bool,
 }
 
@@ -180,8 +180,8 @@ impl Order {
         self.advance(MOST_WAITING)
     }
 
-    /// Processes queued steps up to the first call that has no answer yet. If more than `most`
-    /// steps are queued, that call counts as unanswered.
+    /// Passes queued calls and returns to the search, and stops at the first call without an
+    /// answer. If the queue is longer than `most`, it treats that call as unanswered and continues.
     pub(super) fn advance(&mut self, most: usize) -> Result<(), End> {
         if self.appends {
             if most > 0 {
@@ -231,7 +231,7 @@ impl Order {
         Ok(())
     }
 
-    /// Applies one pending write, as a step towards explaining the answer of operation `id`.
+    /// Applies one pending write, because operation `id` returns now but has not yet taken effect.
     /// Backtracks if no write is left to try.
     fn let_return(&mut self, id: Id) -> Result<(), End> {
         if self.place >= self.furthest.0 {
@@ -341,8 +341,8 @@ impl Order {
         for read in self.reads.iter().filter(is_open) {
             if let Some(Action::Read(values)) = &self.operations[read].action {
                 needed.extend(values.iter().map(Some));
-                // A read may also need a write that adds no fixed value: a delete, an append or an
-                // add.
+                // A read may also depend on a write for which `Effect::adds` is `None`: a delete,
+                // an append, or an addition to a counter.
                 needed.insert(None);
             }
         }
@@ -359,7 +359,7 @@ impl Order {
         for value in &needed {
             let mut tried: Vec<&Effect> = vec![];
             for id in self.maybes.get(&value.cloned()).into_iter().flatten().filter(is_open) {
-                // Try only one of several equal writes.
+                // If several unanswered writes have the same effect, try only one of them.
                 if let Some(effect) = self.effect(*id).filter(|effect| !tried.contains(effect)) {
                     tried.push(effect);
                     next.push(*id);
@@ -367,7 +367,7 @@ impl Order {
             }
         }
         next.extend(self.writes.iter().filter(is_open).filter(is_tried).rev());
-        // Prefer the operation `id` itself or, if it is a read, a write whose value it returned.
+        // If `id` is a write, try it first. If it is a read, start with the writes that it saw.
         let returned = match &self.operations[&id].action {
             Some(Action::Read(values)) => &values[..],
             _ => &[],
@@ -410,8 +410,8 @@ impl Order {
         true
     }
 
-    /// Replaces a value by [`UNSEEN`] if no read's result starts with it. No read can tell such
-    /// values apart, so merging them shrinks the search. Applies only to histories with appends.
+    /// Shrinks the search if the history has appends. If the key's text is not a prefix of any
+    /// read's result, no read can have seen it. All such texts are replaced by [`UNSEEN`].
     fn simplified(&self, values: Vec<Name>) -> Vec<Name> {
         let is_wanted = |value: &Name| {
             let mut from = self.wanted.range(value.clone()..);

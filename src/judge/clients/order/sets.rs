@@ -1,5 +1,5 @@
-//! Chooses which writes of a set the linearizability search tries. Writes of different elements
-//! commute, so one order of them is enough.
+//! Chooses the adds and removes that the linearizability search tries when the key holds a set.
+//! Writes of different elements commute, so the search tries them in only one order.
 
 use super::{Action, Effect, Id, Name, Order};
 use alloc::vec::Vec;
@@ -21,7 +21,7 @@ impl Order {
         reads.sort_by_key(|read| *read == id);
         let mut next = Vec::new();
         for flip in reads.into_iter().filter_map(|read| self.first_flip(read)) {
-            // Try only one of several equal unanswered writes.
+            // If several unanswered writes have the effect `flip`, try only one of them.
             let maybes = self.maybes.get(&flip.adds().cloned()).into_iter().flatten();
             next.extend(maybes.filter(is_open).find(|it| self.effect(**it) == Some(&flip)));
             next.extend(flip.element().map(acknowledged).unwrap_or_default());
