@@ -161,8 +161,8 @@ impl Set {
 }
 
 /// Checks one element in a read of a set. If the read returns the element, there must be an add of
-/// it; otherwise there must be a remove. That add or remove must not have been replaced by a write
-/// that the read was required to see.
+/// it. Otherwise there must be a remove; the element's initial absence counts as one. That add or
+/// remove must not have been replaced by a write that the read was required to see.
 fn check(
     name: &Name,
     element: &Element,

@@ -47,7 +47,7 @@ pub(super) enum Action {
 pub(super) enum Outcome {
     /// The operation took effect before it returned.
     Done,
-    /// The write has no answer. It may take effect at any time after its call, or never.
+    /// The write's outcome is unknown. It may take effect at any time after its call, or never.
     Maybe,
     /// The operation had no effect. This includes unanswered reads.
     Never,
