@@ -303,8 +303,8 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
         for (turn, fate) in fates.into_iter().enumerate() {
             let node = turn % 3;
             let (data, backup) = (cluster.configs[node].data.clone(), cluster.folder().join("old"));
-            // Make the node's clock wrong by one offset during the backup, and by a different
-            // offset during the restore. The offsets change from round to round.
+            // Give the node's clock one offset during the backup, and a different offset during the
+            // restore. The offsets change from round to round.
             let ahead = [HOUR_MS, -HOUR_MS, 0][turn % 3];
             set_clock(&mut cluster, node, ahead);
             cluster.stop(node);

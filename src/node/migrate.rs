@@ -19,8 +19,8 @@ const REPAIRED: &str = "store.new";
 /// The key of the record with the last commit. It sorts after all other keys.
 const COMMIT: &[u8] = &[0xff];
 
-/// Converts the folder `store` from the old database format to a log. Does nothing if `store` holds
-/// no database.
+/// Converts the folder `store` from the old database format to a log, if it holds such a
+/// database.
 pub(super) fn migrate(folder: &Path) -> Result<(), DiskError> {
     let io = |error| DiskError::io(folder, error);
     let (store, repaired) = (folder.join(STORE), folder.join(REPAIRED));

@@ -43,7 +43,7 @@ pub const MAX_PAGE_OBJECTS: usize = 64;
 pub const MAX_PAGE_RECORDS: usize = 1024;
 
 /// The size limit for one page of a refill (a node fetching data from other owners). The sender
-/// stops adding objects when their values reach this many bytes. A single object may be larger.
+/// stops before the page's values would exceed this many bytes. A single object may be larger.
 pub const MAX_PAGE_BYTES: usize = 16 * 1024;
 
 /// The size limit for a batch of hints, and for the answer to one anti-entropy message. The node

@@ -133,7 +133,7 @@ pub(crate) fn promise(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let promise = promise.ok_or_else(|| Refusal::new("No promise is named."))?;
     let mut find = |promise| Answer::find(&cluster, promise, faults, work.limits, work.report);
     // Hide `durable-f` if `no-lost-write` is violated, because it is then violated too. It is the
-    // stronger guarantee: no write is lost even if one more disk fails.
+    // stronger guarantee: no acknowledged write is lost even if one more disk is lost.
     if promise == Promise::DurableF && find(Promise::NoLostWrite)?.holds() == Some(false) {
         return Ok(html! {});
     }

@@ -178,7 +178,7 @@ impl Membership {
         // Do not hash addresses: they change, and a node that joins later knows only the new ones.
         let members = layout.members().iter();
         let members: Vec<_> = members.map(|m| (m.id, &m.name, m.weight, &m.zone)).collect();
-        // Hash the partitions' owners too, because they depend on the order of the members.
+        // Hash the partitions' owners too: they depend on the order in which members were listed.
         let owners = (layout.n(), layout.strategy(), layout.owners());
         let cluster = LayoutHash::of(&(members, owners, settings));
         let absent = BTreeSet::new();

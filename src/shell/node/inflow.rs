@@ -24,9 +24,9 @@ use std::time::Duration;
 /// member stays the source for this long after its last tree comparison, object or fragment.
 const LINGER: Duration = Duration::from_millis(300);
 
-/// An incoming fragment of a large frame may belong to a repair or to a put. It counts as a repair
-/// if, at most this long before, its sender took part in a Merkle tree comparison or sent a
-/// complete large object.
+/// A fragment from the member that sends repairs may belong to a repair or to a put. It counts as a
+/// repair for this long after that member's last Merkle tree comparison or complete large object.
+/// Objects of puts do not restart this time.
 const MAX_PIECES_ONLY: Duration = Duration::from_secs(4);
 
 /// After receiving a large object, the node expects more large objects for this long. During this

@@ -30,8 +30,8 @@ const MIN_OBJECT_BYTES: usize = MAX_PAGE_BYTES / 2;
 const BYTES_PER_MS: u128 = 1_250;
 
 /// The longest wait for an object that this node has requested from one member. Meanwhile the node
-/// does not request the same object from other members. The time starts again when the node repeats
-/// its request.
+/// does not request the same object from other members. If that member sends the object's hash
+/// again, the node repeats its request, and the time starts again.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]

@@ -47,7 +47,7 @@ pub const HEADER_BYTES: usize = 20;
 pub const MAX_PIECE_BYTES: usize = MAX_DATAGRAM_BYTES - HEADER_BYTES;
 
 /// The largest frame between members, in bytes. Members send whole objects. An object can be larger
-/// than any single put, because it may contain several siblings.
+/// than any single put, because merging can add siblings to it.
 pub const MAX_PEER_FRAME_BYTES: usize = 32 * 1024 * 1024;
 
 /// The largest frame from a client, in bytes. It is enough for a put whose key, value and context
