@@ -49,7 +49,7 @@ pub struct Proof {
 pub struct Statement {
     /// The name of the theorem, axiom or other part in the model.
     pub name: String,
-    /// The description, copied from the comment above the theorem or axiom in the model's source.
+    /// The description, copied from the comment above that part in the model's source.
     pub sentence: String,
 }
 

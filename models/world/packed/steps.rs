@@ -23,8 +23,9 @@ pub(super) struct Change {
     /// The amount by which the step changes `PackedState::sum`, not counting the messages.
     sum: [u64; 2],
     /// The nodes that the action changed, with one bit for a node's full state and one for its
-    /// summary (`outline`). A message in flight may have become useless if it depends on one of
-    /// these, so `is_dead` must test that message again.
+    /// summary (`outline`). If a clock or an epoch changed, all full states count as changed. A
+    /// message in flight that depends on a changed part may have become useless, so `is_dead` must
+    /// test that message again.
     stirs: Watch,
     has_new_disk: bool,
     sent: List,

@@ -24,8 +24,8 @@ use crate::world::packed::parts::Packet;
 
 impl Abstraction {
     /// Whether the timer in `action` only sends messages, and leaves its node unchanged. If so, the
-    /// model may fire the timer and deliver its message in one step. The test covers every state
-    /// that the node can reach by background merges (`silent.rs`).
+    /// model may fire the timer and deliver its message in one step. The condition must hold
+    /// whichever objects the node has merged in the background (`silent.rs`).
     pub(super) fn only_sends(
         &self,
         caches: &mut Caches,
