@@ -17,7 +17,7 @@
 //! other messages but has never sent a counter. The node keeps asking any other silent neighbour,
 //! whose answer is late or whose query was lost.
 //!
-//! A node that starts for the first time (bootstraps) asks too, but serves requests while it waits.
+//! A node that is started as new (bootstraps) asks too, but serves requests while it waits.
 //! If a neighbour stores a counter for it, the node has run before and has lost its disk.
 //!
 //! The check cannot detect a backup that was made after the counters were last raised. So the node
@@ -294,7 +294,7 @@ fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     base.send(peer, AnyLayout::Marked { mark });
 }
 
-/// Answers a rollback check: sends `from` the last rollback counter that this node has received
+/// Answers a rollback check: sends `from` the highest rollback counter that this node has received
 /// from it. `from` uses the answer to detect that its disk is an old backup.
 pub(super) fn answer(base: &mut Base, from: NodeId, life: Incarnation) {
     let mark = number(base, &RecordKey::MarkOf(from));

@@ -44,7 +44,7 @@ pub(super) fn stand_in_for_silent(base: &mut Base, tally: &mut Tally, key: &Key,
 
 /// Returns the sets of owners in which a put needs a quorum. `owners` has one set for each layout
 /// in use, and correct code returns it unchanged. Museum bug E6 joins the sets into one. Museum
-/// bugs E1 and E3 drop the set of the next layout.
+/// bug E1 drops the set of the next layout. Museum bug E3 drops that set if it contains a suspect.
 pub(super) fn put_quorums(
     policy: &Policy,
     owners: Vec<BTreeSet<NodeId>>,

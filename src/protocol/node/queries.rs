@@ -61,8 +61,8 @@ impl Node {
     }
 
     /// Whether this node already has all its data, except perhaps the keys that it gains in the
-    /// next layout. This is true if the node is a member of the current layout and has not lost its
-    /// disk.
+    /// next layout. This is true if the node is a member of the current layout, and is not fetching
+    /// all its data again after a lost disk or a missed layout change.
     #[doc(hidden)]
     pub fn only_gains(&self) -> bool {
         self.base.rings.current.contains(self.base.id) && !self.base.has_lost_its_disk()

@@ -178,7 +178,7 @@ proptest! {
         let moved = layout.owners().iter().zip(joined.owners()).filter(|(a, b)| a != b).count();
         // The joining node gets its share of the partitions, rounded down. Moving one more
         // partition would not improve the balance: the joiner and the member that gives the
-        // partition would only swap their counts.
+        // partition would at best swap their counts.
         prop_assert_eq!(moved, partitions as usize / joined.members().len());
     }
 

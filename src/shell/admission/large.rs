@@ -29,9 +29,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 /// The value 2 lets the node receive one request while it replicates another.
 const MIN_REQUESTS: usize = 2;
 
-/// Sets the limit on admitted bytes for a node that was idle: the limit is this value times the
-/// request timeout in milliseconds. At 10 Mbit/s, transferring that many bytes takes half of the
-/// timeout.
+/// Sets the lowest limit on admitted bytes, which applies to a node that was idle: this value times
+/// the request timeout in milliseconds. A 10 Mbit/s link carries 1,250 bytes per millisecond, so it
+/// needs about a fifth of the timeout to transfer the admitted bytes once.
 const IDLE_BYTES_PER_MS: usize = 256;
 
 /// The limit on the total size of the admitted requests, in bytes. The values of the waiting

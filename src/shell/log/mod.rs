@@ -176,7 +176,7 @@ impl<F: Files> Log<F> {
         let Some((name, place)) = self.index.after(name).next() else { return Ok(None) };
         // Use the cached record if there is one. This matters for the membership record, which
         // takes as long to decode as a hundred puts. In a store without hints, every search for the
-        // next hint finds that record instead.
+        // next hint can end at that record.
         let record = self.singles.get(&name).cloned().map_or_else(|| self.read(place), Ok)?;
         Ok(Some((name, record)))
     }

@@ -358,9 +358,9 @@ impl Node {
         }
     }
 
-    /// Whether `id` is a get for which only read repair depends on the copies that have not arrived
-    /// yet. Returns true if read repair is asynchronous and some replica has already returned an
-    /// object.
+    /// Whether `id` is a get for which copies that arrive after its answer can affect only read
+    /// repair. Returns true if read repair is asynchronous and some replica has already returned an
+    /// object. The get may still be waiting for its quorum.
     pub fn only_repairs_are_open(&self, id: RequestId) -> bool {
         match self.requests.open.get(&id) {
             Some(Pending::Get(get)) if get.has_met_an_object() => {

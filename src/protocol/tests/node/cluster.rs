@@ -24,8 +24,8 @@ enum Step {
     Lose(usize),
     Repeat(usize),
     Fire(usize),
-    /// Advances the removal of tombstones by one step. Before that, the test delivers or drops
-    /// every message that was sent before the removal timer was set.
+    /// Fires n0's timer for tombstone removal. If a message that was sent before the timer was set
+    /// is still in flight, this step delivers or drops one such message instead.
     Reap,
     Crash(usize),
     LoseDisk(usize),

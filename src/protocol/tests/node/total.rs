@@ -50,8 +50,8 @@ fn without_timer(host: &Host, running: &BTreeSet<Timer>) -> Vec<Timer> {
     let suspects = host.node.suspects().map(Timer::Retry);
     // Work out which `Exchange` timers the node needs. For anti-entropy, it needs one for each peer
     // with a higher id that shares a key with it. While it fetches its data, it also needs one for
-    // each peer that it fetches from. The test does not know those peers, so it then only requires
-    // that some `Exchange` timer runs.
+    // each peer that it fetches from. The test does not know those peers, so for them it only
+    // requires that some `Exchange` timer runs.
     let me = host.node.id();
     let begins = |peer: &NodeId| host.setup.settings.anti_entropy && me < *peer;
     let config = host.setup.config();
