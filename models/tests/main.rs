@@ -46,19 +46,10 @@ mod verdicts;
 
 use dynamo_allocator as _;
 use dynamo_models::scenario::Scenario;
+use dynamo_sample::{is_thorough, is_whole};
 
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
 const GOLDEN: &str = include_str!("golden/suite.txt");
-
-/// Whether tests run on all scenarios, and not on a sample.
-fn is_whole() -> bool {
-    std::env::var_os("WHOLE").is_some()
-}
-
-/// Whether the slowest tests use their larger sample, as they do in `.ci/run`.
-fn is_thorough() -> bool {
-    is_whole() || std::env::var_os("THOROUGH").is_some()
-}
 
 /// Returns every fourth case of a slow test, or all cases in a thorough run.
 fn thinned<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {

@@ -5,7 +5,7 @@ use super::root;
 use crate::support::wait_until;
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::UdpSocket;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -57,9 +57,13 @@ impl Reader {
             if let Some(file) = block.mark("file: ") {
                 fs::write(self.folder().join(file), block.lines.join("\n") + "\n").unwrap();
             }
-            let is_skipped = block.mark("not compared: ").is_some()
-                || (block.mark("slow").is_some() && std::env::var_os("THOROUGH").is_none());
-            if block.language != "console" || is_skipped {
+            if block.language != "console" || block.mark("not compared: ").is_some() {
+                continue;
+            }
+            if block.mark("slow").is_some() && !dynamo_sample::is_thorough() {
+                // The test harness hides the output of `eprintln!` if the test passes.
+                writeln!(io::stderr(), "{name}: a slow command is skipped; THOROUGH=1 runs it.")
+                    .unwrap();
                 continue;
             }
             let models = self.folder().join("models");

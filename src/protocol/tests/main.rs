@@ -16,5 +16,5 @@ use dynamo_allocator as _;
 /// Returns how many cases a slow property test runs: `all` if the environment variable `WHOLE` is
 /// set, otherwise a quarter of `all`.
 fn sample(all: u32) -> u32 {
-    if std::env::var_os("WHOLE").is_some() { all } else { all / 4 }
+    if dynamo_sample::is_whole() { all } else { all / 4 }
 }

@@ -10,5 +10,5 @@ use dynamo_allocator as _;
 /// Returns the size of a slow test's sample: `thorough` in `.ci/run`, which sets `THOROUGH`, and
 /// otherwise `quick`.
 fn sample<T>(quick: T, thorough: T) -> T {
-    if std::env::var_os("THOROUGH").is_some() { thorough } else { quick }
+    if dynamo_sample::is_thorough() { thorough } else { quick }
 }
