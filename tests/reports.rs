@@ -1,6 +1,6 @@
 //! Tests that the commands quoted in `reports/` are valid: their subcommands, flags, packages,
 //! tests and benchmarks must exist. The commands are not run, because some take hours. Also
-//! tests that each report names only one commit.
+//! tests that each report names exactly one commit.
 #![cfg(feature = "lab")]
 
 use std::collections::BTreeSet;
@@ -75,17 +75,23 @@ fn fault(command: &str) -> Option<String> {
     (!is_there).then(|| format!("{package} has no {kind} {name}"))
 }
 
+/// Returns the file name and the text of each report.
+fn reports() -> Vec<(String, String)> {
+    let files = fs::read_dir(root().join("reports")).unwrap().map(|file| file.unwrap().path());
+    let pages = files.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
+    let name = |path: &Path| path.file_name().unwrap().display().to_string();
+    let all = Vec::from_iter(pages.map(|path| (name(&path), fs::read_to_string(path).unwrap())));
+    assert!(all.len() > 20, "only {} reports were found", all.len());
+    all
+}
+
 #[test]
 fn the_commands_of_the_reports_exist() {
     let (mut count, mut wrong) = (0, Vec::new());
-    for file in fs::read_dir(root().join("reports")).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "md") {
-            let name = path.file_name().unwrap().display().to_string();
-            for command in commands(&fs::read_to_string(&path).unwrap()) {
-                count += 1;
-                wrong.extend(fault(&command).map(|fault| format!("{name}: {command}: {fault}")));
-            }
+    for (name, page) in reports() {
+        for command in commands(&page) {
+            count += 1;
+            wrong.extend(fault(&command).map(|fault| format!("{name}: {command}: {fault}")));
         }
     }
     assert!(wrong.is_empty(), "\n{}", wrong.join("\n"));
@@ -93,9 +99,10 @@ fn the_commands_of_the_reports_exist() {
 }
 
 /// Returns the words of `page` that look like the short hash of a commit, each cut to seven digits.
+/// A hash must contain a letter and a digit, or it could be a number or a word.
 fn commits(page: &str) -> BTreeSet<&str> {
     let is_hash = |word: &&str| {
-        (7..=8).contains(&word.len())
+        (7..=12).contains(&word.len())
             && word.bytes().all(|byte| byte.is_ascii_hexdigit())
             && word.contains(char::is_alphabetic)
             && word.contains(char::is_numeric)
@@ -104,14 +111,10 @@ fn commits(page: &str) -> BTreeSet<&str> {
 }
 
 #[test]
-fn no_report_mixes_the_figures_of_several_commits() {
+fn each_report_has_the_figures_of_one_commit() {
     assert_eq!(commits("5e5d68a, 5e5d68af, 10000000, defaced, (46cc41b)").len(), 2);
-    for file in fs::read_dir(root().join("reports")).unwrap() {
-        let path = file.unwrap().path();
-        if path.extension().is_some_and(|extension| extension == "md") {
-            let page = fs::read_to_string(&path).unwrap();
-            assert!(commits(&page).len() <= 1, "{}: {:?}", path.display(), commits(&page));
-        }
+    for (name, page) in reports() {
+        assert_eq!(commits(&page).len(), 1, "{name} names the commits {:?}", commits(&page));
     }
 }
 
