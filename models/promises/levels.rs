@@ -3,7 +3,7 @@
 //!
 //! The answers are computed without a search. For each preference list of the ring, the code works
 //! out which replicas must reply at each consistency level. It assumes that no other fault happens.
-//! `tests/falsifier/levels.rs` checks the answers with the model checker, on random clusters.
+//! `tests/falsifier/levels.rs` checks the answers with the model checker, on small clusters.
 
 use super::zones::share_of_keys;
 use crate::scenario::{Property, Settings};

@@ -2,12 +2,12 @@
 //! clusters. Each check tries every placement of the key on the nodes.
 
 use super::limits;
-use crate::sampled;
 use dynamo_models::check::{Verdict, check};
-use dynamo_models::promises::levels::{LevelAnswer, Question, in_zones, of_owners};
-use dynamo_models::scenario::Scenario;
+use dynamo_models::promises::levels::{Question, in_zones, of_owners};
+use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::world::ClusterModel;
 use dynamo_protocol::level::Count;
+use std::collections::BTreeSet;
 
 /// Builds a scenario in which one client runs `steps`. The model adds a get at the end of each run.
 /// Callers set R to N, so that this get is never stale.
@@ -19,8 +19,8 @@ fn scenario(cluster: &str, steps: &[String], faults: &str) -> Scenario {
     Scenario::parse(&text, "levels").expect("a scenario")
 }
 
-fn holds(answer: &LevelAnswer, mut scenario: Scenario) -> bool {
-    scenario.expect = vec![(answer.property(), None)];
+fn holds(property: Property, mut scenario: Scenario) -> bool {
+    scenario.expect = vec![(property, None)];
     let report = check(&scenario, &limits(300_000).into(), &mut |_| true).expect("a cluster");
     let verdict = &report.judgements[0].verdict;
     assert_ne!(*verdict, Verdict::Inconclusive, "{}", scenario.to_toml());
@@ -60,7 +60,7 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
         ("aabc", 3),
     ];
     let mut counts = [0, 0];
-    for (zones, n) in sampled(all, 3) {
+    for (zones, n) in all {
         let zones = Vec::from_iter(zones.chars());
         let cluster = format!(
             "nodes = {}\nn = {n}\nr = {n}\nw = 1\nquorum = 'strict'\nzones = {zones:?}",
@@ -71,13 +71,15 @@ fn answers_about_zones_are_the_verdicts_of_checks() {
         for answer in
             in_zones(&first.cluster, model.config().founding().expect("a layout").current())
         {
+            // An answer about availability speaks of each zone alone, so all others may be down.
+            let f = match answer.property() {
+                Property::AvailableWrites => BTreeSet::from_iter(&zones).len() as u8 - 1,
+                _ => first.f,
+            };
+            let asked = |steps: Vec<String>| Scenario { f, ..scenario(&cluster, &steps, "") };
             let mut scripts = scripts(answer.question, &zones).into_iter();
-            let found = scripts.all(|steps| holds(&answer, scenario(&cluster, &steps, "")));
-            // The property `available-writes` demands less than the answer of `dynamo promises`.
-            // While one zone is down, the property holds if any other zone still accepts writes.
-            let is_weaker =
-                matches!(answer.question, Question::UsualWritesWhenCut | Question::Available(_));
-            assert!(answer.holds() == found || (is_weaker && found), "{answer:?}\n{cluster}");
+            let found = scripts.all(|steps| holds(answer.property(), asked(steps)));
+            assert_eq!(answer.holds(), found, "{answer:?}\n{cluster}");
             counts[usize::from(found)] += 1;
         }
     }
@@ -94,6 +96,18 @@ fn owners_overlap_if_and_only_if_the_check_says_so() {
         let steps = [format!("put k@0 w=2 pw={pw} sloppy"), format!("get k@1 r=1 pr={pr} sloppy")];
         let cluster = "nodes = 3\nn = 2\nr = 2\nw = 2\nquorum = 'strict'";
         let scenario = scenario(cluster, &steps, "timeouts = 1");
-        assert_eq!(holds(&answer, scenario), answer.holds(), "pr={pr} pw={pw}");
+        assert_eq!(holds(answer.property(), scenario), answer.holds(), "pr={pr} pw={pw}");
+    }
+}
+
+/// The canary for `available-reads = "holds"` in the suite's scenarios with consistency levels.
+#[test]
+fn a_get_is_available_only_if_its_level_can_do_without_a_zone() {
+    let cluster = "nodes = 2\nn = 2\nr = 1\nw = 1\nquorum = 'strict'\nzones = ['a', 'b']";
+    for (level, is_available) in
+        [("one", true), ("local-quorum", true), ("each-quorum", false), ("all", false)]
+    {
+        let scenario = scenario(cluster, &[format!("get k r={level}")], "");
+        assert_eq!(holds(Property::AvailableReads, scenario), is_available, "r={level}");
     }
 }
