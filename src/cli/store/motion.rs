@@ -5,6 +5,11 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, Position, PreferenceList, Ring};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Converts a number of positions on the ring to a fraction of the ring.
+pub(super) fn share(positions: u128) -> f64 {
+    positions as f64 / 2f64.powi(128)
+}
+
 /// The ranges that move from one node to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Move {
@@ -38,7 +43,7 @@ impl Moved {
     pub(super) fn share(&self) -> f64 {
         // A length of 0 means that a single range covers the whole ring.
         let length = self.end.0.wrapping_sub(self.start.0);
-        if length == 0 { 1.0 } else { length as f64 / 2f64.powi(128) }
+        if length == 0 { 1.0 } else { share(length) }
     }
 }
 
@@ -50,9 +55,9 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
     let mut moved = Vec::new();
     for (index, &start) in starts.iter().enumerate() {
         let end = starts[(index + 1) % starts.len()];
-        let first = old.preference_list_at(start).primaries()[0];
-        let had = owners(old.preference_list_at(start));
-        let has = owners(new.preference_list_at(start));
+        let before = old.preference_list_at(start);
+        let first = before.primaries()[0];
+        let (had, has) = (owners(before), owners(new.preference_list_at(start)));
         // Pair each owner that joins with one that leaves. If N grows, more owners join than leave,
         // and the range's first owner is shown as their source.
         let sources = had.difference(&has).chain(std::iter::repeat(&first));
@@ -78,7 +83,6 @@ pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId
 pub(super) fn ownership(layout: &Layout) -> BTreeMap<NodeId, (usize, f64)> {
     let owned = Ring::new(layout).ownership();
     let partitions = |node| layout.owners().iter().filter(|owner| **owner == node).count();
-    let share = |owned: u128| owned as f64 / 2f64.powi(128);
     owned.into_iter().map(|(node, o)| (node, (partitions(node), share(o)))).collect()
 }
 

@@ -3,7 +3,7 @@
 use super::Admin;
 use super::change::planned_layout;
 use crate::hex;
-use crate::store::motion::{Changed, Move, changes, moves, ownership};
+use crate::store::motion::{Changed, Move, changes, moves, ownership, share};
 use crate::store::percent;
 use crate::{table, tell};
 use anyhow::{Result, bail};
@@ -203,8 +203,8 @@ fn resize_text(plan: &Plan, [old, new]: [Replication; 2], about: &str) -> String
     let loads = [&plan.before, &plan.after].map(|layout| Ring::new(layout).load());
     let mut stores = table(["node", "stores before", "after"]);
     for node in BTreeSet::from_iter(loads.iter().flat_map(BTreeMap::keys)) {
-        let share = |load: &u128| percent(*load as f64 / 2f64.powi(128));
-        let [before, after] = loads.each_ref().map(|all| all.get(node).map_or("-".into(), share));
+        let shown = |load: &u128| percent(share(*load));
+        let [before, after] = loads.each_ref().map(|all| all.get(node).map_or("-".into(), shown));
         stores.add_row([plan.name(*node), before, after]);
     }
     format!(

@@ -1,25 +1,21 @@
 //! The share of the keys that each node stores, and the shares that move when a node joins.
 
 use super::NamedRing;
-use crate::store::motion::{Moved, moved_ranges};
+use crate::store::motion::{Moved, moved_ranges, share};
 use crate::store::{percent, table};
 use dynamo_protocol::ids::NodeId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-fn share(positions: u128) -> f64 {
-    positions as f64 / 2f64.powi(128)
-}
-
 /// Returns two fractions of all keys for each member. The first counts the keys for which the
 /// member is the first owner. The second counts all keys that the member stores.
-fn ownership(named: &NamedRing) -> impl Iterator<Item = (f64, f64)> {
+fn first_and_stored(named: &NamedRing) -> impl Iterator<Item = (f64, f64)> {
     let shares = named.ring.ownership().into_values().zip(named.ring.load().into_values());
     shares.map(|(first, stored)| (share(first), share(stored)))
 }
 
 pub(super) fn ownership_json(named: &NamedRing) -> Value {
-    let members = named.members.iter().zip(ownership(named));
+    let members = named.members.iter().zip(first_and_stored(named));
     members
         .map(|(it, (first, stored))| json!({ "node": it.name, "share": first, "stores": stored }))
         .collect()
@@ -28,7 +24,7 @@ pub(super) fn ownership_json(named: &NamedRing) -> Value {
 pub(super) fn ownership_table(named: &NamedRing) -> String {
     let total: f64 = named.members.iter().map(|member| f64::from(member.weight)).sum();
     let mut table = table(["node", "weight", "zone", "owns", "fair share", "stores"]);
-    for (member, (first, stored)) in named.members.iter().zip(ownership(named)) {
+    for (member, (first, stored)) in named.members.iter().zip(first_and_stored(named)) {
         table.add_row([
             member.name.clone(),
             member.weight.to_string(),
