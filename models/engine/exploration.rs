@@ -62,8 +62,8 @@ pub struct Progress {
     /// Like `agreed`, but counts only the states with `Goal::Met`. It leaves out the states that
     /// meet the goal trivially, because nothing has happened yet.
     pub agreed_on_something: u64,
-    /// The number of state fingerprints in [`crate::Known`], the cache of the searches that look
-    /// ahead from a state.
+    /// The number of state fingerprints in [`crate::Known`]. That cache keeps the results of the
+    /// nested searches, which start from single states of the main search.
     pub known: u64,
     /// How many bits a state's fingerprint (hash) has beyond the usual 64. Only the search on disk
     /// uses such extra bits.

@@ -23,7 +23,7 @@ named! {
     pub enum Mechanism: "mechanism" {
         /// A put made siblings.
         Siblings = "siblings",
-        /// A get repaired a stale replica.
+        /// A get started to repair a stale replica.
         ReadRepair = "read-repair",
         /// A node forwarded a request to one of the key's owners.
         Forwarded = "forwarded",

@@ -117,7 +117,7 @@ impl Property {
 
     /// Whether a scenario that lists no properties checks this one by default. The default omits
     /// `can-converge`, because `converges` implies it. It omits `only-merges` and `refines`,
-    /// because every search checks them anyway.
+    /// because searches normally check them anyway.
     pub const fn is_usual(self) -> bool {
         !matches!(self, Property::CanConverge | Property::OnlyMerges | Property::Refines)
             && !self.is_of_application()

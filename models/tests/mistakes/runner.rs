@@ -37,7 +37,7 @@ fn main() -> ExitCode {
     let written = scenarios.iter().filter(|_| only != "generated").filter_map(|(name, scenario)| {
         // Set a state limit, because a planted bug may make the state space infinite. The limit is
         // generous because it also applies to the searches that look ahead from single states.
-        // Those can be far larger than the main search.
+        // A look-ahead search can be far larger than the main search.
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");

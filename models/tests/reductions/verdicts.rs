@@ -1,5 +1,5 @@
-//! Applies the search methods for large scenarios to small scenarios. They must give the same
-//! verdicts as the unreduced search.
+//! Checks small scenarios with the methods that are meant for large ones. Each method must give the
+//! same verdicts as the unreduced search.
 
 use super::{passes, random, world};
 use crate::{enough, is_thorough, is_whole, museum, sampled, suite_up_to, thinned};

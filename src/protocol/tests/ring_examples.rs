@@ -65,7 +65,7 @@ fn figure_2_d_stores_the_three_ranges_before_it() {
 #[test]
 fn figure_2_load_is_what_a_node_stores_of_three_ranges() {
     let load = figure_2().load();
-    assert_eq!(load[&D], 300, "(A,B], (B,C] and (C,D]");
+    assert_eq!(load[&D], 300, "[A,B), [B,C) and [C,D)");
     // One large range starts at position 700, wraps around, and ends at A's token, 100. `around` is
     // its size. Each of A, B and C stores this range and two ranges of 100 positions.
     let around = u128::MAX - 599;

@@ -53,7 +53,7 @@ pub(super) struct Inflow {
     /// The member that is sending repairs to this node: its id, its address, and when to check
     /// whether it has finished. Once it has finished, the next anti-entropy exchange starts early.
     next_exchange: Option<(NodeId, SocketAddr, Duration)>,
-    /// The members for which this node has queued large repairs.
+    /// The members to which this node is still sending large objects as repairs.
     repaired: BTreeMap<NodeId, SocketAddr>,
 }
 

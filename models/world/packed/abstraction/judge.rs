@@ -106,9 +106,9 @@ impl Abstraction {
         (violated.with(self.real.false_of_stores(caches, &state.real)), is_visible)
     }
 
-    /// Passes each background merge to `meet` as a step of its own, if some merge can change which
-    /// values the cluster stores. Otherwise background merges are not steps in this model.
-    /// `no-resurrection` needs these steps, because it is checked only after a step.
+    /// Background merges are normally not steps in this model, but `no-resurrection` is checked
+    /// only after a step. So if any merge can change which values the cluster stores, this function
+    /// passes every merge as a step to the callback `meet`.
     pub(super) fn visible_merges(
         &self,
         caches: &mut Caches,
