@@ -62,8 +62,8 @@ impl Reader {
             }
             if block.mark("slow").is_some() && !dynamo_sample::is_thorough() {
                 // The test harness hides the output of `eprintln!` if the test passes.
-                writeln!(io::stderr(), "{name}: a slow command is skipped; THOROUGH=1 runs it.")
-                    .unwrap();
+                let notice = format!("{name}: a slow command is skipped; THOROUGH=1 runs it.\n");
+                io::stderr().write_all(notice.as_bytes()).unwrap();
                 continue;
             }
             let models = self.folder().join("models");
