@@ -15,7 +15,7 @@ const STATES_IF_ALLOWED: u64 = 300;
 
 /// The mechanisms that the proved model does not describe at all. Bugs planted in these mechanisms
 /// are skipped.
-const OUTSIDE: [&str; 3] = ["gossip", "layout", "reaping"];
+const OUTSIDE: [&str; 4] = ["gossip", "layout", "reaping", "resize"];
 
 /// The planted bugs that the property `refines` misses, although the proved model describes their
 /// mechanism. They are grouped by the reason.
@@ -61,6 +61,18 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-home-outlives-the-layout",
             "one-quorum-is-enough-once-reads-have-moved",
             "the-best-quorum-counts",
+            "a-fallback-that-became-an-owner-counts-twice",
+            "a-renewed-put-has-the-kind-of-the-cluster",
+            "a-restarted-get-loses-its-level",
+            "a-level-reads-the-old-owners",
+            "a-level-reads-the-next-owners",
+            "a-level-reads-both-layouts",
+            "a-get-is-admitted-like-a-put",
+            "a-level-writes-to-the-old-owners",
+            "a-level-writes-to-the-next-owners",
+            "a-level-writes-to-the-layout-of-reads",
+            "a-level-confirms-in-one-layout",
+            "a-joining-node-has-no-zone",
         ],
     ),
     (
@@ -115,6 +127,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "answered-put-is-finished",
             "a-refill-that-begins-anew-sets-no-timers",
             "only-the-first-silence-is-looked-after",
+            "a-sloppy-put-does-not-follow-up",
         ],
     ),
     (
@@ -134,6 +147,20 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-coordinator-does-not-stand-in-later",
             "suspects-without-a-fallback-are-not-asked",
             "a-quorum-must-still-be-silent",
+            "a-level-cannot-lower-the-quorum",
+            "a-number-excludes-the-coordinator",
+            "a-quorum-is-rounded-up",
+            "fallbacks-count-for-no-level",
+            "a-level-needs-a-spare-replica",
+            "a-level-must-still-be-silent",
+            "a-get-with-r-copies-asks-nobody",
+            "blocking-repair-sends-only-for-r",
+            "a-sloppy-put-is-forwarded-only-to-owners",
+            "a-fallback-refuses-a-sloppy-put",
+            "an-each-quorum-put-stays-in-its-zone",
+            "every-put-stays-in-its-zone",
+            "a-zone-needs-all-its-owners",
+            "each-quorum-includes-an-empty-local-zone",
         ],
     ),
     (
@@ -159,6 +186,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-stale-copy-confirms",
             "a-coordinator-confirms-what-it-has-only-read",
             "a-fallback-reads-one-hint",
+            "blocking-repair-ignores-the-level",
         ],
     ),
     (
@@ -167,6 +195,58 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-token-owns-its-own-position",
             "fallbacks-are-the-first-of-the-ring",
             "owners-may-share-a-zone",
+            "even-placement-follows-the-ring",
+            "every-placement-is-even",
+            "even-placement-has-two-rounds",
+            "a-chosen-owner-uses-up-its-zone-again",
+            "nodes-without-a-zone-share-one",
+        ],
+    ),
+    (
+        "a put that should be refused is tried, and fails",
+        &[
+            "an-impossible-level-is-tried",
+            "one-possible-condition-admits-a-request",
+            "admission-ignores-suspects",
+        ],
+    ),
+    (
+        "the comparison with the proved model uses the same code to tell strict from sloppy",
+        &[
+            "a-level-forgets-its-kind",
+            "a-level-has-the-kind-of-the-cluster",
+            "a-level-is-strict-by-default",
+            "a-level-is-sloppy-by-default",
+            "a-local-quorum-may-be-sloppy",
+            "each-quorum-may-be-sloppy",
+            "a-sloppy-request-overrides-its-zones",
+        ],
+    ),
+    (
+        "a request misses its consistency level, but the proved model knows only R and W",
+        &[
+            "pw-alone-is-not-a-level",
+            "a-missing-count-ends-the-conditions",
+            "the-largest-condition-decides",
+            "a-number-means-one",
+            "all-spares-one-replica",
+            "half-is-a-quorum",
+            "fallbacks-count-for-pw",
+            "a-fallback-counts-for-every-owner",
+            "a-put-ignores-its-level",
+            "a-timed-out-put-settles-for-w",
+            "a-get-ignores-its-level",
+            "local-put-leaves-its-zone",
+            "a-refused-local-put-leaves-its-zone",
+            "a-local-pw-is-not-local",
+            "the-first-owner-s-zone-is-local",
+            "a-local-quorum-counts-all-zones",
+            "a-zone-without-owners-uses-all-owners",
+            "one-owner-speaks-for-its-zone",
+            "each-quorum-is-one-majority",
+            "each-quorum-skips-the-local-zone",
+            "each-quorum-counts-two-zones",
+            "a-node-without-a-zone-is-its-own-zone",
         ],
     ),
 ];
