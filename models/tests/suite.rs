@@ -7,7 +7,7 @@ use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};
 use dynamo_models::explore::Exploration;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_models::world::Action;
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -47,17 +47,35 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
     let scenarios: Vec<_> = suite_up_to(MOST_STATES).into_iter().filter(default).collect();
     assert!(scenarios.len() >= 135, "the suite is there");
     let reports = check_all(&scenarios);
-    let mut golden = String::from(HEADER);
+    let (mut golden, mut unexpected) = (String::from(HEADER), Vec::new());
     for ((name, scenario), report) in scenarios.iter().zip(&reports) {
         assert!(!scenario.expect.is_empty());
         let unforetold = |j: &&Judgement| j.expected.is_none();
         assert!(!report.judgements.iter().any(|j| unforetold(&j)), "{name} foretells everything");
-        assert_eq!(report.outcome(), Outcome::AsExpected, "{name}: {:?}", report.judgements);
+        if report.outcome() != Outcome::AsExpected {
+            unexpected.push(format!("{name}: {}", surprises(report).join("; ")));
+        }
         write!(golden, "{name}: {}", pass(report.main.as_ref())).expect("to memory");
         writeln!(golden, " | {}{}", pass(report.history.as_ref()), steps(report))
             .expect("to memory");
     }
-    compare(&golden);
+    let changes = Changes::between(GOLDEN, &golden);
+    print!("{changes}");
+    assert!(unexpected.is_empty(), "these differ from their files:\n{}", unexpected.join("\n"));
+    if is_whole() && std::env::var_os("UPDATE").is_some() {
+        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/suite.txt");
+        return std::fs::write(&file, golden).expect("the golden file can be written");
+    }
+    assert!(changes == Changes::default(), "understand these changes, then run .ci/renew");
+    let all = self::scenarios().into_iter().filter(default).count();
+    assert_eq!(GOLDEN.lines().count() - 1, all, "the golden file has each scenario once");
+}
+
+/// Describes how a report differs from what its scenario file expects.
+fn surprises(report: &Report) -> Vec<String> {
+    let verdicts = report.judgements.iter().filter(|it| it.outcome() != Outcome::AsExpected);
+    let verdicts = verdicts.map(|it| format!("{} {}", it.property, it.verdict.name()));
+    verdicts.chain(report.unreached().map(|it| format!("{it} is not reached"))).collect()
 }
 
 /// The first line of the golden file.
@@ -77,19 +95,56 @@ fn steps(report: &Report) -> String {
     refuted.collect()
 }
 
-fn compare(found: &str) {
-    if is_whole() && std::env::var_os("UPDATE").is_some() {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/suite.txt");
-        return std::fs::write(&file, found).expect("the golden file can be written");
+/// The lines of a new golden file that the old one lacks, by the kind of difference.
+#[derive(Default, PartialEq)]
+struct Changes {
+    verdicts: Vec<String>,
+    counts: Vec<String>,
+    added: Vec<String>,
+}
+
+impl Changes {
+    fn between(old: &str, new: &str) -> Changes {
+        fn refuted(row: &str) -> Vec<&str> {
+            row.split("; ").skip(1).filter_map(|it| it.split(' ').next()).collect()
+        }
+        let mut changes = Changes::default();
+        for (name, now) in new.lines().filter_map(|line| line.split_once(": ")) {
+            match old.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")) {
+                None => changes.added.push(format!("{name}: {now}")),
+                Some(was) if refuted(was) != refuted(now) => {
+                    let [was, now] = [was, now].map(|row| refuted(row).join(", "));
+                    changes.verdicts.push(format!("{name}: refuted [{was}] -> [{now}]"));
+                }
+                Some(was) if was != now => changes.counts.push(format!("{name}: {was} -> {now}")),
+                Some(_) => {}
+            }
+        }
+        changes
     }
-    let known: Vec<&str> = GOLDEN.lines().collect();
-    let new: Vec<&str> = found.lines().filter(|line| !known.contains(line)).collect();
-    assert!(
-        new.is_empty(),
-        "counts changed; understand why, then run again with WHOLE=1 UPDATE=1: {new:#?}"
+}
+
+impl fmt::Display for Changes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let titles = ["Changed verdicts", "Changed counts", "New scenarios"];
+        for (title, lines) in titles.iter().zip([&self.verdicts, &self.counts, &self.added]) {
+            writeln!(f, "{title}: {}", lines.len())?;
+            lines.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
+        }
+        Ok(())
+    }
+}
+
+#[test]
+fn changed_verdicts_are_listed_apart_from_changed_counts() {
+    let old = "a: 1/1/1 | -\nb: 2/2/2 | -; regular 4\nc: 3/3/3 | -";
+    let new = "a: 1/1/1 | -; regular 1\nb: 2/2/2 | -; regular 5\nc: 3/3/3 | -\nd: 4/4/4 | -";
+    assert_eq!(
+        Changes::between(old, new).to_string(),
+        "Changed verdicts: 1\n  a: refuted [] -> [regular]\n\
+         Changed counts: 1\n  b: 2/2/2 | -; regular 4 -> 2/2/2 | -; regular 5\n\
+         New scenarios: 1\n  d: 4/4/4 | -\n"
     );
-    let names = || scenarios().into_iter().filter(|(_, it)| it.tier == Tier::Default);
-    assert_eq!(known.len() - 1, names().count(), "the golden file has each scenario once");
 }
 
 #[test]

@@ -11,7 +11,7 @@
 //! | `<!-- in a clone -->` | the block needs the folder `models/` of the repository |
 //! | `<!-- numbers differ -->` | numbers, and with them the widths of columns, differ from run to run |
 //! | `<!-- not compared: REASON -->` | the block is not run |
-//! | `<!-- slow -->` | the block is run only if `THOROUGH` is set, as in `.ci/run` |
+//! | `<!-- slow -->` | the block is run only if `THOROUGH` is set, as in `.ci/thorough` |
 //! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
 //! | `<!-- quotes PATH -->` | the block is the whole text of this file |
 //!
@@ -116,9 +116,6 @@ fn readme_and_architecture_are_short() {
 /// tests check that those verdicts are right.
 #[test]
 fn the_manual_counts_the_suite() {
-    let page = fs::read_to_string(root().join("docs/check.md")).unwrap();
-    let lines: Vec<String> =
-        page.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
     let (mut wanted, mut all) = (Vec::new(), [0, 0]);
     for topic in TOPICS {
         let files = root().join("models/scenarios").join(topic.folder);
@@ -129,14 +126,24 @@ fn the_manual_counts_the_suite() {
             expected.filter(|(_, expected)| *expected == Some(verdict)).count()
         });
         all = [all[0] + counts[0], all[1] + counts[1]];
-        wanted.push(format!("{} {} {} {}", topic.title, counts[0], counts[1], topic.lesson));
+        let [hold, refuted] = counts;
+        wanted.push(format!(" {:<27} {hold:>5} {refuted:>8}  {}", topic.title, topic.lesson));
     }
     wanted.push(format!(
         "As expected: {} properties hold, {} are refuted on purpose.",
         all[0], all[1]
     ));
-    wanted.retain(|line| !lines.contains(line));
-    assert!(wanted.is_empty(), "docs/check.md lacks these lines:\n{}", wanted.join("\n"));
+    let file = root().join("docs/check.md");
+    let mut page = fs::read_to_string(&file).unwrap();
+    if std::env::var_os("UPDATE").is_some() {
+        for new in &wanted {
+            let old = page.lines().find(|old| without_numbers(old) == without_numbers(new));
+            page = page.replacen(old.unwrap_or(new), new, 1);
+        }
+        fs::write(&file, &page).unwrap();
+    }
+    wanted.retain(|line| !page.lines().any(|shown| shown == line));
+    assert!(wanted.is_empty(), "run .ci/renew; docs/check.md lacks:\n{}", wanted.join("\n"));
 }
 
 #[test]
