@@ -360,7 +360,7 @@ fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> R
 #[test]
 fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
-    // `.ci/run` sets `THOROUGH`, to compare all scenarios.
+    // `.ci/thorough` sets `THOROUGH`, to compare all scenarios.
     let (stride, enough) = if dynamo_sample::is_thorough() { (1, 10) } else { (4, 0) };
     for (name, scenario) in worlds().into_iter().step_by(stride) {
         random(&scenario, Withheld::Nothing, &mut compared)

@@ -3,7 +3,7 @@
 //! | environment | sample |
 //! |---|---|
 //! | neither variable is set | small, so that `cargo test` stays quick |
-//! | `THOROUGH=1` | larger; `.ci/run` uses it |
+//! | `THOROUGH=1` | larger; `.ci/thorough` uses it |
 //! | `WHOLE=1` | all cases; it implies `THOROUGH` |
 
 #![warn(missing_docs)]

@@ -1,7 +1,7 @@
 //! Tests the page of `dynamo web` (with and without a server) and the Explorer in a real browser.
 //! The tests are ignored if Chromium is missing. The test without a server also needs the Rust
 //! target `wasm32-unknown-unknown`. It compiles the checker again, so it runs only if `THOROUGH` is
-//! set, as in `.ci/run`.
+//! set, as in `.ci/thorough`.
 
 mod chromium;
 mod explorer;

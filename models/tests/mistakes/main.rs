@@ -39,7 +39,7 @@ fn every_mistake_is_up_to_date() {
 /// Compiles the source with all planted bugs. If a type has changed, a bug's new code may no longer
 /// compile, even though the text that it replaces is still in the source.
 #[test]
-#[ignore = "compiles a copy of the core; `.ci/run` runs it"]
+#[ignore = "compiles a copy of the core; `.ci/thorough` runs it"]
 fn every_mistake_compiles() {
     let (workspace, all) = everything();
     let planted = ["-p", "dynamo-models", "-p", "dynamo-shell", "--no-default-features"];

@@ -7,7 +7,7 @@ mod simulate;
 
 use dynamo_allocator as _;
 
-/// Returns the size of a slow test's sample: `thorough` in `.ci/run`, which sets `THOROUGH`, and
+/// Returns the size of a slow test's sample: `thorough` in `.ci/thorough`, which sets `THOROUGH`, and
 /// otherwise `quick`.
 fn sample<T>(quick: T, thorough: T) -> T {
     if dynamo_sample::is_thorough() { thorough } else { quick }

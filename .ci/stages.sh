@@ -1,0 +1,35 @@
+# Runs the stages of `.ci/run` and `.ci/thorough`. A stage is a function named `stage_NAME`.
+
+# The tests build this program, with an optimised checker.
+export DYNAMO=target/debug/dynamo
+
+# run_stages "ALL NAMES" [NAME...]: runs the named stages, or all of them, and prints the time of each. A stage stops at its
+# first failing command. The later stages still run, so that one run names everything that is wrong.
+run_stages() {
+  local all=$1 name began status result failed=0 summary=()
+  shift
+  for name; do
+    case $name in -h | --help) sed -n '2,/^set /s/^# \{0,1\}//p' ".ci/$(basename "$0")" && echo "Stages: $all" && return ;; esac
+    [[ " $all " = *" $name "* ]] || { echo "There is no stage \`$name\`; choose from: $all." >&2 && return 64; }
+  done
+  for name in ${*:-$all}; do
+    echo "== $name"
+    began=$SECONDS
+    # Not in a condition: there, Bash would ignore `set -e` inside the stage.
+    set +e
+    (set -e; "stage_$name")
+    status=$?
+    set -e
+    if [ "$status" = 0 ]; then result=ok; else result=FAILED failed=1; fi
+    summary+=("$(printf '%-12s %5d s  %s' "$name" $((SECONDS - began)) "$result")")
+    echo "== ${summary[-1]}"
+  done
+  printf '%s\n' "" "${summary[@]}"
+  printf '%-12s %5d s\n' total "$SECONDS"
+  return "$failed"
+}
+
+# Builds the tests and `$DYNAMO`. `cargo build` would select other features, and compile several crates again.
+build() {
+  cargo test --quiet --no-run
+}
