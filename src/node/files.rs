@@ -76,8 +76,12 @@ impl LogFiles {
 /// Creates a folder that only this user can enter. Parent folders get the default permissions. An
 /// existing folder keeps its permissions.
 pub(super) fn create_private(folder: &Path) -> Result<()> {
+    let folder = Path::new(".").join(folder);
+    let new = folder.ancestors().take_while(|it| !it.exists()).count();
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
-    fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(folder)
+    fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(&folder)?;
+    // Until its parent is synced, a power cut can remove a new folder with all its files.
+    folder.ancestors().skip(1).take(new).try_for_each(sync_folder)
 }
 
 /// Removes all access to `folder` for users outside its owner and group. Earlier releases granted

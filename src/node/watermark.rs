@@ -15,6 +15,7 @@
 //! A restore of the whole folder rolls this file back too. The other nodes detect that by the
 //! node's rollback counter.
 
+use super::files::sync_folder;
 use dynamo_shell::log::{Commit, Generation};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -88,6 +89,10 @@ impl WatermarkFile {
         let life = Watermark::read(folder)?.answered().map(|(life, _)| life);
         let mut options = File::options();
         let file = options.create(true).truncate(false).write(true).open(folder.join(FILE))?;
+        if life.is_none() {
+            // The file may be new, and a sync of the file does not make its name durable.
+            sync_folder(folder)?;
+        }
         Ok(WatermarkFile { file, life })
     }
 
@@ -127,7 +132,8 @@ impl WatermarkFile {
 
 /// Deletes the watermark file. At its next start, the node then treats the store as rolled back.
 pub(super) fn forget(folder: &Path) -> io::Result<()> {
-    fs::remove_file(folder.join(FILE))
+    fs::remove_file(folder.join(FILE))?;
+    sync_folder(folder)
 }
 
 /// Decodes the watermark file into `[generation, commit number]`; `None` if the checksum is wrong.
