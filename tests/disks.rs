@@ -46,7 +46,7 @@ fn no_damaged_disk_and_no_power_cut_loses_an_acknowledged_write() {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-r").arg(from.join(".")).arg(to).status().unwrap();
     assert!(copied.success());
 }

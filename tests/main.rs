@@ -25,6 +25,7 @@ mod machine;
 mod measure;
 mod membership;
 mod museum_cli;
+mod old_layouts;
 mod operations;
 mod pbs_cli;
 mod production;

@@ -159,6 +159,7 @@ const UNSEEN: &[&str] = &[
     "B12 no-resurrection: at the end nothing is lost",
     "B6 no-resurrection: at the end nothing is lost",
     "D1 no-lost-write: at the end nothing is lost",
+    "E14 no-lost-write: no final read",
     "E3 no-lost-write: at the end nothing is lost",
     "F6 no-lost-write: no final read",
     "H1 no-lost-write: either of two concurrent writes may win",

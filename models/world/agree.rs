@@ -3,6 +3,7 @@
 
 use super::ClusterModel;
 use super::Disk;
+use super::shown::is_outside;
 use super::state::{Host, State};
 use crate::explore::Agreement;
 use crate::hashed::Hashed;
@@ -59,7 +60,10 @@ impl ClusterModel {
         let nodes = || state.nodes.iter().map(|host| host.up());
         let serves = |node: &Node<Disk>| node.is_started() && !node.is_verifying();
         let is_whole = state.far_side == 0 && nodes().all(|node| node.is_some_and(serves));
-        let records = || state.nodes.iter().flat_map(|host| host.disk().records());
+        // If tombstones are removed, a former member keeps its hints for good.
+        let hands_off = |host: &&Hashed<Host>| !(self.config().settings().reap && is_outside(host));
+        let records =
+            || state.nodes.iter().filter(hands_off).flat_map(|host| host.disk().records());
         let is_hint = |(name, _): (&RecordKey, _)| matches!(name, RecordKey::Hint { .. });
         let is_to_reap = |(_, record): (_, &Record)| {
             self.config().settings().reap && matches!(record, Record::Object(it) if it.is_deleted())

@@ -164,9 +164,11 @@ impl Kind {
             Kind::RequestTimeout | Kind::Retry => cluster.nodes > 1 && suspects,
             Kind::PrematureTimeout => cluster.nodes > 1 && may(Fault::Timeout),
             // Hints can exist even with strict quorums. During a membership change, an old owner
-            // stores a hint if the new owner was declared down.
+            // stores a hint if the new owner was declared down, or if it has lost its own disk.
             Kind::Handoff => {
-                let gives_hints = scenario.asks_sloppily() || scenario.declares_down();
+                let falls_behind = changes && (may(Fault::DiskLoss) || faults.restored_disks);
+                let gives_hints =
+                    scenario.asks_sloppily() || scenario.declares_down() || falls_behind;
                 // Normally a hint needs a suspected node. But the scenario's `[past]` table can
                 // also put hints into the initial state.
                 gives_hints && cluster.handoff && (suspects || !scenario.past.is_empty())

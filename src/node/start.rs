@@ -11,8 +11,8 @@
 //! A backup of a whole data folder looks like the original. So a node that starts without
 //! `--bootstrap` also asks the other nodes whether its data is old (`marks.rs` in the core).
 //!
-//! After `Start::Restored` or `Start::Amnesia`, the node accepts writes immediately, but it counts
-//! towards read quorums only when it has finished refilling.
+//! After `Start::Restored` or `Start::Amnesia`, the node refuses requests until a member confirms
+//! its layout. It counts towards read quorums only when it has finished refilling.
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -138,14 +138,14 @@ fn tell_loss(config: &NodeConfig, start: Start) {
     let (name, folder) = (config.name(), config.data.display());
     match start {
         Start::Amnesia { .. } => tracing::warn!(
-            "{name} finds no data in {folder} and takes its disk for lost: it takes writes, but its copies count \
-             for reads only when it has merged those of the other nodes (if the node is new, start it \
-             with --bootstrap; if this is the wrong folder, stop it now and correct `data`)"
+            "{name} finds no data in {folder} and takes its disk for lost: it serves once a member has confirmed its \
+             layout, and its copies count for reads only when it has merged those of the other nodes (if the \
+             node is new, start it with --bootstrap; if this is the wrong folder, stop it now and correct `data`)"
         ),
         Start::Restored { .. } => tracing::warn!(
             "the store of {name} in {folder} lacks something that the node has answered for, because it is a \
-             restored copy or was damaged: the node keeps its objects and takes writes, but its \
-             copies count for reads only when it has merged those of the other nodes"
+             restored copy or was damaged: the node keeps its objects, serves once a member has confirmed its \
+             layout, and its copies count for reads only when it has merged those of the other nodes"
         ),
         Start::Bootstrap { .. } | Start::Restart { .. } => {}
     }

@@ -6,9 +6,13 @@
 //! always false. The compiler therefore removes the buggy code from a production node.
 
 /// Declares the decisions. Each entry gives a decision's name, the name of its safe choice, and
-/// then its wrong choices.
+/// then its wrong choices. [`Wrong`] is released and cannot grow, so new decisions go into the
+/// second block, whose wrong choices are the variants of [`Flaw`].
 macro_rules! decisions {
-    ($($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*) => {
+    (
+        $($decision:literal: $safe:literal $(, $Wrong:ident = $choice:literal)+;)*
+        private { $($rule:literal: $kept:literal, $Flaw:ident = $broken:literal;)* }
+    ) => {
         /// A deliberately wrong protocol choice, which re-creates a known bug. The comments in
         /// `policy.rs` describe each choice.
         #[doc(hidden)]
@@ -17,18 +21,34 @@ macro_rules! decisions {
             $($($Wrong,)+)*
         }
 
+        /// Like [`Wrong`], but private to this crate.
+        #[derive(Clone, Copy, Debug)]
+        pub(crate) enum Flaw {
+            $($Flaw,)*
+        }
+
         impl Policy {
             /// The names of the decisions, each with the names of its choices. The safe choice
             /// comes first.
             pub const DECISIONS: &'static [(&'static str, &'static [&'static str])] = &[
                 $(($decision, &[$safe, $(#[cfg(feature = "museum")] $choice,)+]),)*
+                $(($rule, &[$kept, #[cfg(feature = "museum")] $broken]),)*
             ];
 
-            const WRONG: &'static [(&'static str, &'static str, Wrong)] = &[
-                $($(#[cfg(feature = "museum")] ($decision, $choice, Wrong::$Wrong),)+)*
+            /// Each wrong choice with its decision and its bit.
+            const WRONG: &'static [(&'static str, &'static str, u64)] = &[
+                $($(#[cfg(feature = "museum")] ($decision, $choice, 1 << Wrong::$Wrong as u64),)+)*
+                $(#[cfg(feature = "museum")] ($rule, $broken, Flaw::$Flaw.bit()),)*
             ];
         }
     };
+}
+
+impl Flaw {
+    /// Flaws take the bits of a [`Policy`] from the top, and [`Wrong`] takes them from the bottom.
+    const fn bit(self) -> u64 {
+        1 << 63 >> self as u64
+    }
 }
 
 /// The set of known bugs that a node deliberately re-creates. It is empty by default.
@@ -42,6 +62,10 @@ impl Policy {
         cfg!(feature = "museum") && self.0 >> wrong as u64 & 1 == 1
     }
 
+    pub(crate) const fn has_flaw(self, flaw: Flaw) -> bool {
+        cfg!(feature = "museum") && self.0 & flaw.bit() != 0
+    }
+
     /// Selects `choice` for the protocol decision named `decision`. Returns `false` if either name
     /// is unknown.
     pub fn choose(&mut self, decision: &str, choice: &str) -> bool {
@@ -49,8 +73,7 @@ impl Policy {
         if !decisions.any(|(name, choices)| *name == decision && choices.contains(&choice)) {
             return false;
         }
-        for (_, name, wrong) in Policy::WRONG.iter().filter(|(of, ..)| *of == decision) {
-            let bit = 1 << *wrong as u64;
+        for (_, name, bit) in Policy::WRONG.iter().filter(|(of, ..)| *of == decision) {
             self.0 = if *name == choice { self.0 | bit } else { self.0 & !bit };
         }
         true
@@ -67,7 +90,7 @@ impl Policy {
 
     /// Returns each decision that is set to a wrong choice, with the name of that choice.
     pub fn unsafe_choices(self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        let wrong = Policy::WRONG.iter().filter(move |(.., wrong)| self.has(*wrong));
+        let wrong = Policy::WRONG.iter().filter(move |(.., bit)| self.0 & bit != 0);
         wrong.map(|&(decision, choice, _)| (decision, choice))
     }
 }
@@ -245,4 +268,14 @@ decisions! {
     // Correct: anti-entropy merges the other node's object into the local copy.
     // Museum bug G3: it overwrites the copy, even if that changed after the trees were compared.
     "exchange": "merges", ExchangeCopies = "copies";
+
+    private {
+        // Correct: a node that has missed a part of a layout change hands its old copies to the
+        // owners. Museum bug E14: it drops them, although the owners may not have fetched them.
+        "unfetched-copy": "handed-off", UnfetchedCopyDropped = "dropped";
+
+        // Correct: after a disk loss, a node refuses requests until a member confirms its layout.
+        // Museum bug E15: the node serves at once, with the founding members and quorums.
+        "unconfirmed-layout": "refuses", ServesUnconfirmed = "serves";
+    }
 }

@@ -13,7 +13,7 @@
 //!
 //! A non-member may send from any address, and the answer goes to that address. The core ignores
 //! such messages, except that it sends the current layout to a node that was removed without
-//! knowing it.
+//! knowing it, and takes that node's hints.
 //!
 //! While this node is not a member itself, it accepts gossip from any address, because it does not
 //! know the members yet. It accepts a layout from two kinds of sender: an initial member named in
@@ -143,6 +143,16 @@ impl AddressBook {
             all.to_mut().insert(*address);
         }
         all
+    }
+
+    /// Returns the first and the present addresses of `founders`, except this node's present ones.
+    pub(crate) fn of_founders(
+        &self,
+        founders: impl Iterator<Item = NodeId>,
+    ) -> BTreeSet<SocketAddr> {
+        let present = |node| self.members.get(&node).into_iter().flatten();
+        let all = founders.flat_map(|node| present(node).chain(self.seeds.get(&node)));
+        &all.copied().collect::<BTreeSet<_>>() - &self.of(self.me)
     }
 
     /// Returns the addresses of all current and initial members. Other addresses may not send large

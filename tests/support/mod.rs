@@ -141,7 +141,7 @@ impl Cluster {
     pub fn values(&self, node: usize, key: &str) -> Vec<String> {
         let mut read = Read::TimedOut;
         wait_until("a quorum", || {
-            read = self.client(node).get(&Key::from(key)).unwrap();
+            read = self.client(node).get(&Key::from(key)).unwrap_or(Read::TimedOut);
             matches!(read, Read::Found { .. } | Read::NotFound { .. })
         });
         let Read::Found { siblings, .. } = read else { return Vec::new() };

@@ -59,7 +59,8 @@ pub enum Command {
     Commit(LayoutHash),
     /// Declares a member down, so that the layout change in progress does not wait for it.
     Down(NodeId),
-    /// Declares a member up again, so that the layout change in progress waits for it.
+    /// Declares a member up again, so that the layout change in progress waits for it. At a node
+    /// whose layout is unconfirmed, the node's own id confirms that layout instead.
     Up(NodeId),
     /// Withdraws (cancels) the proposed layout change.
     Abort,

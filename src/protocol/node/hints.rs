@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 /// Sends the first batch of hints to `home`, the owner that they are kept for. Later batches follow
 /// after `home` has acknowledged these hints.
 pub(super) fn offer(base: &mut Base, home: NodeId) {
-    if !base.config.settings().handoff {
+    if !base.config.settings().handoff || base.withholds_hints() {
         return base.ignore(Ignored::Stale);
     }
     let mut bytes = 0;

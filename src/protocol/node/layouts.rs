@@ -1,6 +1,7 @@
 //! Handles gossip about layouts, and tells each mechanism when the layout changes.
 
-use super::base::Rings;
+use super::base::{Flag, Rings};
+use super::change::{confirmation, leftovers};
 use super::requests::Coordinator;
 use super::{Node, change, marks, refill};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -22,9 +23,22 @@ impl Node {
     }
 
     fn send_gossip(&mut self, to: NodeId, asks: bool) {
-        if let Some(membership) = self.base.membership() {
+        let Some(membership) = self.base.membership() else { return };
+        if !(self.base.is(Flag::Unconfirmed) && membership.has(self.base.id)) {
             let (digest, done) = (membership.digest(), self.has_done());
             self.base.send(to, AnyLayout::Gossip { digest, done, asks });
+        } else if asks {
+            change::send_news(&mut self.base, to);
+        }
+    }
+
+    /// Asks all members to confirm this node's layout, if it is unconfirmed.
+    pub(super) fn ask_for_confirmation(&mut self) {
+        let known = self.base.membership().filter(|_| self.is_unconfirmed()).cloned();
+        for member in known.iter().flat_map(|known| known.members()) {
+            if member.id != self.base.id {
+                self.send_gossip(member.id, true);
+            }
         }
     }
 
@@ -43,6 +57,9 @@ impl Node {
         let is_same_version = (view.version, view.phase) == (mine.version, mine.phase);
         let by_version = base.policy().has(Wrong::SameLayoutByVersion);
         if if by_version { is_same_version } else { is_same } {
+            if membership.has(from) {
+                confirmation::by_member(base);
+            }
             change.confirm(base, from, done);
             Coordinator { requests, base }.ask_again(from);
             if asks {
@@ -95,7 +112,7 @@ impl Node {
             self.adopt(merged.clone());
         }
         if merged == **theirs {
-            self.send_gossip(from, false);
+            self.send_gossip(from, self.is_unconfirmed() && merged != *mine);
         } else if theirs.merge(&merged) != **theirs {
             change::send_news(&mut self.base, from);
         } else {
@@ -128,6 +145,8 @@ impl Node {
         if base.rings.view.phase == Phase::Settled && rings.view != base.rings.view {
             change.settle_the_rest(base, |key| requests.is_being_put(key));
         }
+        let skips = base.membership().is_some_and(|it| leftovers::skips_a_stage(it, &membership));
+        leftovers::before_adopting(base, &membership, skips);
         let before = core::mem::replace(&mut base.rings, rings);
         let record = Record::Membership(membership);
         base.store.put(RecordKey::Membership, record, Durability::Durable);
@@ -136,7 +155,7 @@ impl Node {
         change::set_gossip_timers(base);
         change::forget_decided_plan(base);
         if before.view != base.rings.view {
-            return self.layout_changed(&before);
+            return self.layout_changed(&before, skips);
         }
         // If a node was declared down, this node no longer needs to fetch data from it. So check
         // whether fetching is now complete.
@@ -152,8 +171,9 @@ impl Node {
     }
 
     /// Restarts all of the node's work (requests, refill, cleanup and so on), because the layouts
-    /// in use have changed. `before` holds the previous layouts.
-    fn layout_changed(&mut self, before: &Rings) {
+    /// in use have changed. `before` holds the previous layouts, and `skips` says whether the node
+    /// has missed a stage since then.
+    fn layout_changed(&mut self, before: &Rings, skips: bool) {
         let Node { base, requests, refiller, reaper, change, check } = self;
         base.note(match base.rings.is_of_the_layout_of(before) {
             true => Note::Withdrawn(base.rings.view),
@@ -169,7 +189,7 @@ impl Node {
         reaper.layout_changed();
         change.begin_to_settle(base);
         base.set_exchange_timers();
-        marks::layout_changed(check, base);
+        marks::layout_changed(check, base, before, skips);
         Coordinator { requests, base }.layout_changed();
     }
 }

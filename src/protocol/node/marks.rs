@@ -20,11 +20,15 @@
 //! A node that is started as new (bootstraps) asks too, but serves requests while it waits.
 //! If a neighbour stores a counter for it, the node has run before and has lost its disk.
 //!
+//! An old disk may have an old layout, with other neighbours or with none. So the check stays open
+//! while the node has no neighbour or its layout is unconfirmed, and the node also asks the
+//! neighbours that a new layout brings. A node that restarts without neighbours is in doubt at once.
+//!
 //! The check cannot detect a backup that was made after the counters were last raised. So the node
 //! raises them when the content of its disk changes.
 
 use super::Node;
-use super::base::Base;
+use super::base::{Base, Flag, Rings};
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::message::{AnyLayout, Message};
@@ -55,6 +59,11 @@ pub(super) struct Check {
 }
 
 impl Check {
+    pub(super) fn has_ended(&self, base: &Base) -> bool {
+        let is_alone = || base.config.gossips() && witnesses(&base.rings, base.id).is_empty();
+        self.silent.is_empty() && !base.is(Flag::Unconfirmed) && !is_alone()
+    }
+
     /// Keeps possibly outdated data from spreading while the disk may be an old backup. If a
     /// message in `effects` carries data to a neighbour that has not answered the rollback check,
     /// it is replaced by another query (`AskMark`).
@@ -78,16 +87,20 @@ impl Node {
         let Some(own) = self.base.incarnation.filter(|_| self.check.is_none()) else {
             return self.base.ignore(Ignored::BadStart);
         };
-        let silent = witnesses(&self.base);
-        if silent.is_empty() {
+        let silent = witnesses(&self.base.rings, self.base.id);
+        if silent.is_empty() && !self.base.config.gossips() {
             return;
         }
         // `own == life` means that the node has just begun a new incarnation, so it already treats
         // its disk as new or as restored. It then serves requests without waiting for its
         // neighbours' answers.
-        let waits = own != life;
-        if !waits && self.base.refill().is_some() {
+        let is_restart = own != life;
+        let (waits, doubts) = (is_restart && !silent.is_empty(), is_restart && silent.is_empty());
+        if self.is_unconfirmed() || (!is_restart && self.base.refill().is_some()) {
             expect_any(&mut self.base, &silent);
+        }
+        if doubts {
+            self.base.replace_incarnation(life);
         }
         for &peer in &silent {
             self.base.send(peer, AnyLayout::AskMark { life });
@@ -96,7 +109,8 @@ impl Node {
             self.base.set(Timer::Verify, Delay::Request);
         }
         let heard = BTreeSet::new();
-        self.check = Some(Check { life, latest, silent, heard, waits, doubts: false });
+        self.check = Some(Check { life, latest, silent, heard, waits, doubts });
+        self.ask_for_confirmation();
     }
 
     /// Whether the node refuses requests because it is still checking if its disk is an old backup.
@@ -106,7 +120,7 @@ impl Node {
 
     /// Whether the check for an old disk is still waiting for some neighbour's answer.
     pub fn is_checking(&self) -> bool {
-        self.check.is_some()
+        self.check.as_ref().is_some_and(|check| !check.silent.is_empty())
     }
 
     /// Handles an input while the node is still checking whether its disk is an old backup.
@@ -158,8 +172,8 @@ impl Node {
             return;
         }
         raise_mark(&mut self.base, from, Some(known));
-        if let Some(check) = self.check.take_if(|check| check.silent.is_empty())
-            && check.waits
+        if let Some(check) = self.check.as_mut().filter(|check| check.silent.is_empty())
+            && core::mem::take(&mut check.waits)
         {
             self.base.cancel(Timer::Verify);
             self.set_timers_again();
@@ -191,6 +205,7 @@ impl Node {
         if self.base.incarnation.is_some() {
             expect_any(&mut self.base, &check.silent);
             self.check = Some(Check { waits: false, doubts: false, ..check });
+            self.ask_for_confirmation();
         }
     }
 
@@ -211,14 +226,13 @@ impl Node {
             self.base.replace_incarnation(check.life);
             self.set_timers_again();
         }
-        self.check.take_if(|check| check.silent.is_empty());
     }
 
     /// Increases this node's rollback counters and sends them to its neighbours. Skips neighbours
     /// that have not yet reported their stored counter since this node started.
     pub(super) fn raise_marks(&mut self) {
         let silent = self.check.as_ref().map(|check| &check.silent);
-        for peer in witnesses(&self.base) {
+        for peer in witnesses(&self.base.rings, self.base.id) {
             if !silent.is_some_and(|silent| silent.contains(&peer)) {
                 raise_mark(&mut self.base, peer, None);
             }
@@ -226,23 +240,44 @@ impl Node {
     }
 }
 
-/// After a layout change, stops waiting for answers from nodes that are no longer neighbours. Only
-/// neighbours store this node's rollback counters.
-pub(super) fn layout_changed(check: &mut Option<Check>, base: &Base) {
-    if let Some(Check { silent, .. }) = check {
-        let witnesses = witnesses(base);
-        silent.retain(|peer| witnesses.contains(peer));
+/// Continues an open check with the neighbours of the new layout, because only neighbours store
+/// this node's rollback counters. `skips` says whether the node has missed a stage since `before`.
+pub(super) fn layout_changed(
+    check: &mut Option<Check>,
+    base: &mut Base,
+    before: &Rings,
+    skips: bool,
+) {
+    let Some(check) = check else { return };
+    let now = witnesses(&base.rings, base.id);
+    let added = &now - &witnesses(before, base.id);
+    if !check.doubts || base.is(Flag::Unconfirmed) {
+        expect_any(base, &added);
     }
-    check.take_if(|check| check.silent.is_empty());
+    check.silent.retain(|peer| now.contains(peer));
+    // An ordinary change gives no reason to hold copies back from the new neighbours.
+    check.doubts &= skips || !check.silent.is_empty() || now.is_empty();
+    for peer in added {
+        check.silent.insert(peer);
+        base.send(peer, AnyLayout::AskMark { life: check.life });
+    }
 }
 
-/// Returns the nodes that store this node's rollback counters. These are its neighbours, the nodes
+/// Whether this node's copies could bring deleted values back: tombstones are removed, and no
+/// neighbour has said yet whether the disk is an old backup.
+pub(super) fn may_resurrect(check: &Option<Check>, base: &Base) -> bool {
+    let is_unanswered = |check: &Check| {
+        check.doubts && !check.silent.is_empty() && check.silent == witnesses(&base.rings, base.id)
+    };
+    base.config.settings().reap && check.as_ref().is_some_and(is_unanswered)
+}
+
+/// Returns the nodes that store the rollback counters of `node`. These are its neighbours, the nodes
 /// that share a key with it. If N = 1, it has no neighbours and uses all other members.
-fn witnesses(base: &Base) -> BTreeSet<NodeId> {
-    let mut witnesses = BTreeSet::clone(&base.rings.neighbours);
-    if witnesses.is_empty() && base.rings.contains(base.id) {
-        witnesses.extend(base.rings.live().flat_map(Ring::nodes));
-        witnesses.remove(&base.id);
+fn witnesses(rings: &Rings, node: NodeId) -> BTreeSet<NodeId> {
+    let mut witnesses = BTreeSet::clone(&rings.neighbours);
+    if witnesses.is_empty() && rings.contains(node) {
+        witnesses.extend(rings.live().flat_map(Ring::nodes).filter(|other| **other != node));
     }
     witnesses
 }

@@ -42,7 +42,7 @@ use crate::membership::View;
 use crate::message::{AnyLayout, Message, SameLayout};
 use crate::store::Store;
 use alloc::sync::Arc;
-use base::{Base, Volatile};
+use base::{Base, Flag, Volatile};
 use change::Change;
 use core::ops::{Deref, DerefMut};
 use marks::Check;
@@ -76,6 +76,8 @@ impl<S: Store> Node<S> {
     /// Restores a node from its [`Node::memory`] and its store. It behaves exactly like the
     /// original. `None` if this version of the core cannot decode `memory`.
     pub fn recall(config: Arc<Config>, store: S, memory: &[u8]) -> Option<Node<S>> {
+        let is_unconfirmed = memory.starts_with(&queries::UNCONFIRMED);
+        let memory = memory.strip_prefix(&queries::UNCONFIRMED).unwrap_or(memory);
         let (removed, memory) = match memory.strip_prefix(&queries::REMOVED_TOMBSTONES) {
             Some(rest) => postcard::take_from_bytes(rest).ok()?,
             None => (Default::default(), memory),
@@ -89,7 +91,8 @@ impl<S: Store> Node<S> {
             [] => None,
             rest => Some(postcard::from_bytes(rest).ok()?),
         };
-        let (base, requests) = (Base::recall(config, store, base), requests.recounted());
+        let (base, requests) =
+            (Base::recall(config, store, base, is_unconfirmed), requests.recounted());
         Some(Node { base, requests, refiller, reaper, change, check })
     }
 }
@@ -148,6 +151,7 @@ impl Node {
         if self.base.incarnation.is_some() && !self.is_verifying() {
             self.advance_change();
         }
+        self.check.take_if(|check| check.has_ended(&self.base));
         let mut effects = self.base.finish();
         if let Some(check) = &self.check {
             check.hold_back(&mut effects);
@@ -197,10 +201,16 @@ impl Node {
 
     /// Continues the index rebuild and the cleanup after a layout change.
     fn settle_timer(&mut self) {
-        let Node { base, requests, change, .. } = self;
+        let Node { base, requests, change, check, .. } = self;
         let was_sweeping = base.sweep.is_some();
         if was_sweeping {
             base.sweep_on();
+        }
+        if change.settling.is_some()
+            && base.is(Flag::Unfetched)
+            && (change::leftovers::waits_for_room(base) || marks::may_resurrect(check, base))
+        {
+            return base.set(Timer::Settle, Delay::Handoff);
         }
         let was_settling = change.settle_timer(base, |key| requests.is_being_put(key));
         if !was_sweeping && !was_settling {
@@ -243,17 +253,23 @@ impl Node {
     }
 
     /// Whether to handle a message. The node drops a `SameLayout` message if the sender uses
-    /// different layouts. It also drops messages from non-members, with two exceptions:
+    /// different layouts. It also drops messages from non-members, with three exceptions:
     ///
     /// - Answers, because the sender may have left since it was asked.
     /// - Announcements of a newer layout, because all members that this node knows may have been
     ///   replaced while it was down. These messages also tell a joining node that it is a member.
+    /// - Hints, because a former member may hold the only copy of a put. If tombstones are removed,
+    ///   such a hint could bring a deleted value back, and is dropped.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let base = &mut self.base;
         let is_known = base.rings.contains(from) || change::gossips_with(base, from);
         let is_news =
             matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)));
         let is_behind = base.rings.view.is_before(&view) || !base.rings.contains(base.id);
+        let is_leftover = matches!(message, Message::SameLayout(SameLayout::Handoff { .. }))
+            && view.version > 0
+            && !base.config.settings().reap;
+        let is_known = is_known || is_leftover;
         if from == base.id || !(is_known || message.is_answer() || (is_news && is_behind)) {
             base.ignore(Ignored::Stranger);
             // The sender may be a member that was removed while it was down. Send it the current

@@ -1,5 +1,6 @@
 //! Read-only queries of a node, for shells, tests and the model checker.
 
+use super::base::Flag;
 use super::marks::Check;
 use super::requests::sessions;
 use super::{Node, change};
@@ -82,6 +83,9 @@ impl Node {
     /// Returns the node's in-memory state, which a crash loses, in a canonical encoding.
     pub fn memory(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
+        if self.is_unconfirmed() {
+            bytes.extend(UNCONFIRMED);
+        }
         if !self.reaper.removed.is_empty() {
             bytes.extend(REMOVED_TOMBSTONES);
             crate::encoding::append(&self.reaper.removed, &mut bytes);
@@ -110,6 +114,13 @@ impl Node {
     /// Whether this node is a member of the current layout or, while data moves, of the next one.
     pub fn is_member(&self) -> bool {
         self.base.rings.contains(self.base.id)
+    }
+
+    /// Whether the node refuses requests, because it has lost its disk and no member has confirmed
+    /// its layout yet.
+    #[doc(hidden)]
+    pub fn is_unconfirmed(&self) -> bool {
+        self.base.is(Flag::Unconfirmed)
     }
 
     /// Identifies the layouts that this node currently uses.
@@ -143,7 +154,7 @@ impl Node {
     }
 
     /// Validates an operator's command, and returns the membership that would result. Returns
-    /// `None` if the command changes only the operator's uncommitted plan.
+    /// `None` if the command leaves the membership as it is.
     pub fn check_command(&self, command: &Command) -> Result<Option<Membership>, CommandError> {
         change::check(&self.base, command)
     }
@@ -161,6 +172,9 @@ impl<S: ?Sized> Node<S> {
 /// A prefix for the bytes that `Node::memory` returns. It says that the list of removed tombstones
 /// follows. The prefix is an invalid varint, so bytes without that list can never start with it.
 pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
+
+/// A prefix like [`REMOVED_TOMBSTONES`]. It says that the node's layout is unconfirmed.
+pub(super) const UNCONFIRMED: [u8; 10] = [0xfe; 10];
 
 /// Serializes the last field of a node's in-memory state: the unfinished check for an old disk, if
 /// any. `None` adds no bytes, so the encoding still matches the journals (recorded runs) of

@@ -99,6 +99,7 @@ fn lost_disk(base: &mut Base, latest: ClientId) {
     if !museum::ignores_lost_disk(base) {
         refill::begin(base);
         sessions::forget(base, latest);
+        change::confirmation::require(base);
     }
 }
 

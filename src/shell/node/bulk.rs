@@ -21,7 +21,8 @@ impl Shell {
         // the node is fetching all its data again. If the node fetches just the keys that it gains
         // in a layout change, the client gets those keys from their old owners.
         let refill = self.node.store().get(&RecordKey::Refill);
-        let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All);
+        let lacks = matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All)
+            || self.node.is_unconfirmed();
         // `holders` is the number of nodes that certainly store an acknowledged write. With durable
         // commits it is W. Otherwise it is 1, because a power cut may have erased the other copies.
         let (settings, versioning) = (self.config.settings(), self.config.versioning());
@@ -89,6 +90,9 @@ impl Shell {
             return Err(
                 "the layout changes; wait until `dynamo admin status` shows no change".into()
             );
+        }
+        if self.node.is_unconfirmed() {
+            return Err("no member has confirmed the node's layout; wait until it is ready".into());
         }
         if self.node.store().is_full() {
             return Err(Refusal::DiskFull.to_string());

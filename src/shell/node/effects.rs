@@ -18,7 +18,7 @@ pub(super) struct Observed {
     reaped: u64,
     pub(super) imported: u64,
     /// Whether a message from a different cluster has arrived.
-    other_cluster: bool,
+    pub(super) other_cluster: bool,
     /// Whether a message has claimed to be from a member but came from the wrong address.
     pub(super) wrong_address: bool,
 }

@@ -6,7 +6,7 @@ use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
     CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members, STORE_ID,
-    Status,
+    Status, UNCONFIRMED,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -176,6 +176,7 @@ impl Shell {
             (DISK_FULL, node.store().is_full()),
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
             (INDEXING, node.is_sweeping()),
+            (UNCONFIRMED, node.is_unconfirmed()),
         ];
         Status {
             hints: asked.hints.values().sum(),

@@ -63,6 +63,7 @@ impl Shell {
                 self.endpoint.counters.count("refused-spoofed");
             }
             Frame::Peer { from, view, message } => {
+                self.watch_layout(from, view, &message);
                 if !self.book.believes(from, address, &message) {
                     return self.refuse_address(from, address);
                 }

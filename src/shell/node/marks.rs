@@ -62,7 +62,7 @@ impl Shell {
         if !self.config.settings().reap {
             tracing::warn!(
                 "the data of {} is a restored copy, or new in place of a lost one: another node knows that {0} has answered for more. It keeps its \
-                 objects and takes writes, but its copies count for reads only when it has merged those of the \
+                 objects, but its copies count for reads only when it has merged those of the \
                  other nodes",
                 self.me.name
             );

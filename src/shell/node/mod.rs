@@ -22,10 +22,12 @@ mod comparisons;
 mod detector;
 mod effects;
 mod examine;
+mod founders;
 mod frames;
 mod health;
 mod hosts;
 mod inflow;
+mod layouts;
 mod marks;
 mod outlines;
 mod peers;
@@ -36,7 +38,6 @@ use crate::counters::Counters;
 use crate::delays::{Delays, Lengths};
 use crate::gossip::{GossipClock, Pace};
 use crate::metrics::Requests;
-use crate::names::named;
 use crate::timers::Timers;
 use crate::wire::codec::{Datagram, Frame};
 use crate::wire::endpoint::Endpoint;
@@ -54,6 +55,7 @@ use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::{Epoch, Stamp};
 use effects::Observed;
 use examine::{Examinations, Examined};
+use founders::Founders;
 use health::Confirmations;
 use inflow::Inflow;
 use marks::Marks;
@@ -142,6 +144,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// The suspected nodes that this node has pinged, each with the nonce of its ping.
     retries: BTreeMap<NodeId, u64>,
     detector: Detector,
+    founders: Founders,
     answers: Answers,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
     marks: Marks,
@@ -204,6 +207,7 @@ impl<S: Store> Shell<S> {
             told: BTreeSet::new(),
             retries: BTreeMap::new(),
             detector,
+            founders: Founders::new(slow, now.at),
             answers: Answers::default(),
             marks: Marks::new(now.at, 0),
             closes: None,
@@ -321,6 +325,7 @@ impl Shell {
         self.exchange_again();
         self.fire_timers(is_drained);
         self.gossip();
+        self.end_founders_round();
         self.examine_on();
         self.mark();
     }
@@ -349,6 +354,7 @@ impl Shell {
             self.gossip.next_deadline(),
             Some(self.detector.deadline),
             self.inflow.deadline(),
+            self.founders_deadline(),
         ];
         let bulk = self.deferred.front().map(|_| self.admission.next_bulk);
         let others =
@@ -388,34 +394,6 @@ impl Shell {
                 Timer::Reap if !is_drained => self.timers.set(timer, self.now.at + READ_FIRST),
                 _ => self.step(Input::Timer(timer)),
             }
-        }
-    }
-
-    /// Gossips with one random peer if it is time to gossip.
-    fn gossip(&mut self) {
-        let change = self.node.membership().and_then(|membership| membership.change());
-        let random = &mut self.random;
-        let pick = |count| ((chance(random) * count as f64) as usize).min(count - 1);
-        if let Some(peer) = self.gossip.tick(self.now.at, change.is_some(), pick) {
-            self.step(Input::Timer(Timer::Gossip(peer)));
-        }
-    }
-
-    /// If the membership changed, learns the members' addresses and gossips the news soon.
-    fn follow_membership(&mut self) {
-        let Some(membership) = self.node.membership() else { return };
-        let was_inside = self.book.is_inside();
-        if self.book.learn(membership) {
-            hosts::trust(&self.book, &mut self.endpoint);
-            tracing::info!(
-                "{} knows of {}",
-                self.me.name,
-                named(&membership.to_string(), Some(membership))
-            );
-            if was_inside && !self.book.is_inside() {
-                tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
-            }
-            self.gossip.stir(self.now.at);
         }
     }
 

@@ -44,6 +44,11 @@ impl Status {
         self.counters.contains_key(CUT_OFF)
     }
 
+    /// Whether the node refuses requests until a member confirms its layout.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.counters.contains_key(UNCONFIRMED)
+    }
+
     /// Whether the node is rebuilding its Merkle trees.
     pub fn is_indexing(&self) -> bool {
         self.counters.contains_key(INDEXING)
@@ -74,6 +79,9 @@ pub const CUT_OFF: &str = "cut-off";
 /// The name of a counter that appears in a node's status while it rebuilds its Merkle trees. During
 /// that time the node reports no root hashes.
 pub const INDEXING: &str = "indexing";
+
+/// The name of a counter that appears in a node's status while its layout is unconfirmed.
+pub(crate) const UNCONFIRMED: &str = "unconfirmed";
 
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
 /// [`Digests::Layout`]. The id distinguishes a cluster from an earlier one with the same

@@ -181,7 +181,7 @@ fn the_run_depends_on_the_seed() {
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
     let found = (outcome.events, outcome.packets, outcome.requests, outcome.load_ns);
-    assert_eq!(found, (18_296, 6_303, 461, 30_000_000_000));
+    assert_eq!(found, (17_837, 6_142, 446, 30_000_000_000));
 }
 
 #[test]

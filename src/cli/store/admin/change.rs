@@ -103,8 +103,11 @@ impl Admin {
     }
 
     pub(super) fn up(&self, name: &str) -> Result<ExitCode> {
-        let members = self.members()?;
+        let (status, members) = self.asked(Digests::Nothing)?;
         self.tell(&Command::Up(member_called(&members, name)?.id))?;
+        if status.is_unconfirmed() {
+            return self.done(&format!("{name} serves on the layout that it has"), "up");
+        }
         self.done(&format!("the change waits for {name} again"), "up")
     }
 
@@ -141,6 +144,12 @@ impl Admin {
                 "the node at {address} is of another cluster than {}: [cluster] and [[nodes]] must \
                  be the same in their files, but for addresses",
                 members.me.name
+            );
+        }
+        if there.as_ref().is_some_and(|there| !there.hints.is_empty()) {
+            bail!(
+                "{name} keeps hints from its time as a member; wait until it has handed them off, or, with \
+                 reap = \"on\", start it on an empty data folder"
             );
         }
         let there = there.map(|there| there.me);

@@ -122,7 +122,8 @@ enum Verb {
         #[arg(long)]
         force: bool,
     },
-    /// Undo `down`, so that a layout change waits for the member again
+    /// Undo `down`, so that a layout change waits for the member again. At a node that is
+    /// `unconfirmed`, its own name makes it serve on the layout that it has
     Up {
         /// The member's name
         name: String,

@@ -18,8 +18,8 @@ use std::sync::{Arc, OnceLock};
 ///
 /// Ctrl-C stops the node, which then prints its counters. DYNAMO_LOG=debug makes the log more
 /// detailed. Without --bootstrap, the node treats an empty data folder as a lost disk. It then
-/// accepts writes immediately, but counts towards read quorums only after it has fetched its data
-/// from the other replicas.
+/// refuses requests until a member confirms its layout, and counts towards read quorums only after
+/// it has fetched its data from the other replicas.
 #[derive(clap::Args)]
 #[command(
     after_help = r#"The configuration file is the same on every node, except for `node` and `data`:

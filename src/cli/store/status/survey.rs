@@ -101,9 +101,10 @@ impl Survey {
 }
 
 /// Describes a node's first problem as a phrase to follow its name, such as `keeps 3 hints`.
-/// Returns `None` if the node is healthy or is not a member.
+/// Returns `None` if the node is healthy, or is not a member and holds nothing.
 fn fault(status: &Status) -> Option<String> {
     Some(match state(status) {
+        NO_MEMBER if status.hints > 0 => format!("has left, but keeps {} hints", status.hints),
         NO_MEMBER => return None,
         READY if !status.suspects.is_empty() => format!("suspects {}", suspects(status).join(" ")),
         READY if status.hints > 0 => format!("keeps {} hints", status.hints),
@@ -134,6 +135,7 @@ pub(super) fn state(status: &Status) -> &'static str {
         _ if status.is_cut_off() => "cut off",
         _ if status.is_disk_full() => "disk full",
         _ if status.refilling => "refilling",
+        _ if status.is_unconfirmed() => "unconfirmed",
         _ => READY,
     }
 }

@@ -126,6 +126,12 @@ impl Base {
         }
     }
 
+    /// Whether this node must not hand off its hints. A former member has no vote on the removal
+    /// of tombstones, so its copies could bring deleted values back.
+    pub(crate) fn withholds_hints(&self) -> bool {
+        self.config.settings().reap && !self.rings.contains(self.id)
+    }
+
     /// Returns the hints that this node stores for the owner `home`, sorted by key.
     pub(crate) fn hints_of(&self, home: NodeId) -> impl Iterator<Item = (Key, Object)> + '_ {
         let first = RecordKey::Hint { home, key: Key::default() };

@@ -4,12 +4,14 @@
 
 mod copies;
 mod counts;
+mod flags;
 mod indexes;
 pub(crate) mod levels;
 mod rings;
 mod targets;
 
 pub(crate) use copies::Place;
+pub(crate) use flags::Flag;
 pub(crate) use rings::{Rings, suffice};
 
 use crate::config::{Config, DurabilityMode};
@@ -42,6 +44,8 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
     pub(crate) sweep: Option<Sweep>,
     /// The layouts that this node uses. They are computed from `config` and `store`.
     pub(crate) rings: Rings,
+    /// A cache of [`Flag::Unconfirmed`], which every request needs.
+    is_unconfirmed: bool,
     /// The effects that the current input has produced so far. Empty between inputs.
     effects: Effects,
     pub(crate) store: S,
@@ -49,19 +53,25 @@ pub(crate) struct Base<S: ?Sized = dyn Store> {
 
 impl<S: Store> Base<S> {
     pub(crate) fn new(config: Arc<Config>, id: NodeId, store: S) -> Base<S> {
+        let is_unconfirmed = Flag::Unconfirmed.is_in(&store, id);
+        Base::recall(config, store, (id, None, BTreeSet::new(), None), is_unconfirmed)
+    }
+
+    /// Rebuilds a `Base` from a snapshot of its in-memory state and from its store. It reads only
+    /// the membership, because the checkpoint of a journal holds no other record.
+    pub(crate) fn recall(
+        config: Arc<Config>,
+        store: S,
+        (id, incarnation, suspects, sweep): Volatile,
+        is_unconfirmed: bool,
+    ) -> Base<S> {
         let known = match store.get(&RecordKey::Membership) {
             Some(Record::Membership(membership)) => Some(membership),
             _ => None,
         };
         let rings = Rings::new(&config, id, known);
-        let (incarnation, suspects, sweep, effects) = Default::default();
-        Base { config, id, incarnation, suspects, sweep, rings, effects, store }
-    }
-
-    /// Rebuilds a `Base` from a snapshot of its in-memory state and from its store.
-    pub(crate) fn recall(config: Arc<Config>, store: S, volatile: Volatile) -> Base<S> {
-        let (id, incarnation, suspects, sweep) = volatile;
-        Base { incarnation, suspects, sweep, ..Base::new(config, id, store) }
+        let effects = Effects::default();
+        Base { config, id, incarnation, suspects, sweep, rings, is_unconfirmed, effects, store }
     }
 }
 
@@ -166,7 +176,7 @@ impl<S: ?Sized> Base<S> {
 
     /// Returns this layer's in-memory state, which a crash loses. Used to compare and hash nodes.
     pub(crate) fn volatile(&self) -> impl Serialize + Eq + core::hash::Hash + '_ {
-        // `rings` is left out: it is computed from `store`, which is compared separately.
+        // The caches are left out: they are computed from `store`, which is compared separately.
         let Base { id, incarnation, suspects, sweep, .. } = self;
         (id, incarnation, suspects, sweep)
     }

@@ -1,11 +1,12 @@
 //! Handles operators' commands. An operator builds a plan for a layout change on one node, step by
 //! step, and then commits the plan on that node.
 
+use super::confirmation;
 use crate::door::Ignored;
 use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::{Command, CommandError, LayoutHash, Membership, Phase, Stage, Step, plan};
-use crate::node::base::{Base, suffice};
+use crate::node::base::{Base, Flag, suffice};
 use crate::store::{Durability, Record, RecordKey};
 use alloc::vec::Vec;
 
@@ -18,13 +19,16 @@ pub(crate) fn staged(base: &Base) -> Vec<Step> {
 }
 
 /// Validates an operator's command, and returns the membership that would result. Returns `None` if
-/// the command changes only the operator's uncommitted plan.
+/// the command leaves the membership as it is.
 pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>, CommandError> {
     let membership = base.membership().ok_or(CommandError::NoLayout)?;
     if !membership.current().has(base.id) {
         return Err(CommandError::NotAMember);
     }
-    if base.has_lost_its_disk() {
+    if confirmation::is_guess(base, command) {
+        return Ok(None);
+    }
+    if base.has_lost_its_disk() || base.is(Flag::Unconfirmed) {
         return Err(CommandError::LostDisk);
     }
     match command {
@@ -113,6 +117,7 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
             steps.push(step);
             base.store.put(RecordKey::Staged, Record::Staged(steps), Durability::Durable);
         }
+        (Ok(None), Command::Up(_)) => confirmation::by_guess(base),
         (Ok(None), _) => base.store.remove(&RecordKey::Staged, Durability::Durable),
     }
     None

@@ -5,17 +5,48 @@
 //! If a new owner was declared down, the old owner first stores the copy as a hint for it. A hint
 //! for a node that no longer owns the key goes to all of the key's owners instead. A leaving node
 //! hands off its hints before the change continues.
+//!
+//! Only a node that went through all stages of the change knows that the new owners have fetched
+//! from it. Any other node may hold the only copy of a put. It sets [`Flag::Unfetched`], and turns
+//! each old copy into hints for all owners (museum bug E14). A former member does so too.
 
 use super::Change;
 use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::limits;
-use crate::membership::Phase;
-use crate::node::base::{Base, Place};
-use crate::policy::Wrong;
+use crate::membership::{Membership, Phase, Stage};
+use crate::node::base::{Base, Flag, Place};
+use crate::policy::{Flaw, Wrong};
 use crate::store::{Durability, RecordKey, records_from};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+
+/// Whether a node that goes from `before` to `after` has missed a stage of a layout change.
+pub(crate) fn skips_a_stage(before: &Membership, after: &Membership) -> bool {
+    let place =
+        |it: &Membership| (it.version(), it.change().map_or(Stage::Proposed, |it| it.stage));
+    place(after) > place(before) && place(after) > place(&before.advance())
+}
+
+/// Sets [`Flag::Unfetched`] unless the new owners are sure to fetch this node's copies. Call this
+/// before the node adopts `next`.
+pub(crate) fn before_adopting(base: &mut Base, next: &Membership, skips: bool) {
+    let was_declared_down = next.change().is_some_and(|it| it.declared.contains_key(&base.id));
+    let may_hold_copies = base.rings.contains(base.id);
+    if was_declared_down || (may_hold_copies && (skips || base.has_lost_its_disk())) {
+        base.set_flag(Flag::Unfetched, true);
+    }
+}
+
+/// Whether the cleanup must pause. Hints for all owners need more room than the copy, so a node
+/// with a full disk hands off each batch before it begins the next.
+pub(crate) fn waits_for_room(base: &Base) -> bool {
+    let is_deliverable = |home| {
+        base.hints_of(home).next().is_some_and(|(key, _)| owners_to_be(base, &key).contains(&home))
+            && !base.suspects.contains(&home)
+    };
+    base.config.settings().handoff && base.store.is_full() && base.homes().any(is_deliverable)
+}
 
 impl Change {
     /// Starts the cleanup scan if this node may hold copies or hints that belong elsewhere after a
@@ -31,6 +62,16 @@ impl Change {
             base.set(Timer::Settle, Delay::Settle);
         }
         self.settling = first;
+        self.forget_unfetched(base);
+    }
+
+    /// Clears [`Flag::Unfetched`] once the cleanup has ended, unless the next change has begun.
+    fn forget_unfetched(&self, base: &mut Base) {
+        let has_ended =
+            base.membership().is_some_and(|it| it.version() > 0 && it.change().is_none());
+        if has_ended && self.settling.is_none() {
+            base.set_flag(Flag::Unfetched, false);
+        }
     }
 
     /// Cleans up the next batch. Returns whether a cleanup was under way.
@@ -45,14 +86,19 @@ impl Change {
         if self.settling.is_some() {
             base.set(Timer::Settle, Delay::Settle);
         }
+        self.forget_unfetched(base);
         true
     }
 
     /// Finishes the cleanup of the previous layout change now, instead of in the background. A node
     /// that was declared down needs this, because the next change does not wait for that node's
     /// cleanup. The next change may give the node back a key that it once owned. The node's
-    /// outdated copy of that key must be gone by then.
+    /// outdated copy of that key must be gone by then. Unfetched copies must be kept in any case,
+    /// so they wait for the cleanup after the next change.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
+        if self.settling.is_some() && base.is(Flag::Unfetched) {
+            return;
+        }
         while let Some(first) = self.settling.take() {
             for key in self.settle_batch(base, &first, &is_being_put) {
                 settle_object(base, &key);
@@ -127,8 +173,11 @@ fn settle_object(base: &mut Base, key: &Key) {
         }
         return;
     }
+    let is_unfetched =
+        base.is(Flag::Unfetched) && !base.policy().has_flaw(Flaw::UnfetchedCopyDropped);
     let absent = |node: &NodeId| base.membership().is_some_and(|m| m.is_absent(*node));
-    let heirs: Vec<NodeId> = owners_to_be(base, key).into_iter().filter(absent).collect();
+    let may_lack = |node: &NodeId| is_unfetched || absent(node);
+    let heirs: Vec<NodeId> = owners_to_be(base, key).into_iter().filter(may_lack).collect();
     for heir in heirs {
         base.merge(Place::Hint(heir), key, &object, Durability::Durable);
     }
@@ -156,11 +205,8 @@ fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
 /// layout in use. While data moves, owners that are declared down are omitted, so that a leaving
 /// node does not wait for them.
 fn owners_to_be(base: &Base, key: &Key) -> BTreeSet<NodeId> {
-    // A node that is no longer a member cannot hand hints to any owner, because peers drop its
-    // messages.
-    let is_outside = !base.rings.contains(base.id);
     let moves = base.rings.view.phase == Phase::Moving;
     let owners = base.rings.target().preference_list(key).primaries().iter().copied();
-    let is_lost = |owner: &NodeId| is_outside || (moves && base.rings.down.contains(owner));
+    let is_lost = |owner: &NodeId| moves && base.rings.down.contains(owner);
     owners.filter(|owner| !is_lost(owner)).collect()
 }

@@ -6,7 +6,8 @@
 //! `node/layouts.rs` tells the other mechanisms about a new layout.
 
 mod commands;
-mod leftovers;
+pub(super) mod confirmation;
+pub(super) mod leftovers;
 
 pub(super) use commands::{check, command, forget_decided_plan, staged};
 
@@ -45,8 +46,12 @@ impl Change {
         match base.rings.view.phase {
             // Finish the cleanup of the previous layout change first, because the new change may
             // give an old key back to this node. A leftover copy of that key could then resurrect a
-            // deleted value whose tombstone is already removed (museum bug B12).
-            Phase::Settled => self.settling.is_none(),
+            // deleted value whose tombstone is already removed (museum bug B12). For the same
+            // reason, a former member cannot join again with hints that it had to withhold.
+            Phase::Settled => {
+                self.settling.is_none()
+                    && !(base.withholds_hints() && base.homes().next().is_some())
+            }
             // The layout change must wait while this node fetches data, for example after a disk
             // loss. A leaving node must also finish its requests first, because peers drop its
             // messages once it has left.

@@ -6,8 +6,8 @@ mod put;
 pub(crate) mod sessions;
 mod version;
 
-use super::base::Base;
 use super::base::levels::Access;
+use super::base::{Base, Flag};
 use super::{Node, OpenRequest};
 use crate::config::ReadRepair;
 use crate::door::{Ambient, Delay, Ignored, Timer};
@@ -132,6 +132,9 @@ impl Coordinator<'_> {
         let has_left = rings.view.phase == Phase::Reading && self.base.is_leaving();
         if has_left || !rings.contains(self.base.id) {
             return Some(Refusal::NotAMember);
+        }
+        if self.base.is(Flag::Unconfirmed) {
+            return Some(Refusal::Busy);
         }
         if request.key.0.len() > limits::MAX_KEY_BYTES {
             return Some(Refusal::KeyTooLong);

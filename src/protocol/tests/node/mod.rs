@@ -13,6 +13,7 @@ mod get;
 mod guards;
 mod handoff;
 mod homes;
+mod leftovers;
 mod limits;
 mod marks;
 mod members;

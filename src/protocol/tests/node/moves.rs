@@ -13,17 +13,17 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Incarnation, Object};
 use std::collections::BTreeSet;
 
-const SETTLE: (Timer, Delay) = (Timer::Settle, Delay::Settle);
+pub(super) const SETTLE: (Timer, Delay) = (Timer::Settle, Delay::Settle);
 
 /// A cluster in which n2 joins n0 and n1. It includes a key whose owners change, and the membership
 /// at each stage of the change.
-struct Scene {
-    town: Town,
-    key: Key,
-    founding: Membership,
-    moving: Membership,
-    reading: Membership,
-    moved: Membership,
+pub(super) struct Scene {
+    pub(super) town: Town,
+    pub(super) key: Key,
+    pub(super) founding: Membership,
+    pub(super) moving: Membership,
+    pub(super) reading: Membership,
+    pub(super) moved: Membership,
 }
 
 fn scene(quorums: (u8, u8, u8), before: &[u64], after: &[u64]) -> Scene {
@@ -41,16 +41,16 @@ fn scene_of(quorums: (u8, u8, u8), quorum: Quorum, before: &[u64], after: &[u64]
 }
 
 /// N=2, R=1, W=2. The key's owners are n0 and n1 before the change, and n2 and n1 after it.
-fn usual() -> Scene {
+pub(super) fn usual() -> Scene {
     scene((2, 1, 2), &[0, 1], &[2, 1])
 }
 
 impl Scene {
-    fn put(&self, client: u64) -> Request {
+    pub(super) fn put(&self, client: u64) -> Request {
         Request { key: self.key.clone(), ..put(client, "milk") }
     }
 
-    fn get(&self, client: u64) -> Request {
+    pub(super) fn get(&self, client: u64) -> Request {
         Request { key: self.key.clone(), ..get(client) }
     }
 
@@ -61,11 +61,11 @@ impl Scene {
         }
     }
 
-    fn copy(&self, at: u64) -> Option<Object> {
+    pub(super) fn copy(&self, at: u64) -> Option<Object> {
         self.object(at, &RecordKey::Object(self.key.clone()))
     }
 
-    fn hint(&self, at: u64, home: u64) -> Option<Object> {
+    pub(super) fn hint(&self, at: u64, home: u64) -> Option<Object> {
         self.object(at, &RecordKey::Hint { home: NodeId(home), key: self.key.clone() })
     }
 
@@ -86,7 +86,7 @@ impl Scene {
 
     /// Delivers a `Replicate` message for the scene's key, from the coordinator `from` to node
     /// `to`.
-    fn replicate(&mut self, to: u64, from: u64, home: Option<u64>) {
+    pub(super) fn replicate(&mut self, to: u64, from: u64, home: Option<u64>) {
         let object = object_of(USUAL, 0, 90, "milk");
         let (key, home, durability) = (self.key.clone(), home.map(NodeId), Durability::Durable);
         let message = Message::SameLayout(SameLayout::Replicate {
@@ -109,7 +109,7 @@ fn exchanges(effects: &[Effect]) -> Vec<u64> {
 }
 
 /// Returns the nodes to which `effects` send a `Replicate` message.
-fn replicas_asked(effects: &[Effect]) -> Vec<u64> {
+pub(super) fn replicas_asked(effects: &[Effect]) -> Vec<u64> {
     let asked = |(_, message): &(u64, Message)| {
         matches!(message, Message::SameLayout(SameLayout::Replicate { .. }))
     };
@@ -293,22 +293,6 @@ fn whoever_has_missed_a_change_fetches_everything() {
 }
 
 #[test]
-fn an_old_owner_gives_up_its_copy_when_all_is_over_and_not_before() {
-    let mut scene = usual();
-    scene.replicate(0, 1, None);
-    for stage in [scene.moving.clone(), scene.reading.clone()] {
-        assert!(!timers(&scene.town.tell(0, 1, &stage)).contains(&SETTLE));
-        scene.town.fire(0, Timer::Settle);
-        assert!(scene.copy(0).is_some(), "{stage}");
-    }
-    assert!(timers(&scene.town.tell(0, 1, &scene.moved)).contains(&SETTLE));
-    assert!(timers(&scene.town.restart(0)).contains(&SETTLE), "a restart goes on");
-    let effects = scene.town.fire(0, Timer::Settle);
-    assert_eq!(notes(&effects), [Note::Dropped]);
-    assert_eq!((scene.copy(0), scene.hint(0, 2)), (None, None));
-}
-
-#[test]
 fn a_copy_for_an_owner_that_is_absent_is_kept_as_a_hint() {
     let mut scene = usual();
     scene.replicate(0, 1, None);
@@ -319,22 +303,6 @@ fn a_copy_for_an_owner_that_is_absent_is_kept_as_a_hint() {
     let effects = scene.town.fire(0, Timer::Settle);
     assert!(notes(&effects).contains(&Note::KeptHint(NodeId(2))));
     assert_eq!((scene.copy(0), scene.hint(0, 2)), (None, held));
-}
-
-/// n0 loses a key in one layout change and regains it in the next. n0 must drop its old copy,
-/// because the key may have been deleted in between, and its tombstone removed (museum bug B12).
-#[test]
-fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_waited_for() {
-    let mut scene = usual();
-    scene.replicate(0, 1, None);
-    scene.town.tell(0, 1, &scene.moved);
-    assert!(scene.town.node(0).is_settling() && scene.copy(0).is_some());
-    let back = scene.moved.propose(scene.founding.current().clone());
-    scene.town.tell(0, 1, &back);
-    assert!(scene.copy(0).is_some() && !scene.town.node(0).has_done(), "nothing moves yet");
-    scene.town.tell(0, 1, &back.declare_down(NodeId(0)).advance());
-    assert_eq!((scene.copy(0), scene.town.node(0).is_settling()), (None, false));
-    assert!(scene.town.node(0).is_refilling(), "it is to fetch the key");
 }
 
 /// Even in its last stage, a layout change must wait for nodes that are fetching data. A node may
@@ -348,21 +316,6 @@ fn a_change_does_not_end_before_everybody_that_it_waits_for_is_whole() {
         scene.page(2, from, Vec::new());
     }
     assert!(!scene.town.node(2).is_refilling() && scene.town.node(2).has_done());
-}
-
-#[test]
-fn a_copy_that_a_put_under_way_needs_stays_for_so_long() {
-    let mut scene = usual();
-    scene.town.tell(0, 1, &scene.reading);
-    scene.town.ask(0, scene.put(1));
-    let effects = scene.town.tell(0, 1, &scene.moved);
-    assert_eq!(replicas_asked(&effects), [1, 2]);
-    assert!(timers(&scene.town.fire(0, Timer::Settle)).contains(&SETTLE));
-    assert!(scene.copy(0).is_some());
-    scene.town.hear_here(0, 1, replicated(1));
-    assert_eq!(answers(&scene.town.hear_here(0, 2, replicated(1))).len(), 1);
-    assert_eq!(notes(&scene.town.fire(0, Timer::Settle)), [Note::Dropped]);
-    assert_eq!(scene.copy(0), None);
 }
 
 /// n0 holds a hint for n1, but a layout change moves the key to n2. The hint must go to n2 (guards

@@ -1,0 +1,50 @@
+//! Two durable flags of a node whose layout is or was outdated.
+//!
+//! [`RecordKey`] is released and cannot grow. So each flag is stored as a rollback counter of the
+//! node for itself, which nothing else uses.
+
+use super::Base;
+use crate::ids::NodeId;
+use crate::store::{Durability, Record, RecordKey, Store};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Flag {
+    /// No member has confirmed this node's layout since the node lost its disk
+    /// (`change/confirmation.rs`).
+    Unconfirmed,
+    /// This node may hold copies that their new owners have not fetched (`change/leftovers.rs`).
+    Unfetched,
+}
+
+impl Flag {
+    fn name(self, node: NodeId) -> RecordKey {
+        match self {
+            Flag::Unconfirmed => RecordKey::MarkOf(node),
+            Flag::Unfetched => RecordKey::MarkFor(node),
+        }
+    }
+
+    pub(super) fn is_in(self, store: &dyn Store, node: NodeId) -> bool {
+        store.get(&self.name(node)).is_some()
+    }
+}
+
+impl Base {
+    pub(crate) fn is(&self, flag: Flag) -> bool {
+        match flag {
+            Flag::Unconfirmed => self.is_unconfirmed,
+            Flag::Unfetched => flag.is_in(&self.store, self.id),
+        }
+    }
+
+    pub(crate) fn set_flag(&mut self, flag: Flag, is_set: bool) {
+        match is_set {
+            _ if self.is(flag) == is_set => return,
+            true => self.store.put(flag.name(self.id), Record::Mark(1), Durability::Durable),
+            false => self.store.remove(&flag.name(self.id), Durability::Durable),
+        }
+        if flag == Flag::Unconfirmed {
+            self.is_unconfirmed = is_set;
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! When an old owner drops its copy, and what a node on an old layout does.
+
+use super::moves::*;
+use super::town::*;
+use crate::common::*;
+use dynamo_protocol::door::{Input, Note, Timer};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, Membership};
+use dynamo_protocol::settings::Settings;
+
+fn stages(scene: &Scene) -> [Membership; 3] {
+    let proposed = scene.founding.propose(scene.moved.current().clone());
+    [proposed, scene.moving.clone(), scene.reading.clone()]
+}
+
+fn pass_stages(scene: &mut Scene) {
+    stages(scene).iter().for_each(|stage| drop(scene.town.tell(0, 1, stage)));
+}
+
+#[test]
+fn an_old_owner_gives_up_its_copy_when_all_is_over_and_not_before() {
+    let mut scene = usual();
+    scene.replicate(0, 1, None);
+    for stage in stages(&scene) {
+        assert!(!timers(&scene.town.tell(0, 1, &stage)).contains(&SETTLE));
+        scene.town.fire(0, Timer::Settle);
+        assert!(scene.copy(0).is_some(), "{stage}");
+    }
+    assert!(timers(&scene.town.tell(0, 1, &scene.moved)).contains(&SETTLE));
+    assert!(timers(&scene.town.restart(0)).contains(&SETTLE), "a restart goes on");
+    let effects = scene.town.fire(0, Timer::Settle);
+    assert_eq!(notes(&effects), [Note::Dropped]);
+    assert_eq!((scene.copy(0), scene.hint(0, 2)), (None, None));
+}
+
+/// n0 loses a key in one layout change and regains it in the next. n0 must drop its old copy,
+/// because the key may have been deleted in between, and its tombstone removed (museum bug B12).
+#[test]
+fn a_copy_that_is_to_go_is_gone_when_its_key_comes_back_to_a_node_that_is_not_waited_for() {
+    let mut scene = usual();
+    scene.replicate(0, 1, None);
+    pass_stages(&mut scene);
+    scene.town.tell(0, 1, &scene.moved);
+    assert!(scene.town.node(0).is_settling() && scene.copy(0).is_some());
+    let back = scene.moved.propose(scene.founding.current().clone());
+    scene.town.tell(0, 1, &back);
+    assert!(scene.copy(0).is_some() && !scene.town.node(0).has_done(), "nothing moves yet");
+    scene.town.tell(0, 1, &back.declare_down(NodeId(0)).advance());
+    assert_eq!((scene.copy(0), scene.town.node(0).is_settling()), (None, false));
+    assert!(scene.town.node(0).is_refilling(), "it is to fetch the key");
+}
+
+#[test]
+fn a_copy_that_a_put_under_way_needs_stays_for_so_long() {
+    let mut scene = usual();
+    pass_stages(&mut scene);
+    scene.town.ask(0, scene.put(1));
+    let effects = scene.town.tell(0, 1, &scene.moved);
+    assert_eq!(replicas_asked(&effects), [1, 2]);
+    assert!(timers(&scene.town.fire(0, Timer::Settle)).contains(&SETTLE));
+    assert!(scene.copy(0).is_some());
+    scene.town.hear_here(0, 1, replicated(1));
+    assert_eq!(answers(&scene.town.hear_here(0, 2, replicated(1))).len(), 1);
+    assert_eq!(notes(&scene.town.fire(0, Timer::Settle)), [Note::Dropped]);
+    assert_eq!(scene.copy(0), None);
+}
+
+#[test]
+fn a_node_that_missed_a_stage_turns_its_copy_into_hints_for_all_owners() {
+    for missed in 0..3 {
+        let mut scene = usual();
+        scene.replicate(0, 1, None);
+        let (copy, mut stages) = (scene.copy(0), stages(&scene).to_vec());
+        stages.remove(missed);
+        for stage in stages.iter().chain([&scene.moved]) {
+            scene.town.tell(0, 1, stage);
+            scene.town.restart(0);
+        }
+        scene.town.fire(0, Timer::Settle);
+        assert!(copy.is_some() && scene.copy(0).is_none());
+        assert_eq!([scene.hint(0, 1), scene.hint(0, 2)], [copy.clone(), copy], "{missed}");
+    }
+}
+
+#[test]
+fn a_former_member_hands_off_its_copy_unless_tombstones_are_removed() {
+    for reap in [false, true] {
+        let town = Town::founded_on(layout(2, 2), (1, 2), 3, Settings { reap, ..PLAIN });
+        let founding = town.founding();
+        let mut scene = Scene { town, ..usual() };
+        scene.replicate(0, 1, None);
+        let next = founding.current().replace(NodeId(0), member(2)).unwrap();
+        let replaced = founding.propose(next).advance().advance().advance();
+        scene.town.tell(0, 1, &replaced);
+        scene.town.tell(1, 0, &replaced);
+        scene.town.fire(0, Timer::Settle);
+        scene.town.fire(0, Timer::Handoff(NodeId(1)));
+        scene.town.deliver_all();
+        assert_eq!((scene.hint(0, 1).is_some(), scene.copy(1).is_some()), (reap, !reap));
+    }
+}
+
+#[test]
+fn only_a_member_with_a_disk_or_the_operator_confirms_a_layout() {
+    let mut town = Town::new((3, 1, 1), 3, 3);
+    let mut session = 1_000;
+    let mut takes_a_put = |town: &mut Town, node| {
+        session += 1;
+        !replicas_asked(&town.ask(node, put(session, "milk"))).is_empty()
+    };
+    town.lose_disk(0);
+    town.lose_disk(1);
+    town.gossip(0, 1);
+    town.gossip(1, 0);
+    town.restart(0);
+    assert!(!takes_a_put(&mut town, 0) && !takes_a_put(&mut town, 1));
+    town.gossip(0, 2);
+    town.take(1, Input::Operator(Command::Up(NodeId(1))));
+    assert!(takes_a_put(&mut town, 0) && takes_a_put(&mut town, 1));
+}

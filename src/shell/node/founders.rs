@@ -1,0 +1,109 @@
+//! Tells a first start without `--bootstrap` from the loss of all founders' disks.
+//!
+//! In both cases all members of the node's layout are unconfirmed, and refuse requests
+//! (`change/confirmation.rs` in the core). So a cluster whose layout has changed calls its founders
+//! in every round of gossip, even those that have left. If no such call comes for [`QUIET_ROUNDS`],
+//! the unconfirmed nodes guess that their layout is the present one.
+
+use super::Shell;
+use crate::wire::codec::Frame;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, LayoutHash, View};
+use dynamo_protocol::message::{AnyLayout, Message};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Rounds are counted instead of elapsed time, so that a pause of this node is not a silence.
+const QUIET_ROUNDS: u32 = 4;
+
+#[derive(Debug)]
+pub(super) struct Founders {
+    round: Duration,
+    round_ends: Duration,
+    /// The rounds since the start, or since the last message from a node with a later layout.
+    quiet_rounds: u32,
+    /// The members that have asked this node for a confirmation, with the hash of their membership.
+    unconfirmed: BTreeMap<NodeId, LayoutHash>,
+}
+
+impl Founders {
+    pub(super) fn new(round: Duration, now: Duration) -> Founders {
+        Founders { round, round_ends: now + round, quiet_rounds: 0, unconfirmed: BTreeMap::new() }
+    }
+}
+
+impl Shell {
+    /// Returns when the round ends; `None` if this node neither calls nor waits for a call.
+    pub(super) fn founders_deadline(&self) -> Option<Duration> {
+        let known = self.node.membership()?;
+        let has_work =
+            self.node.is_unconfirmed() || known.version() > 0 || known.change().is_some();
+        (has_work && known.has(self.me.id)).then_some(self.founders.round_ends)
+    }
+
+    /// Records what a peer's message says about this node's unconfirmed layout.
+    pub(super) fn watch_layout(&mut self, from: NodeId, view: View, message: &Message) {
+        let Some(known) = self.node.membership().filter(|_| self.node.is_unconfirmed()) else {
+            return;
+        };
+        if let Message::AnyLayout(AnyLayout::News(theirs)) = message
+            && known.has(from)
+            && theirs.digest() == known.digest()
+        {
+            self.founders.unconfirmed.insert(from, theirs.digest());
+        } else if self.node.view().is_before(&view) && !self.observed.other_cluster {
+            self.founders.quiet_rounds = 0;
+        }
+    }
+
+    pub(super) fn end_founders_round(&mut self) {
+        if self.founders_deadline().is_none_or(|due| self.began < due) {
+            return;
+        }
+        self.founders.round_ends = self.now.at + self.founders.round;
+        match self.node.is_unconfirmed() {
+            _ if self.node.is_verifying() => {}
+            true => self.guess_if_quiet(),
+            false => self.call_founders(),
+        }
+    }
+
+    fn guess_if_quiet(&mut self) {
+        let Some(known) = self.node.membership() else { return };
+        let (me, Founders { quiet_rounds, unconfirmed, .. }) = (&self.me, &mut self.founders);
+        *quiet_rounds = quiet_rounds.saturating_add(1);
+        let has_asked = |id| id == me.id || unconfirmed.get(&id) == Some(&known.digest());
+        let silent = known.members().find(|member| !has_asked(member.id));
+        match silent {
+            None if *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
+                tracing::warn!(
+                    "{} serves on a layout that no member has confirmed: all its members have empty or restored \
+                     disks, and no other node has called (if the cluster has other members, check the network)",
+                    me.name
+                );
+                self.step(Input::Operator(Command::Up(self.me.id)));
+            }
+            Some(silent) if *quiet_rounds == QUIET_ROUNDS => tracing::warn!(
+                "{} refuses requests until a member confirms its layout; start {}, or, if the layout has not \
+                 changed, run `dynamo admin up {0} --node {}`",
+                me.name,
+                silent.name,
+                me.address
+            ),
+            _ => {}
+        }
+    }
+
+    fn call_founders(&mut self) {
+        let (Some(known), Some(founding)) = (self.node.membership(), self.config.founding()) else {
+            return;
+        };
+        let message = AnyLayout::Gossip { digest: known.digest(), done: false, asks: false }.into();
+        let call = Frame::Peer { from: self.me.id, view: self.node.view(), message };
+        let founders = founding.members().map(|member| member.id);
+        for address in self.book.of_founders(founders) {
+            self.send_to(address, &call);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Starts the rounds of gossip, and follows the membership that the core learns from them.
+
+use super::{Shell, chance, hosts};
+use crate::names::named;
+use dynamo_protocol::door::{Input, Timer};
+
+impl Shell {
+    /// Gossips with one random peer if it is time to gossip.
+    pub(super) fn gossip(&mut self) {
+        let change = self.node.membership().and_then(|membership| membership.change());
+        let random = &mut self.random;
+        let pick = |count| ((chance(random) * count as f64) as usize).min(count - 1);
+        if let Some(peer) = self.gossip.tick(self.now.at, change.is_some(), pick) {
+            self.step(Input::Timer(Timer::Gossip(peer)));
+        }
+    }
+
+    /// If the membership changed, learns the members' addresses and gossips the news soon.
+    pub(super) fn follow_membership(&mut self) {
+        let Some(membership) = self.node.membership() else { return };
+        let was_inside = self.book.is_inside();
+        if self.book.learn(membership) {
+            hosts::trust(&self.book, &mut self.endpoint);
+            tracing::info!(
+                "{} knows of {}",
+                self.me.name,
+                named(&membership.to_string(), Some(membership))
+            );
+            if was_inside && !self.book.is_inside() {
+                tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
+            }
+            self.gossip.stir(self.now.at);
+        }
+    }
+}
