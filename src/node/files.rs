@@ -50,12 +50,16 @@ impl LogFiles {
         Ok(LogFiles { folder: folder.into(), open, reserved: 0 })
     }
 
-    /// Rewrites the last log file. This is needed after a failed sync: the kernel may then treat
+    /// Rewrites the last log file. This is needed if a sync may have failed: the kernel may then treat
     /// cached pages as written although they are not on disk.
     pub(super) fn renew_last(&mut self) -> Result<()> {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(()) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
-        let (bytes, _) = self.read_what_is_readable(last, file.metadata()?.len() as usize);
+        let (bytes, is_whole) = self.read_what_is_readable(last, file.metadata()?.len() as usize);
+        if !is_whole {
+            // Zeros would hide the unreadable page from the repair, which writes a new store.
+            return Ok(());
+        }
         if fs::write(&new, &bytes).is_err() {
             // There is no room for a second file, so rewrite the original file in place.
             let _ = fs::remove_file(new);

@@ -43,9 +43,8 @@ const UNUSED_ID_BITS: u32 = 16;
 /// `incarnation` is used if the disk is empty or rolled back. No two starts may share it. `latest`
 /// is the highest session id that any client can have created so far.
 ///
-/// A damaged record is noticed only when it is read, so the start may take two attempts. A failed
-/// first attempt leaves the file `suspect`, and the second attempt repairs the store before it
-/// starts.
+/// A damaged record is noticed only when it is read, so the start may take two attempts. The
+/// second attempt repairs the store before it starts.
 pub fn start(
     config: &NodeConfig,
     protocol: &Arc<Config>,

@@ -12,7 +12,7 @@
 //! - `promised`: the last commit that the node acknowledged (`watermark.rs`).
 //! - `founding.toml`: the founding settings (`founding.rs`).
 //! - `format`: the version of the record format (`format.rs`).
-//! - `suspect`: present after a failure.
+//! - `closed`: present after a stop with all commits synced.
 
 mod repair;
 #[cfg(feature = "museum")]
@@ -22,7 +22,7 @@ mod sabotage;
 #[doc(hidden)]
 pub use sabotage::Sabotage;
 
-use super::files::{LogFiles, create_private, sync_folder};
+use super::files::{LogFiles, create_private};
 use super::format;
 use super::lock::Lock;
 use super::migrate::migrate;
@@ -34,7 +34,7 @@ use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_shell::log::records::Unread;
 use dynamo_shell::log::{Failure, Generation, Log, Opened};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fs;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -45,8 +45,9 @@ const LOCK: &str = "lock";
 /// The folder of the log.
 pub(super) const STORE: &str = "store";
 
-/// The name of a marker file that the node creates when its store fails.
-const SUSPECT: &str = "suspect";
+/// The name of a marker file that says that all commits were synced. It marks success, because a
+/// disk that has failed may be unable to store a marker.
+const CLOSED: &str = "closed";
 
 /// If the store fails while fewer MiB than this are free, the error is reported as a full disk.
 const NEXT_TO_NOTHING_MIB: u64 = 64;
@@ -133,6 +134,7 @@ pub struct Disk {
     /// Whether anything except rollback counters was written since the last commit.
     has_news: bool,
     failure: RefCell<Option<DiskError>>,
+    has_failed: Cell<bool>,
     /// Whether the store lacks a commit that the node has acknowledged. This happens if the store
     /// was restored from a backup or was damaged. The next durable commit begins a new generation
     /// of the log, so the flag is false at a restart after that commit.
@@ -169,8 +171,8 @@ impl Disk {
             format::write(folder, format::FORMAT).map_err(io)?;
         }
         let mut files = LogFiles::open(&store).map_err(io)?;
-        if folder.join(SUSPECT).exists() {
-            files.renew_last().and_then(|()| fs::remove_file(folder.join(SUSPECT))).map_err(io)?;
+        if fs::remove_file(folder.join(CLOSED)).is_err() {
+            files.renew_last().map_err(io)?;
         }
         let watermark = Watermark::read(folder).map_err(io)?;
         let Opened { mut log, last, has_gap, is_foreign } =
@@ -190,10 +192,7 @@ impl Disk {
             log.begin_generation(life);
         } else if last.is_none() {
             log.begin_generation(Generation::of_new_store(rand::random()));
-            watermark_file
-                .keep(log.last().life, 0)
-                .and_then(|()| sync_folder(folder))
-                .map_err(io)?;
+            watermark_file.keep(log.last().life, 0).map_err(io)?;
         }
         let mut disk = Disk {
             folder: folder.into(),
@@ -202,6 +201,7 @@ impl Disk {
             is_durable: false,
             has_news: false,
             failure: RefCell::new(None),
+            has_failed: Cell::new(false),
             is_older,
             watermark_file,
             room: Room::default(),
@@ -348,7 +348,7 @@ impl Disk {
     }
 
     fn failed(&self, error: Error) -> DiskError {
-        suspect(&self.folder);
+        self.has_failed.set(true);
         failed(&self.folder, error)
     }
 
@@ -366,7 +366,7 @@ impl Disk {
                     DiskError::OtherVersion(self.folder.clone())
                 }
                 Failure::Unread(Unread::Damaged) => {
-                    suspect(&self.folder);
+                    self.has_failed.set(true);
                     let record = match name {
                         Some(RecordKey::Object(key)) => format!("the object of key {key}"),
                         Some(name) => format!("the record {}", of_name(name)),
@@ -381,11 +381,13 @@ impl Disk {
     }
 }
 
-/// Records that the store has failed, so that the next start rewrites the data that may not have
-/// reached the disk.
-fn suspect(folder: &Path) {
-    // Ignore a failure. A disk that cannot store even this small file must be replaced anyway.
-    let _ = fs::write(folder.join(SUSPECT), "the store has failed: the next start checks it\n");
+impl Drop for Disk {
+    fn drop(&mut self) {
+        if !self.has_failed.get() && !self.log.is_buffered() {
+            // Ignore a failure: without the marker, the next start only takes longer.
+            let _ = fs::write(self.folder.join(CLOSED), "");
+        }
+    }
 }
 
 fn failed(folder: &Path, error: Error) -> DiskError {
@@ -655,16 +657,21 @@ mod tests {
     #[test]
     fn what_a_failed_sync_has_lost_is_written_again_at_the_next_start() {
         let folder = tempfile::tempdir().unwrap();
-        let mut disk = Disk::open(folder.path()).unwrap();
-        disk.put(object("a"), Record::Session(1), Durability::Durable);
-        disk.commit().unwrap();
-        drop(disk);
-        suspect(folder.path());
-        let old = fs::metadata(last_log(folder.path())).unwrap().ino();
-        let disk = Disk::open(folder.path()).unwrap();
-        assert_eq!(disk.get(&object("a")), Some(Record::Session(1)));
-        assert_ne!(fs::metadata(last_log(folder.path())).unwrap().ino(), old, "it is another file");
-        assert!(!folder.path().join(SUSPECT).exists());
+        let inode = || fs::metadata(last_log(folder.path())).unwrap().ino();
+        for fails in [false, true] {
+            let mut disk = Disk::open(folder.path()).unwrap();
+            disk.put(object("a"), Record::Session(1), Durability::Durable);
+            disk.commit().unwrap();
+            if fails {
+                disk.failed(Error::other("the sync has failed"));
+            }
+            drop(disk);
+            let old = inode();
+            let disk = Disk::open(folder.path()).unwrap();
+            assert_eq!(disk.get(&object("a")), Some(Record::Session(1)));
+            assert_eq!(inode() != old, fails, "whether it is another file");
+            assert!(!folder.path().join(CLOSED).exists(), "a kill must leave no marker");
+        }
     }
 
     #[test]
