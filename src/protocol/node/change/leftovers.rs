@@ -187,17 +187,21 @@ fn settle_object(base: &mut Base, key: &Key) {
 }
 
 fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
-    let owners = owners_to_be(base, key);
-    if owners.contains(&home) {
+    if owners_to_be(base, key).contains(&home) {
         return;
     }
     let Some(hint) = base.load(&Place::Hint(home).name(key)) else { return };
     let is_dropped = base.policy().has(Wrong::HomelessHintDropped);
+    // An owner that is declared down keeps its hint too, because the others may be fewer than W.
+    let owners = base.rings.target().preference_list(key).primaries().to_vec();
+    let is_kept = owners.contains(&home);
     for owner in owners.into_iter().filter(|_| !is_dropped) {
         let place = if owner == base.id { Place::Own } else { Place::Hint(owner) };
         base.merge(place, key, &hint, Durability::Durable);
     }
-    base.remove(Place::Hint(home), key, Durability::Durable);
+    if !is_kept {
+        base.remove(Place::Hint(home), key, Durability::Durable);
+    }
     base.note(Note::Rehomed(home));
 }
 

@@ -56,9 +56,13 @@ impl Change {
             // loss. A leaving node must also finish its requests first, because peers drop its
             // messages once it has left.
             Phase::Reading => !(is_refilling || serves && base.is_leaving()),
-            // A leaving node is done only when it has handed off all its hints.
-            Phase::Moving => !is_refilling && (!base.is_leaving() || base.homes().next().is_none()),
+            // A leaving node is done only when it has handed off its hints for all running nodes.
+            Phase::Moving => !is_refilling && (!base.is_leaving() || self.has_handed_off(base)),
         }
+    }
+
+    fn has_handed_off(&self, base: &Base) -> bool {
+        base.homes().all(|home| self.settling.is_none() && base.rings.down.contains(&home))
     }
 
     /// Returns the membership at the next stage of the layout change, or `None` if a node has not

@@ -7,6 +7,7 @@ use dynamo_protocol::door::{Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Membership};
 use dynamo_protocol::settings::Settings;
+use dynamo_protocol::store::{RecordKey, Store};
 
 fn stages(scene: &Scene) -> [Membership; 3] {
     let proposed = scene.founding.propose(scene.moved.current().clone());
@@ -117,4 +118,16 @@ fn only_a_member_with_a_disk_or_the_operator_confirms_a_layout() {
     town.gossip(0, 2);
     town.take(1, Input::Operator(Command::Up(NodeId(1))));
     assert!(takes_a_put(&mut town, 0) && takes_a_put(&mut town, 1));
+}
+
+#[test]
+fn the_rollback_counter_of_a_former_member_is_forgotten() {
+    let mut town = Town::new((2, 1, 2), 3, 3);
+    town.take(2, Input::Mark);
+    town.deliver_all();
+    let mark = |town: &Town| town.node(0).store().get(&RecordKey::MarkOf(NodeId(2)));
+    assert!(mark(&town).is_some());
+    let leaving = town.founding().propose(town.founding().current().leave(NodeId(2)).unwrap());
+    town.tell(0, 1, &leaving.advance().advance().advance());
+    assert_eq!(mark(&town), None);
 }

@@ -385,7 +385,7 @@ fn whoever_leaves_gives_another_owner_what_it_keeps_for_one_that_is_declared_dow
     scene.town.tell(0, 2, &scene.moving);
     let effects = scene.town.fire(0, Timer::Settle);
     assert!(notes(&effects).contains(&Note::Rehomed(NodeId(1))));
-    assert_eq!((scene.hint(0, 1), scene.hint(0, 2)), (None, hint));
+    assert_eq!((scene.hint(0, 1), scene.hint(0, 2)), (hint.clone(), hint));
     assert!(!scene.town.node(0).has_done(), "n2 has to take it");
     scene.town.fire(0, Timer::Handoff(NodeId(2)));
     let milk = object_of(USUAL, 0, 90, "milk");
