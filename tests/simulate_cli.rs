@@ -160,7 +160,7 @@ fn bad_files_and_flags_are_refused_in_one_sentence() {
 #[test]
 fn all_setups_of_the_project_are_read() {
     let files = fs::read_dir("models/simulations").unwrap();
-    let read = files.map(|file| dynamo_sim::Setup::read(&file.unwrap().path()).unwrap());
+    let read = files.map(|file| dynamo_sim::Simulation::read(&file.unwrap().path()).unwrap().setup);
     assert!(read.filter(|setup| !setup.title.is_empty()).count() >= 2);
 }
 
@@ -179,4 +179,30 @@ fn a_broken_promise_is_traced_to_its_shortest_run() {
     let said = text(folder.path(), "simulate risky.toml --minimise lost.json", 1);
     assert!(said.contains("2 actions (1 client operation, 1 fault"), "{said}");
     text(folder.path(), "replay lost.json", 0);
+}
+
+#[test]
+fn the_table_of_changes_is_checked_and_goes_with_the_results() {
+    let folder = folder();
+    let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+    for (line, problem) in [
+        ("spare = 1", "s.toml:9: unknown field `spare`"),
+        ("spares = 1", "changes.spares is 1; use 0 to 0"),
+        ("founders = 0", "changes.founders is 0; use 1 to 3"),
+        ("levels = ['most']", "changes.levels"),
+        ("replications = [{ n = 2, r = 3, w = 1 }]", "N=2 R=3 W=1 is impossible"),
+    ] {
+        write("s.toml", &format!("{SMALL}[changes]\n{line}"));
+        let said = refusal(folder.path(), "simulate s.toml");
+        assert!(said.contains(problem), "{said}");
+    }
+    for (name, founders, shard) in [("a", 1, 0), ("b", 1, 1), ("c", 2, 1)] {
+        write("s.toml", &format!("{SMALL}[changes]\nfounders = {founders}"));
+        write(
+            name,
+            &text(folder.path(), &format!("simulate s.toml --runs 2 --json --shard {shard}/2"), 0),
+        );
+    }
+    assert!(text(folder.path(), "merge a b", 0).contains("changes-ended=2"));
+    assert!(refusal(folder.path(), "merge a c").contains("other [changes]"));
 }

@@ -104,3 +104,13 @@ fn an_interrupted_run_prints_its_results_and_leaves_no_process() {
         assert!(log.contains(&format!("n{node} stops")), "it has ended in order: {log}");
     }
 }
+
+#[test]
+fn a_cluster_that_keeps_changing_loses_no_acknowledged_write() {
+    let words = "torture --changes --seconds 20 --loss 0.02 --seed 3 --json";
+    let output = Command::new(BINARY).args(words.split(' ')).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(report["outages"].to_string().contains("admin "), "{report}");
+    assert!(report["acknowledged"].as_u64() > Some(0) && report["reads"].as_u64() >= Some(3 * 20));
+}

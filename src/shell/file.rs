@@ -4,7 +4,7 @@ use dynamo_protocol::names;
 use dynamo_protocol::settings::{BadSetting, CLUSTER_KEYS, Given, Settings};
 use serde::de::DeserializeOwned;
 use std::path::Path;
-use toml::de::{DeTable, DeValue};
+use toml::de::{DeTable, DeValue, Deserializer, ValueDeserializer};
 
 /// An error in a file, as "FILE:LINE: problem: what to do".
 #[derive(Debug, thiserror::Error)]
@@ -22,6 +22,17 @@ pub fn parse<T: DeserializeOwned>(
     text: &str,
     check: impl FnOnce(&T) -> Result<(), BadSetting>,
 ) -> Result<T, BadFile> {
+    parse_with_extra::<T, ()>(file, text, None, check).map(|(read, _)| read)
+}
+
+/// Like [`parse`], but reads the table named `extra` apart from the rest. So a file can gain a
+/// table although its released type cannot gain a field.
+pub fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
+    file: &Path,
+    text: &str,
+    extra: Option<&str>,
+    check: impl FnOnce(&T) -> Result<(), BadSetting>,
+) -> Result<(T, Option<Extra>), BadFile> {
     let bad = |offset: usize, problem: String| {
         let line =
             1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|b| **b == b'\n').count();
@@ -44,13 +55,17 @@ pub fn parse<T: DeserializeOwned>(
         }
         Settings::read(None, |key| Some(given(entries.get(key)?.get_ref()))).map_err(to_blame)?;
     }
-    let read: T = toml::from_str(text).map_err(|error| {
+    let unreadable = |error: toml::de::Error| {
         let message = error.message().replace('\n', ", ");
         let help = if message.starts_with("missing") { "add it" } else { "correct or remove it" };
         bad(error.span().map_or(0, |span| span.start), format!("{message}: {help}"))
-    })?;
+    };
+    let mut rest = document.clone().map_err(unreadable)?;
+    let extra = extra.and_then(|name| rest.get_mut().remove(name));
+    let extra = extra.map(|table| Extra::deserialize(ValueDeserializer::from(table)));
+    let read = T::deserialize(Deserializer::from(rest)).map_err(unreadable)?;
     check(&read).map_err(to_blame)?;
-    Ok(read)
+    Ok((read, extra.transpose().map_err(unreadable)?))
 }
 
 fn unknown_key(key: &str) -> String {

@@ -3,14 +3,14 @@
 use super::judge::{Judgement, judgement};
 use super::setup::{Choice, Event, Mix, Property, Setup};
 use super::setup::{MAX_CLIENTS, MAX_KEYS, MAX_MS, MAX_NODES, MAX_SKEW_MS};
-use anyhow::{Context as _, Result, bail, ensure};
+use super::simulation::Simulation;
+use anyhow::{Result, bail, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::cluster::ClusterTable;
-use dynamo_shell::{file, latency};
 use std::fmt::Display;
 use std::path::Path;
 
@@ -26,11 +26,8 @@ impl Setup {
     /// Reads and checks a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Setup> {
-        let text = latency::read(path)?;
-        let fits = |setup: &Setup| setup.cluster.check(&setup.members());
-        let mut setup = file::parse(path, &text, fits)?;
-        setup.folder = path.parent().unwrap_or(Path::new("")).into();
-        setup.check().with_context(|| path.display().to_string())?;
+        let Simulation { setup, changes } = Simulation::read(path)?;
+        ensure!(changes.is_none(), "{} has [changes]; use `Simulation::read`", path.display());
         Ok(setup)
     }
 
@@ -136,16 +133,19 @@ impl Setup {
         self.cluster.config(self.members()).map_err(|error| anyhow::anyhow!("[cluster]: {error}"))
     }
 
-    fn members(&self) -> Vec<Member> {
+    pub(super) fn members(&self) -> Vec<Member> {
+        (0..self.nodes.min(MAX_NODES)).map(|id| self.member(id)).collect()
+    }
+
+    pub(super) fn member(&self, id: u32) -> Member {
         let ClusterTable { weights, zones, .. } = &self.cluster;
-        let member = |id: u32| Member {
+        Member {
             id: NodeId(id.into()),
             name: format!("n{id}"),
             weight: weights.get(id as usize).copied().unwrap_or(1),
             zone: zones.get(id as usize).cloned(),
             address: String::new(),
-        };
-        (0..self.nodes.min(MAX_NODES)).map(member).collect()
+        }
     }
 }
 
@@ -175,7 +175,7 @@ impl Mix {
     }
 }
 
-fn within<T: PartialOrd + Display>(name: &str, value: T, low: T, high: T) -> Result<()> {
+pub(super) fn within<T: PartialOrd + Display>(name: &str, value: T, low: T, high: T) -> Result<()> {
     ensure!((&low..=&high).contains(&&value), "{name} is {value}; use {low} to {high}");
     Ok(())
 }

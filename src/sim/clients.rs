@@ -3,11 +3,13 @@
 
 use super::judge::name_of;
 use super::load::Task;
+use super::network::pick;
 use super::places::Line;
 use super::queue::Time;
 use super::world::{Finished, Happening, World};
 use dynamo_judge::long::{Begun, Write};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
+use dynamo_protocol::level::Quorum;
 use dynamo_protocol::message::{Answer, Operation, Replicas, Request};
 use dynamo_protocol::versions::Context;
 use dynamo_shell::wire::codec::Frame;
@@ -123,11 +125,17 @@ impl World {
         let waiting = Waiting { id, key, task, called, acknowledged, asks };
         self.clients[client as usize].waiting = Some(waiting);
         let name = name_of(key);
-        let node = self.load.contact(self.config.ring(), &name, &mut self.random.load);
-        let request = Request { id, key: name, operation, quorum: None };
+        let node = self.load.contact(&self.ring, &name, &mut self.random.load);
+        let request = Request { id, key: name, operation, quorum: self.draw_level() };
         self.send_to_node(client, node, &Frame::Request(request));
         let latest = self.now.after_ms(self.setup.load.timeout_ms as f64);
         self.queue.push_in_line(latest, Happening::GiveUp { id });
+    }
+
+    /// Draws a consistency level for half of the requests, if the setup lists any.
+    fn draw_level(&mut self) -> Option<Quorum> {
+        let choices = Some(2 * self.levels.len()).filter(|count| *count > 0)?;
+        Quorum::of_request(None, *self.levels.get(pick(&mut self.random.load, choices))?)
     }
 
     fn begin_session(&mut self, client: u32) {

@@ -49,7 +49,7 @@ pub(super) struct Host {
     /// Datagrams that have arrived, with their senders.
     pub(super) inbox: VecDeque<(SocketAddr, Vec<u8>)>,
     /// Whether an event-loop iteration is in progress.
-    is_busy: bool,
+    pub(super) is_busy: bool,
     /// Whether the current event-loop iteration removes a tombstone.
     reaps: bool,
     /// The time of the node's earliest scheduled wake-up.
@@ -154,7 +154,8 @@ impl World {
     ) -> Shell<WithTrees<Disk>> {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
-        let about = About { lengths, queue_bytes, ..about(&self.config, id, self.setup.nodes) };
+        let founders = self.config.ring().nodes().len() as u32;
+        let about = About { lengths, queue_bytes, ..about(&self.config, id, founders) };
         self.refiner.starts(id, &mut disk);
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
@@ -174,14 +175,14 @@ impl World {
     /// every start.
     fn verify(&mut self, node: u32, incarnation: Incarnation) {
         let latest = ClientId(self.sessions.len() as u64);
-        self.order(node, Input::Verify { life: incarnation, latest });
+        self.order(node, [Input::Verify { life: incarnation, latest }]);
     }
 
-    /// Runs one event-loop iteration that passes `input` directly to the node, without a datagram.
-    pub(super) fn order(&mut self, node: u32, input: Input) {
+    /// Runs one event-loop iteration that passes `inputs` directly to the node, without a datagram.
+    pub(super) fn order(&mut self, node: u32, inputs: impl IntoIterator<Item = Input>) {
         self.hosts[node as usize].is_busy = true;
         let Ok(()) = Machine::new(self, node).iterate_without_timers(|machine| {
-            machine.shell().step(input);
+            inputs.into_iter().for_each(|input| machine.shell().step(input));
             Ok(())
         });
     }
@@ -261,6 +262,7 @@ impl World {
     /// Finishes the commit of an event-loop iteration, and sends the datagrams that waited for it.
     /// Then begins the next iteration if the inbox is not empty.
     pub(super) fn committed(&mut self, node: u32) {
+        self.follow_layout(node);
         self.look_at_disk(node, self.hosts[node as usize].reaps);
         let host = &mut self.hosts[node as usize];
         if let Some(log) = &mut host.log {

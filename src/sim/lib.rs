@@ -8,12 +8,13 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | `setup`, `check` | the file that describes what to simulate, and its checks |
+//! | `setup`, `simulation`, `check` | the file that describes what to simulate, and its checks |
 //! | `world`, `queue` | the state of a run, and its event loop |
 //! | `host`, `driver`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
 //! | `network`, `bandwidth`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
+//! | `operator` | joins, leaves, replacements, and changes of N, R and W |
 //! | `judge` | compares answers and disks with the true history (crate `dynamo-judge`) |
 //! | `refinement` | compares the steps of nodes with the proved model (crate `dynamo-proofs`) |
 //! | `outcome`, `sum`, `sweep`, `shrink` | results of many runs; smaller setups that still fail |
@@ -38,6 +39,7 @@ mod load;
 mod log;
 mod mending;
 mod network;
+mod operator;
 mod outcome;
 pub mod pbs;
 mod places;
@@ -45,6 +47,7 @@ mod queue;
 mod refinement;
 mod setup;
 mod shrink;
+mod simulation;
 #[doc(hidden)]
 pub mod stepped;
 mod sum;
@@ -57,6 +60,7 @@ pub use outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violatio
 pub use refinement::{Deviation, Refine, Refinement};
 pub use setup::*;
 pub use shrink::shrink;
+pub use simulation::{Changes, Simulation};
 pub use sum::{FORMAT, Sum};
 pub use sweep::{MAX_RUNS, Seeds, Shard, sweep, sweep_refining};
 
@@ -66,13 +70,14 @@ use world::Prepared;
 
 /// Simulates one run. The same setup and seed give the same outcome.
 pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {
-    Ok(Prepared::new(setup)?.run(seed))
+    Simulation::from(setup.clone()).run(seed)
 }
 
 /// Simulates one run with a variant of the protocol (`policy`), such as a known bug from the
 /// museum. Compares each step of a node with the proved model.
 #[doc(hidden)]
 pub fn run_with_policy(setup: &Setup, seed: u64, policy: Policy) -> Result<(Outcome, Refinement)> {
-    let (outcome, steps) = Prepared::new(setup)?.with_policy(policy).run_refining(seed, u64::MAX);
+    let prepared = Prepared::new(&setup.clone().into())?.with_policy(policy);
+    let (outcome, steps) = prepared.run_refining(seed, u64::MAX);
     Ok((outcome, Refinement { checked: Refine::All, steps }))
 }

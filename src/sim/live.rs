@@ -9,11 +9,10 @@ use super::setup::{Load as Asked, MAX_NODES, Setup};
 use super::world::{Happening, Prepared, World};
 use super::{Outcome, clients::Client};
 use anyhow::Result;
-use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::membership::{Command, LayoutHash, Membership, Step, plan};
+use dynamo_protocol::membership::{Membership, Step};
 use dynamo_protocol::message::{Answer, Operation};
-use dynamo_protocol::ring::{Member, Ring};
+use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Object;
 use dynamo_shell::leg::Leg;
 use std::collections::BTreeMap;
@@ -31,7 +30,6 @@ pub struct Live {
     world: World,
     paused: BTreeMap<u32, Vec<Happening>>,
     far: Vec<bool>,
-    ring: LatestRing,
     /// A cache of the comparison of all copies: (number of disk changes so far, whether the copies
     /// were equal). It is valid until a disk changes again.
     equal: (u64, bool),
@@ -93,10 +91,9 @@ impl Live {
         setup.check()?;
         setup.load.clients = 0;
         let far = vec![false; setup.nodes as usize];
-        let mut world = World::new(&Prepared::new(&setup)?, seed);
+        let mut world = World::new(&Prepared::new(&setup.into())?, seed);
         (world.has_ended, world.finished) = (true, Some(Vec::new()));
-        let ring = LatestRing(Some((0, Arc::clone(world.config.ring()))));
-        Ok(Live { world, paused: BTreeMap::new(), far, ring, equal: (0, true) })
+        Ok(Live { world, paused: BTreeMap::new(), far, equal: (0, true) })
     }
 
     pub fn now_ms(&self) -> f64 {
@@ -212,7 +209,7 @@ impl Live {
     }
 
     pub fn ring(&mut self) -> Arc<Ring> {
-        self.ring.look(known(&self.world)).expect("the cluster was founded with one")
+        Arc::clone(&self.world.ring)
     }
 
     pub fn is_changing(&self) -> bool {
@@ -231,9 +228,7 @@ impl Live {
         world.bootstrap(id);
         self.far.push(false);
         self.cut_off(id, false);
-        let (name, address) = (format!("n{id}"), Place::Node(id).address().to_string());
-        let member = Member { id: NodeId(id.into()), name, weight: 1, zone: None, address };
-        self.commit(Step::Join(member))
+        self.commit(Step::Join(self.world.joiner(id)))
     }
 
     pub fn leave(&mut self, node: u32) -> Result<(), String> {
@@ -255,19 +250,7 @@ impl Live {
         let mut members = hosts.filter(|(_, host)| host.is_up() && host.node().is_member());
         let (contact, _) =
             members.find(|(node, _)| !self.paused.contains_key(node)).ok_or("no member runs")?;
-        self.tell(contact, Command::Clear)?;
-        self.tell(contact, Command::Stage(step))?;
-        let node = self.world.hosts[contact as usize].node();
-        let current = node.membership().ok_or("the node knows no layout")?.current();
-        let layout = plan(current, &node.staged()).map_err(|error| error.to_string())?;
-        self.tell(contact, Command::Commit(LayoutHash::of_layout(&layout)))
-    }
-
-    fn tell(&mut self, contact: u32, command: Command) -> Result<(), String> {
-        let node = self.world.hosts[contact as usize].node();
-        node.check_command(&command).map_err(|error| error.to_string())?;
-        self.world.order(contact, Input::Operator(command));
-        Ok(())
+        self.world.commit(contact, &[step]).map_err(|error| error.to_string())
     }
 
     pub fn count(&self) -> usize {

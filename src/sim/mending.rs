@@ -74,30 +74,59 @@ impl World {
         }
     }
 
-    /// Whether the cluster has converged: no request is pending, no hint is left, no node is
+    /// Whether the cluster has converged: no request or change is pending, no hint is left, no node is
     /// fetching lost data, and the owners of every key have equal copies.
     pub(super) fn agree(&self) -> bool {
         let is_whole = |host: &Host| !host.node().is_refilling();
         !self.are_waiting()
-            && self.hints.is_empty()
-            && self.hosts.iter().all(is_whole)
+            && !self.hints.iter().any(|(_, keeper, _)| self.hands_off(*keeper))
+            && self.is_settled()
+            && self.members().all(is_whole)
             && self.differing().next().is_none()
+            && self.strays() == 0
+    }
+
+    fn members(&self) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().filter(|host| self.latest.has(host.node().id()))
+    }
+
+    /// Whether the data of `node` can reach the owners. If tombstones are removed, a former member
+    /// keeps its data for good.
+    fn hands_off(&self, node: u32) -> bool {
+        !self.config.settings().reap || self.latest.has(NodeId(node.into()))
+    }
+
+    /// Counts the copies that members keep of keys that they do not own.
+    fn strays(&self) -> usize {
+        let nodes = self.members().map(Host::node).filter(|_| self.latest.version() > 0);
+        let copies = nodes.flat_map(|node| node.store().copies().map(|(key, _)| (node.id(), key)));
+        copies.filter(|(node, key)| !self.ring.preference_list(key).contains_primary(*node)).count()
+    }
+
+    /// Erases the disks of non-members, so that a write counts as lost if only they have it.
+    pub(super) fn erase_outsiders(&mut self) {
+        for node in 0..self.hosts.len() as u32 {
+            if !self.latest.has(NodeId(node.into())) {
+                self.crash(node, true);
+            }
+        }
     }
 
     /// Whether all nodes are ready to talk to each other. That is so if no node suspects a peer,
     /// and every node has verified that its disk is not an old backup. Before then, nodes may drop
     /// messages even on a reliable network.
     pub(super) fn are_in_touch(&self) -> bool {
-        let mut nodes = self.hosts.iter().map(Host::node);
+        let mut nodes = self.members().map(Host::node);
         nodes.all(|node| node.suspects().next().is_none() && !node.is_checking())
     }
 
-    /// After convergence, checks that each node answers a put and a get.
+    /// After convergence, checks that each member answers a put and a get.
     pub(super) fn ask_everybody(&mut self) {
         let value = Some(Value::from("the last one"));
         let put = Operation::Put { context: None, value };
-        for (node, operation) in (0..self.hosts.len() as u32)
-            .flat_map(|node| [(node, put.clone()), (node, Operation::Get)])
+        let members: Vec<_> = self.members().map(|host| host.node().id().0 as u32).collect();
+        for (node, operation) in
+            members.into_iter().flat_map(|node| [(node, put.clone()), (node, Operation::Get)])
         {
             let kind = if operation == Operation::Get { "get" } else { "put" };
             // Use the key `last`, because no simulated client uses it.
@@ -119,10 +148,16 @@ impl World {
     /// Merges all copies of a key, including hints, and passes the result to the history checker.
     pub(super) fn merge_all(&mut self, key: u32) {
         let name = name_of(key);
-        let list = self.config.ring().preference_list(&name);
-        let owners = list.primaries().iter().map(|node| &self.hosts[node.0 as usize]);
-        let copies = owners.filter_map(|host| host.node().store().object(&name));
+        let list = self.ring.preference_list(&name);
+        let has_changed = self.latest.version() > 0 || self.latest.change().is_some();
+        let holders: Vec<u32> = match has_changed {
+            true => (0..self.hosts.len() as u32).filter(|node| self.hands_off(*node)).collect(),
+            false => list.primaries().iter().map(|node| node.0 as u32).collect(),
+        };
+        let holders = holders.into_iter().map(|node| &self.hosts[node as usize]);
+        let copies = holders.filter_map(|host| host.node().store().object(&name));
         let hints = self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)));
+        let hints = hints.filter(|(_, keeper, _)| self.hands_off(*keeper));
         let hints = hints.filter_map(|(_, keeper, home)| {
             self.hosts[*keeper as usize].node().store().hint(*home, &name)
         });
@@ -137,7 +172,7 @@ impl World {
     fn differing(&self) -> impl Iterator<Item = Key> + '_ {
         let keys = (0..self.acknowledged.len() as u32).map(name_of);
         keys.filter(|key| {
-            let list = self.config.ring().preference_list(key);
+            let list = self.ring.preference_list(key);
             let mut primaries = list.primaries().iter().map(|node| &self.hosts[node.0 as usize]);
             let copy = |host: &'_ Host| host.node().store().object(key).cloned();
             let first = primaries.next().and_then(copy);
@@ -148,7 +183,7 @@ impl World {
     pub(super) fn count_actors(&mut self) {
         let written = (0..self.acknowledged.len()).filter(|key| self.acknowledged[*key].is_some());
         for name in written.map(|key| name_of(key as u32)) {
-            let first = self.config.ring().preference_list(&name).primaries()[0];
+            let first = self.ring.preference_list(&name).primaries()[0];
             if let Some(object) = self.hosts[first.0 as usize].node().store().object(&name) {
                 self.outcome.actors.record(object.context().actors());
             }
@@ -157,8 +192,11 @@ impl World {
 
     pub(super) fn disagreement(&self) -> String {
         let hints = self.hints.len();
-        let behind = self.hosts.iter().filter(|host| host.node().is_refilling()).count();
-        let keys = self.differing().count();
-        format!("{keys} keys differ, {hints} hints are left, {behind} nodes cannot vouch for all")
+        let behind = self.members().filter(|host| host.node().is_refilling()).count();
+        let keys = self.differing().count() + self.strays();
+        let layouts: String = self.unsettled().map(|node| format!("; {node}")).collect();
+        format!(
+            "{keys} keys differ, {hints} hints are left, {behind} nodes cannot vouch for all{layouts}"
+        )
     }
 }

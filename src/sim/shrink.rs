@@ -1,6 +1,7 @@
 //! Shrinks a failing run: finds a smaller setup that violates the same property.
 
 use super::setup::{self, Event, Faults, Load, Machines, Network, Property, Setup};
+use super::simulation::Simulation;
 use super::world::Prepared;
 use anyhow::Result;
 use dynamo_shell::latency::Spec;
@@ -23,58 +24,73 @@ pub fn shrink(
     property: Property,
     goes_on: &dyn Fn() -> bool,
 ) -> Result<Option<Case>> {
-    let events = Prepared::new(setup)?.plan(seed);
-    let told = Setup { faults: Faults { events, ..Faults::default() }, ..setup.clone() };
-    let Some(mut best) = failing(&told, [seed], property)? else { return Ok(None) };
-    let improves = |best: &mut Case, change: &dyn Fn(&Setup) -> Option<Setup>| {
-        let Some(smaller) = change(&best.0).filter(|smaller| *smaller != best.0) else {
-            return Ok(false);
-        };
-        if smaller.check().is_err() || !goes_on() {
-            return Ok(false);
-        }
-        let found = failing(&smaller, best.1..best.1.saturating_add(SEEDS), property)?;
-        let is_better = found.is_some();
-        if let Some(found) = found {
-            *best = found;
-        }
-        Ok::<_, anyhow::Error>(is_better)
-    };
-    loop {
-        let mut has_shrunk = false;
-        for change in CHANGES {
-            while improves(&mut best, change)? {
-                has_shrunk = true;
+    let shrunk = Simulation::from(setup.clone()).shrink(seed, property, goes_on)?;
+    Ok(shrunk.map(|(smaller, seed)| (smaller.setup, seed)))
+}
+
+impl Simulation {
+    /// Like [`shrink`], for a cluster that may change. The table `[changes]` stays as it is.
+    pub fn shrink(
+        &self,
+        seed: u64,
+        property: Property,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<Option<(Simulation, u64)>> {
+        let with = |setup| Simulation { setup, changes: self.changes.clone() };
+        let events = Prepared::new(self)?.plan(seed);
+        let told = Setup { faults: Faults { events, ..Faults::default() }, ..self.setup.clone() };
+        let Some(mut best) = failing(&with(told), [seed], property)? else { return Ok(None) };
+        let improves = |best: &mut Case, change: &dyn Fn(&Setup) -> Option<Setup>| {
+            let Some(smaller) = change(&best.0).filter(|smaller| *smaller != best.0).map(with)
+            else {
+                return Ok(false);
+            };
+            if smaller.check().is_err() || !goes_on() {
+                return Ok(false);
             }
-        }
-        // Try to remove half of the faults at a time, then a quarter, and so on down to single
-        // faults.
-        let mut size = best.0.faults.events.len().div_ceil(2);
-        while size > 0 {
-            let mut from = 0;
-            while from < best.0.faults.events.len() {
-                match improves(&mut best, &|setup| Some(without(setup, from, size)))? {
-                    true => has_shrunk = true,
-                    false => from += size,
+            let found = failing(&smaller, best.1..best.1.saturating_add(SEEDS), property)?;
+            let is_better = found.is_some();
+            if let Some(found) = found {
+                *best = found;
+            }
+            Ok::<_, anyhow::Error>(is_better)
+        };
+        loop {
+            let mut has_shrunk = false;
+            for change in CHANGES {
+                while improves(&mut best, change)? {
+                    has_shrunk = true;
                 }
             }
-            size /= 2;
-        }
-        if !has_shrunk || !goes_on() {
-            return Ok(Some(best));
+            // Try to remove half of the faults at a time, then a quarter, and so on down to single
+            // faults.
+            let mut size = best.0.faults.events.len().div_ceil(2);
+            while size > 0 {
+                let mut from = 0;
+                while from < best.0.faults.events.len() {
+                    match improves(&mut best, &|setup| Some(without(setup, from, size)))? {
+                        true => has_shrunk = true,
+                        false => from += size,
+                    }
+                }
+                size /= 2;
+            }
+            if !has_shrunk || !goes_on() {
+                return Ok(Some((with(best.0), best.1)));
+            }
         }
     }
 }
 
-/// Tries the given seeds, and returns the first with which `setup` violates `property`.
+/// Tries the given seeds, and returns the first with which `simulation` violates `property`.
 fn failing(
-    setup: &Setup,
+    simulation: &Simulation,
     seeds: impl IntoIterator<Item = u64>,
     property: Property,
 ) -> Result<Option<Case>> {
-    let prepared = Prepared::new(setup)?;
+    let prepared = Prepared::new(simulation)?;
     let fails = |seed: &u64| prepared.run(*seed).violations.contains_key(&property);
-    Ok(seeds.into_iter().find(fails).map(|seed| (setup.clone(), seed)))
+    Ok(seeds.into_iter().find(fails).map(|seed| (simulation.setup.clone(), seed)))
 }
 
 fn without(setup: &Setup, from: usize, size: usize) -> Setup {

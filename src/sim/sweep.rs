@@ -3,6 +3,7 @@
 use super::outcome::Outcome;
 use super::refinement::{Refine, Refinement};
 use super::setup::Setup;
+use super::simulation::Simulation;
 use super::world::Prepared;
 use anyhow::{Result, ensure};
 use dynamo_proofs::refinement::Tally;
@@ -96,18 +97,31 @@ pub fn sweep_refining(
     threads: NonZeroUsize,
     goes_on: &(dyn Fn(u64) -> bool + Sync),
 ) -> Result<(Outcome, Refinement, bool)> {
-    let prepared = Prepared::new(setup)?;
-    let add = |whole: &mut (Outcome, Tally<_>), part: (Outcome, Tally<_>)| {
-        whole.0.merge(&part.0);
-        whole.1.merge(part.1);
-    };
-    let work = |part: &mut _, seed| {
-        add(part, prepared.run_refining(seed, checked.steps_of(seed - seeds.seed)));
-        1
-    };
-    let ((outcome, steps), is_complete) =
-        spread(seeds.here(), threads, Default::default, work, add, goes_on);
-    Ok((outcome, Refinement { checked, steps }, is_complete))
+    Simulation::from(setup.clone()).sweep(seeds, checked, threads, goes_on)
+}
+
+impl Simulation {
+    /// Like [`sweep_refining`], for a cluster that may change.
+    pub fn sweep(
+        &self,
+        seeds: Seeds,
+        checked: Refine,
+        threads: NonZeroUsize,
+        goes_on: &(dyn Fn(u64) -> bool + Sync),
+    ) -> Result<(Outcome, Refinement, bool)> {
+        let prepared = Prepared::new(self)?;
+        let add = |whole: &mut (Outcome, Tally<_>), part: (Outcome, Tally<_>)| {
+            whole.0.merge(&part.0);
+            whole.1.merge(part.1);
+        };
+        let work = |part: &mut _, seed| {
+            add(part, prepared.run_refining(seed, checked.steps_of(seed - seeds.seed)));
+            1
+        };
+        let ((outcome, steps), is_complete) =
+            spread(seeds.here(), threads, Default::default, work, add, goes_on);
+        Ok((outcome, Refinement { checked, steps }, is_complete))
+    }
 }
 
 /// Spreads jobs over threads. Each thread builds its own partial result, and `add` merges these

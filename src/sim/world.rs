@@ -7,17 +7,22 @@ use super::host::Host;
 use super::judge::Judge;
 use super::load::Load;
 use super::network::Network;
+use super::operator::Operator;
 use super::outcome::Outcome;
 use super::places::{Line, Place};
 use super::queue::{Queue, Time};
 use super::refinement::{Deviation, Refiner};
 use super::setup::{Event, Property, Setup};
+use super::simulation::{Changes, Simulation};
 use anyhow::Result;
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::level::Level;
+use dynamo_protocol::membership::Membership;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::policy::Policy;
+use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::latency::{Draws, stream};
@@ -45,12 +50,20 @@ pub(super) struct Prepared {
     processing: Draws,
     commits: Draws,
     lengths: faults::Lengths,
+    changes: Changes,
+    levels: Vec<Level>,
 }
 
 pub(super) struct World {
     pub(super) seed: u64,
     pub(super) setup: Arc<Setup>,
     pub(super) config: Arc<Config>,
+    /// The latest membership that any node has committed, and the ring of its current layout.
+    pub(super) latest: Arc<Membership>,
+    pub(super) ring: Arc<Ring>,
+    pub(super) operator: Operator,
+    /// The consistency levels that requests may ask for.
+    pub(super) levels: Vec<Level>,
     pub(super) now: Time,
     pub(super) queue: Queue<Happening>,
     pub(super) hosts: Vec<Host>,
@@ -126,6 +139,7 @@ pub(super) struct Randoms {
     pub(super) load: Xoshiro256PlusPlus,
     pub(super) network: Xoshiro256PlusPlus,
     pub(super) nodes: Xoshiro256PlusPlus,
+    pub(super) changes: Xoshiro256PlusPlus,
 }
 
 /// An event in the simulator's queue.
@@ -150,6 +164,7 @@ pub(super) enum Happening {
     GiveUp { id: RequestId },
     FaultBegins { event: usize },
     FaultEnds { event: usize },
+    Operate,
 }
 
 impl Happening {
@@ -181,10 +196,13 @@ impl Happening {
 }
 
 impl Prepared {
-    pub(super) fn new(setup: &Setup) -> Result<Prepared> {
+    pub(super) fn new(simulation: &Simulation) -> Result<Prepared> {
+        let setup = &simulation.setup;
         Ok(Prepared {
             setup: Arc::new(setup.clone()),
-            config: Arc::new(setup.config()?),
+            config: Arc::new(simulation.config()?),
+            changes: simulation.changes.clone().unwrap_or_default(),
+            levels: simulation.levels()?,
             network: Network::new(setup)?,
             load: Load::new(setup)?,
             client_link: Draws::new(setup.network.client.delay(&setup.folder)?),
@@ -222,14 +240,19 @@ impl World {
     fn refining(prepared: &Prepared, seed: u64, steps: u64) -> World {
         let Prepared { setup, config, network, load, client_link, processing, commits, .. } =
             prepared;
-        let [for_load, for_network, for_nodes] = [0, 1, 2].map(|purpose| stream(seed, purpose));
-        let random = Randoms { load: for_load, network: for_network, nodes: for_nodes };
+        let [for_load, for_network, nodes, changes] =
+            [0, 1, 2, 4].map(|purpose| stream(seed, purpose));
+        let random = Randoms { load: for_load, network: for_network, nodes, changes };
         let asks = &setup.load;
         let is_register = config.versioning() == Versioning::LastWriterWins;
         let mut world = World {
             seed,
             setup: setup.clone(),
             config: config.clone(),
+            latest: Arc::clone(config.founding().expect("a setup has members")),
+            ring: Arc::clone(config.ring()),
+            operator: Operator::new(prepared.changes.clone()),
+            levels: prepared.levels.clone(),
             now: Time::default(),
             queue: Queue::default(),
             hosts: Vec::new(),
@@ -273,8 +296,9 @@ impl World {
     fn found(&mut self) {
         let setup = Arc::clone(&self.setup);
         (0..setup.nodes).for_each(|node| self.bootstrap(node));
+        self.grow();
         for (index, event) in self.plan.iter().enumerate() {
-            let (begin, length) = (Time::from_ms(event.at_ms), event.for_ms);
+            let (begin, length) = (self.now.after_ms(event.at_ms), event.for_ms);
             self.queue.push(begin, Happening::FaultBegins { event: index });
             self.queue.push(begin.after_ms(length), Happening::FaultEnds { event: index });
         }
@@ -289,11 +313,12 @@ impl World {
 
     /// Runs until the clients have stopped, ends all faults, and waits for convergence.
     fn run(mut self) -> (Outcome, Tally<Deviation>) {
-        let end = Time(self.setup.load.duration_ms * 1_000_000);
+        let begin = self.now;
+        let end = Time(begin.0 + self.setup.load.duration_ms * 1_000_000);
         while !self.has_ended && self.step(end) {}
         self.now = if self.has_ended { self.now } else { end };
         self.has_ended = true;
-        self.outcome.load_ns = self.now.0;
+        self.outcome.load_ns = self.now.0 - begin.0;
         self.mend();
         let latest = self.now.after_ms(self.setup.settle_ms as f64);
         let mended = self.now;
@@ -316,8 +341,15 @@ impl World {
             let calm = self.now.after_ms(MAX_AGE.as_millis() as f64);
             while self.step(calm) {}
         }
+        if self.latest.version() > 0 {
+            // A request that was dropped during the last change can still time out, and then makes
+            // its receiver a suspect.
+            let calm = self.now.after_ms(2.0 * self.setup.timers.request_timeout_ms as f64);
+            while self.step(calm) {}
+        }
         while !self.are_in_touch() && self.step(latest) {}
         self.ask_everybody();
+        self.erase_outsiders();
         self.finish()
     }
 
@@ -364,6 +396,7 @@ impl World {
             Happening::GiveUp { id } => self.give_up(id),
             Happening::FaultBegins { event } => self.begin_fault(event),
             Happening::FaultEnds { event } => self.end_fault(event),
+            Happening::Operate => self.operate(),
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::settings::SettingFlags;
 use crate::table;
 use anyhow::{Context, Result};
 use dynamo_lab::torture::plan::{Kind, Options};
-use dynamo_lab::torture::{DiskReport, JOURNALS, Report, run as torture, torture_disks};
+use dynamo_lab::torture::{DiskReport, JOURNALS, Report, run_with_changes, torture_disks};
 use dynamo_models::incident::Incident;
 use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::Recorder;
@@ -49,6 +49,7 @@ bad usage or input.
 
 Examples:
   dynamo torture --minutes 10
+  dynamo torture --changes
   dynamo torture --disks 500")]
 pub(crate) struct TortureArgs {
     /// How long the load and the faults last, in seconds
@@ -84,6 +85,10 @@ pub(crate) struct TortureArgs {
     /// Do not kill, pause, cut off or add nodes. Messages are still lost, duplicated and delayed
     #[arg(long)]
     no_kills: bool,
+    /// Keep changing the cluster: joins, leaves, replacements, and changes of N and W. Some clients
+    /// ask for consistency levels
+    #[arg(long, conflicts_with = "disks")]
+    changes: bool,
     #[command(flatten)]
     settings: SettingFlags,
     /// Test disk faults instead: run COUNT trials with a damaged disk, and half as many with a
@@ -116,7 +121,7 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
         let report = torture_disks(folder, options.seed, count, false, &INTERRUPTED)?;
         return print_disks(&report, args.json);
     }
-    let report = match torture(&options, &INTERRUPTED, &|line| tell(line)) {
+    let report = match run_with_changes(&options, args.changes, &INTERRUPTED, &|line| tell(line)) {
         Err(error) if is_interrupted() => {
             tell(format_args!("{error:#}"));
             return Ok(INCONCLUSIVE.into());

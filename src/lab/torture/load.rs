@@ -5,6 +5,7 @@ use super::judge::{Outcome, Write};
 use super::plan::{Options, Step, Task};
 use dynamo_node::client::{Client, PutError, Read, Recorder};
 use dynamo_protocol::ids::{Key, RequestId, Value};
+use dynamo_protocol::level::Count;
 use dynamo_protocol::versions::Context;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -45,6 +46,14 @@ impl Worker {
         let client = Client::connect(&nodes)?.with_timeout(TIMEOUT);
         let client = recorded(options.recorder.as_ref(), &name.to_string(), client);
         Ok(Worker { name, client, known: BTreeMap::new(), done: ClientLog::default() })
+    }
+
+    /// Makes two of four clients ask for a consistency level.
+    pub(super) fn choose_level(&mut self) {
+        if let Some(count) = [Count::Quorum, Count::All].get(self.name as usize % 4) {
+            self.client.set_read_level(*count);
+            self.client.set_write_level(*count);
+        }
     }
 
     pub(super) fn step(&mut self, step: Step) {

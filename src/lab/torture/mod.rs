@@ -5,10 +5,12 @@
 //! |---|---|
 //! | [`plan`] | draws load and kills from a seed |
 //! | `nodes`, `load` | processes and clients |
+//! | `changes` | joins, leaves, replacements, and changes of N, R and W |
 //! | `quiet` | waits until the cluster has converged |
 //! | [`judge`] | checks the final reads against the history |
 //! | [`torture_disks`] | damaged disks and power cuts, with all nodes in one process |
 
+mod changes;
 mod cluster;
 pub(crate) mod damage;
 mod disks;
@@ -24,6 +26,7 @@ pub use quiet::Unrest;
 
 use crate::processes::{Processes, examine};
 use anyhow::{Context, Result, anyhow};
+use changes::Operator;
 use dynamo_node::client::{Client, Recorder};
 use dynamo_node::wire::status::Digests;
 use dynamo_protocol::config::Quorum;
@@ -51,7 +54,7 @@ pub struct Report {
     pub load_ms: u64,
     /// The number of operations, by their result.
     pub operations: BTreeMap<String, u64>,
-    /// The nodes that were killed or paused, and when.
+    /// The nodes that were killed or paused, and the changes of the layout, each with its time.
     pub outages: Vec<String>,
     /// The sum of each counter over all nodes. A killed process contributes the values that it
     /// reported just before the kill.
@@ -87,6 +90,7 @@ struct Run<'a> {
     tell: &'a dyn Fn(&str),
     nodes: Processes,
     faults_until: Instant,
+    operator: Option<Operator>,
     report: Report,
 }
 
@@ -94,10 +98,25 @@ struct Run<'a> {
 /// run early with a partial report. `tell` receives progress messages. Violations are returned in
 /// the report, not as an error. All node processes have exited when this function returns.
 pub fn run(options: &Options, stop: &AtomicBool, tell: &dyn Fn(&str)) -> Result<Report> {
-    let (nodes, faults_until) = nodes::start(options, stop)?;
+    run_with_changes(options, false, stop, tell)
+}
+
+/// Like [`run`]. With `changes`, the members and the quorums keep changing during the load, and
+/// some clients ask for consistency levels.
+pub fn run_with_changes(
+    options: &Options,
+    changes: bool,
+    stop: &AtomicBool,
+    tell: &dyn Fn(&str),
+) -> Result<Report> {
+    let (mut nodes, faults_until) = nodes::start(options, stop)?;
+    if changes {
+        (0..changes::SPARES).try_for_each(|_| nodes.add().map(drop))?;
+    }
+    let operator = changes.then(|| Operator::new(options));
     let report = Report { seed: options.seed, ..Report::default() };
     tell(&format!("{} nodes are up, seed {}", options.nodes, options.seed));
-    let mut run = Run { options, stop, tell, nodes, faults_until, report };
+    let mut run = Run { options, stop, tell, nodes, faults_until, operator, report };
     let started = Instant::now();
     let done = run.load_and_fail()?;
     run.report.load_ms = started.elapsed().as_millis() as u64;
@@ -107,8 +126,6 @@ pub fn run(options: &Options, stop: &AtomicBool, tell: &dyn Fn(&str)) -> Result<
     let writes: Vec<_> = done.into_iter().flat_map(|done| done.writes).collect();
     let is_acknowledged = |write: &&judge::Write| write.outcome == Outcome::Acknowledged;
     run.report.acknowledged = writes.iter().filter(is_acknowledged).count();
-    // The clients may finish early, so wait until the fault injection has ended too.
-    run.sleep_until(faults_until);
     tell("load and faults have ended");
     let (since, addresses) = (Instant::now(), run.nodes.addresses());
     if !run.is_stopped() {
@@ -134,10 +151,13 @@ impl Run<'_> {
         self.stop.load(Ordering::SeqCst)
     }
 
-    /// Sleeps until the time `until`, or until the run is stopped.
-    fn sleep_until(&self, until: Instant) {
+    /// Sleeps until the time `until`, or until the run is stopped. The operator works meanwhile.
+    fn sleep_until(&mut self, until: Instant) {
         while Instant::now() < until && !self.is_stopped() {
-            sleep(LOOK_EVERY);
+            match self.operator.as_mut().and_then(|operator| operator.try_change(&self.nodes)) {
+                Some(change) => self.note(change),
+                None => sleep(LOOK_EVERY),
+            }
         }
     }
 
@@ -148,11 +168,15 @@ impl Run<'_> {
         // This flag stops the clients early. It is set if an error occurs while an outage is being
         // injected.
         let over = AtomicBool::new(false);
+        let changes = self.operator.is_some();
         thread::scope(|scope| {
             let spawn = |name| {
                 let (addresses, over) = (&addresses, &over);
                 scope.spawn(move || -> Result<ClientLog> {
                     let mut worker = Worker::new(name, addresses, options)?;
+                    if changes {
+                        worker.choose_level();
+                    }
                     for step in options.steps(name) {
                         let is_over = over.load(Ordering::SeqCst) || stop.load(Ordering::SeqCst);
                         if is_over || Instant::now() >= end {
@@ -164,8 +188,12 @@ impl Run<'_> {
                 })
             };
             let clients: Vec<_> = (0..options.clients).map(spawn).collect();
-            let mut outages = options.outages().into_iter();
+            let mut outages =
+                options.outages().into_iter().filter(|it| !(changes && it.kind == Kind::Join));
             let failed = outages.try_for_each(|outage| self.fail_one(outage, start));
+            if failed.is_ok() {
+                self.sleep_until(end);
+            }
             over.store(failed.is_err(), Ordering::SeqCst);
             let join = |client: thread::ScopedJoinHandle<'_, Result<ClientLog>>| {
                 client.join().map_err(|_| anyhow!("a client has panicked"))?
@@ -240,7 +268,7 @@ impl Run<'_> {
         }
     }
 
-    /// Reads every key from every node with a strict quorum.
+    /// Reads every key from every member with a strict quorum.
     fn read_all(&mut self) -> Vec<Seen> {
         let mut recorder = self.options.recorder.clone();
         if self.report.rest_after_ms.is_some() {
@@ -248,6 +276,9 @@ impl Run<'_> {
         }
         let mut all = Vec::new();
         for (node, address) in self.nodes.addresses().into_iter().enumerate() {
+            if self.operator.is_some() && changes::is_outside(address) {
+                continue;
+            }
             for key in 0..self.options.keys {
                 let client = Client::connect(&[address]).map(|client| {
                     let client = client.with_quorum(Quorum::Strict);

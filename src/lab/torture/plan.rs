@@ -126,7 +126,7 @@ impl Options {
         })
     }
 
-    fn dice(&self, stream: u64) -> StdRng {
+    pub(super) fn dice(&self, stream: u64) -> StdRng {
         // Each `stream` number gets its own random sequence. Multiply it by a large odd constant,
         // or else seed 1 with stream 2 would give the same sequence as seed 2 with stream 1.
         StdRng::seed_from_u64(self.seed.wrapping_add(stream.wrapping_mul(0xd1b5_4a32_d192_ed03)))

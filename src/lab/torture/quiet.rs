@@ -32,6 +32,11 @@ pub struct Unrest {
     pub ranges: Vec<u32>,
 }
 
+/// A former member that has lost its disk has nothing to fetch.
+fn is_refilling(status: &Status) -> bool {
+    status.refilling && status.members.as_ref().is_none_or(|it| it.membership.has(it.me.id))
+}
+
 impl Unrest {
     fn of(all: &[Option<Status>]) -> Unrest {
         let place = |wanted: fn(&Option<Status>) -> bool| -> Vec<usize> {
@@ -40,7 +45,7 @@ impl Unrest {
         let there: Vec<Status> = all.iter().flatten().cloned().collect();
         Unrest {
             silent: place(Option::is_none),
-            refilling: place(|status| status.as_ref().is_some_and(|s| s.refilling)),
+            refilling: place(|status| status.as_ref().is_some_and(is_refilling)),
             changing: place(|status| {
                 let members = status.as_ref().and_then(|status| status.members.as_ref());
                 members.is_some_and(|it| it.is_settling || it.membership.change().is_some())

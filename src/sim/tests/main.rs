@@ -1,5 +1,6 @@
 //! Tests of the simulator, and of the staleness estimates (PBS).
 
+mod changes;
 mod links;
 mod pbs;
 mod refinement;

@@ -12,7 +12,7 @@ use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::{context_name, value_name};
 use dynamo_protocol::door::{Effect, Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
-use dynamo_protocol::message::{Answer, Operation as Asked, Request};
+use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
 use indicatif::HumanCount;
 use serde_json::{Value, json};
@@ -168,6 +168,9 @@ impl Clients {
             Input::Import { .. } => {
                 return Err(format!("{name} imported values, which no client has written"));
             }
+            // A non-member exchanges few messages, so the merge can place its steps too early. Its
+            // refusal would then make the client's earlier requests look outdated.
+            Input::Client { .. } if step.effects.0.iter().any(is_refusal_of_non_member) => {}
             Input::Client { request, .. } | Input::Overload(request) => self.call(request)?,
             Input::Peer { from, .. } if !self.nodes.contains_key(from) => {
                 return Err(format!("the journal of {from} is missing"));
@@ -240,4 +243,8 @@ impl Clients {
     fn tell(&mut self, client: ClientId, what: EventKind) -> Result<(), String> {
         self.judge.take(&Event { line: self.steps, client: client.to_string().into(), what })
     }
+}
+
+fn is_refusal_of_non_member(effect: &Effect) -> bool {
+    matches!(effect, Effect::Reply { answer: Answer::Refused(Refusal::NotAMember), .. })
 }

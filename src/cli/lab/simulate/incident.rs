@@ -3,15 +3,20 @@
 use super::{smaller, violated};
 use crate::lab::incident::{incident, minimise as shortest};
 use dynamo_models::scenario::{Fault, Op};
-use dynamo_sim::{FaultKind, Setup};
+use dynamo_sim::{FaultKind, Simulation};
 use std::path::Path;
 use std::process::ExitCode;
 
 /// Searches the model for the shortest run that violates the same property as the simulation of
 /// `seed`, and writes it to `file`. If the search finds none, writes a smaller simulation setup to
 /// a `.toml` file with the same name.
-pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
-    let (outcome, property) = violated(setup, seed)?;
+pub(super) fn minimise(
+    simulation: &Simulation,
+    seed: u64,
+    file: &Path,
+) -> anyhow::Result<ExitCode> {
+    let (outcome, property) = violated(simulation, seed)?;
+    let setup = &simulation.setup;
     let mix = &setup.load.mix;
     let operations = [
         (Op::Put, mix.put + mix.update > 0.0),
@@ -34,7 +39,7 @@ pub(super) fn minimise(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<
     ];
     let cluster = (setup.nodes, setup.cluster.settings);
     if !shortest(&incident(cluster, property, &operations, &faults), file)? {
-        return smaller(setup, seed, &file.with_extension("toml"));
+        return smaller(simulation, seed, &file.with_extension("toml"));
     }
     Ok(ExitCode::FAILURE)
 }

@@ -4,9 +4,9 @@ mod incident;
 mod text;
 
 use super::{cores, heed_interruptions, is_interrupted, judged, say};
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use dynamo_sim::{Outcome, Property, Refine, Seeds, Setup, Shard, Sum, shrink, sweep_refining};
+use dynamo_sim::{Changes, Outcome, Property, Refine, Seeds, Setup, Shard, Simulation, Sum};
 use indicatif::ProgressBar;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -24,6 +24,7 @@ usage or input.
 
 Examples:
   dynamo simulate --runs 1000
+  dynamo simulate models/simulations/changes.toml --runs 100
   dynamo simulate risky.toml --seed 17 --refine all
   dynamo simulate risky.toml --minimise lost.json       # then: dynamo replay lost.json")]
 pub(crate) struct SimulateArgs {
@@ -66,27 +67,54 @@ pub(crate) struct SimulateArgs {
 /// cannot be written.
 pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
-    let setup = args.file.as_deref().map_or_else(|| Ok(Setup::usual()), Setup::read)?;
+    let simulation =
+        args.file.as_deref().map_or_else(|| Ok(Setup::usual().into()), Simulation::read)?;
     if let Some(file) = &args.shrink {
-        return smaller(&setup, args.seed, file);
+        return smaller(&simulation, args.seed, file);
     }
     if let Some(file) = &args.minimise {
-        return incident::minimise(&setup, args.seed, file);
+        return incident::minimise(&simulation, args.seed, file);
     }
     let seeds = Seeds { seed: args.seed, runs: args.runs, shard: args.shard };
     seeds.check()?;
     let progress = ProgressBar::new(seeds.here().count() as u64);
     let threads = args.threads.unwrap_or_else(cores);
-    let swept = sweep_refining(&setup, seeds, args.refine, threads, &|done| {
+    let swept = simulation.sweep(seeds, args.refine, threads, &|done| {
         progress.set_position(done);
         !is_interrupted()
     });
     progress.finish_and_clear();
     let (outcome, refinement, is_complete) = swept?;
     let refinement = (args.refine != Refine::Off).then_some(refinement);
-    let sum = Sum { refinement, ..Sum::new(setup, seeds, outcome, is_complete) };
-    tell(&sum, args.file.as_deref(), args.json)?;
-    Ok(code(&sum, sum.is_complete))
+    let sum = Sum { refinement, ..Sum::new(simulation.setup, seeds, outcome, is_complete) };
+    let results = Results { sum, changes: simulation.changes };
+    tell(&results, args.file.as_deref(), args.json)?;
+    Ok(code(&results.sum, is_complete))
+}
+
+/// The output of `--json`.
+#[derive(serde::Serialize)]
+struct Results {
+    #[serde(flatten)]
+    sum: Sum,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    changes: Option<Changes>,
+}
+
+impl Results {
+    fn parse(text: &str) -> serde_json::Result<Results> {
+        let mut object: serde_json::Map<_, _> = serde_json::from_str(text)?;
+        let changes = object.remove("changes").map(serde_json::from_value).transpose()?;
+        Ok(Results { sum: serde_json::from_value(object.into())?, changes })
+    }
+
+    fn merge(&mut self, other: &Results) -> anyhow::Result<()> {
+        ensure!(
+            self.changes == other.changes,
+            "it has other [changes]; merge only files of one sweep"
+        );
+        self.sum.merge(&other.sum)
+    }
 }
 
 /// Runs `dynamo merge` on the shards of a simulation. The caller passes the files' contents in
@@ -95,46 +123,46 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
 /// # Errors
 /// Fails with a one-sentence message if a file is invalid, or cannot be merged with the others.
 pub(super) fn merge(files: &[PathBuf], texts: &[String], json: bool) -> anyhow::Result<ExitCode> {
-    let mut whole: Option<Sum> = None;
+    let mut whole: Option<Results> = None;
     for (file, text) in files.iter().zip(texts) {
         let name = || file.display().to_string();
-        let sum: Sum = serde_json::from_str(text)
+        let part = Results::parse(text)
             .with_context(|| format!("{} is not the output of `dynamo simulate --json`", name()))?;
-        sum.check().with_context(name)?;
+        part.sum.check().with_context(name)?;
         match &mut whole {
-            Some(whole) => whole.merge(&sum).with_context(name)?,
-            None => whole = Some(sum),
+            Some(whole) => whole.merge(&part).with_context(name)?,
+            None => whole = Some(part),
         }
     }
     let Some(whole) = whole else { bail!("there is no file") };
     tell(&whole, None, json)?;
-    Ok(code(&whole, whole.is_whole()))
+    Ok(code(&whole.sum, whole.sum.is_whole()))
 }
 
 fn code(sum: &Sum, is_whole: bool) -> ExitCode {
     judged(sum.wrongs().next().is_some() || sum.deviation().is_some(), is_whole)
 }
 
-fn tell(sum: &Sum, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
+fn tell(results: &Results, file: Option<&Path>, json: bool) -> anyhow::Result<()> {
     match json {
-        true => say(format_args!("{}\n", serde_json::to_string(sum)?)),
-        false => say(format_args!("{}\n", text::of(sum, file))),
+        true => say(format_args!("{}\n", serde_json::to_string(results)?)),
+        false => say(format_args!("{}\n", text::of(&results.sum, file))),
     }
 }
 
 /// Simulates `seed`. Returns the outcome, and the first guaranteed property that the run violates.
-fn violated(setup: &Setup, seed: u64) -> anyhow::Result<(Outcome, Property)> {
-    let outcome = dynamo_sim::run(setup, seed)?;
+fn violated(simulation: &Simulation, seed: u64) -> anyhow::Result<(Outcome, Property)> {
+    let (setup, outcome) = (&simulation.setup, simulation.run(seed)?);
     let broken = outcome.violations.keys().copied().find(|property| setup.must_hold(*property));
     let property = broken.with_context(|| format!("nothing is wrong in the run of seed {seed}"))?;
     Ok((outcome, property))
 }
 
 /// Writes a smaller setup that violates the same property as the run of `seed`.
-fn smaller(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
-    let (_, property) = violated(setup, seed)?;
+fn smaller(simulation: &Simulation, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
+    let (_, property) = violated(simulation, seed)?;
     let progress = ProgressBar::new_spinner();
-    let shrunk = shrink(setup, seed, property, &|| {
+    let shrunk = simulation.shrink(seed, property, &|| {
         progress.tick();
         !is_interrupted()
     })?;
@@ -144,12 +172,12 @@ fn smaller(setup: &Setup, seed: u64, file: &Path) -> anyhow::Result<ExitCode> {
     let head = format!("# Violates {property}: dynamo simulate {path} --seed {seed}\n");
     std::fs::write(file, head + &smaller.to_toml()?)
         .with_context(|| format!("cannot write {path}"))?;
-    let requests = dynamo_sim::run(&smaller, seed)?.requests;
+    let requests = smaller.run(seed)?.requests;
     let of = |count: u64, what: &str| match count {
         1 => format!("1 {what}"),
         _ => format!("{count} {what}s"),
     };
-    let (requests, faults) = (of(requests, "request"), smaller.faults.events.len() as u64);
+    let (requests, faults) = (of(requests, "request"), smaller.setup.faults.events.len() as u64);
     say(format_args!(
         "{property} is violated by {requests} and {}; see it again:\n  \
          dynamo simulate {path} --seed {seed}\n",

@@ -1,0 +1,81 @@
+//! The operator of a torture run, who keeps changing the members and the quorums.
+
+use super::plan::Options;
+use crate::processes::{Processes, examine};
+use anyhow::Result;
+use dynamo_node::wire::status::{Digests, Members};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ring::{Layout, Replication};
+use rand::RngExt;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+/// The number of nodes that run from the start without being members.
+pub(super) const SPARES: usize = 2;
+
+/// The shortest time between two changes.
+const PAUSE: Duration = Duration::from_secs(2);
+
+const TIMEOUT: Duration = Duration::from_millis(200);
+
+pub(super) struct Operator {
+    dice: StdRng,
+    /// N, R and W of the run, and the same with one more replica and one more acknowledgement.
+    replications: [Replication; 2],
+    began: Instant,
+    next: Instant,
+}
+
+impl Operator {
+    pub(super) fn new(options: &Options) -> Operator {
+        let usual @ Replication { n, r, w } = Replication::of(&options.cluster);
+        let replications = [usual, Replication { n: n + 1, r, w: w + 1 }];
+        let now = Instant::now();
+        Operator { dice: options.dice(u64::MAX - 1), replications, began: now, next: now }
+    }
+
+    /// Tries a random change at a random node, if one is due. Describes it if it was committed.
+    pub(super) fn try_change(&mut self, nodes: &Processes) -> Option<String> {
+        if Instant::now() < self.next {
+            return None;
+        }
+        self.next = Instant::now() + TIMEOUT;
+        let addresses = nodes.addresses();
+        let contact = self.dice.random_range(0..addresses.len());
+        let known = members_at(addresses[contact]).ok()??.membership;
+        if known.change().is_some() {
+            return None;
+        }
+        let step = self.draw(known.current(), &addresses)?;
+        nodes.change_members(contact, &Vec::from_iter(step.split(' '))).ok()?;
+        self.next = Instant::now() + PAUSE;
+        Some(format!("admin {step} after {:.1?}", self.began.elapsed()))
+    }
+
+    /// Draws the arguments of `dynamo admin`. That command refuses an impossible change.
+    fn draw(&mut self, layout: &Layout, addresses: &[SocketAddr]) -> Option<String> {
+        let spares = (0..addresses.len()).filter(|node| !layout.has(NodeId(*node as u64)));
+        let spares = Vec::from_iter(spares.map(|node| format!("n{node} {}", addresses[node])));
+        let new = spares.choose(&mut self.dice);
+        let old = &layout.members().choose(&mut self.dice)?.name;
+        let Replication { n, r, w } = self.replications.iter().find(|it| it.n != layout.n())?;
+        Some(match self.dice.random_range(0..4) {
+            0 => format!("join {}", new?),
+            1 => format!("leave {old}"),
+            2 => format!("replace {old} {}", new?),
+            _ => format!("replication --n {n} --r {r} --w {w}"),
+        })
+    }
+}
+
+fn members_at(address: SocketAddr) -> Result<Option<Box<Members>>> {
+    Ok(examine(address, Digests::Layout, TIMEOUT)?.and_then(|status| status.members))
+}
+
+/// Whether the node at `address` says that it is not a member.
+pub(super) fn is_outside(address: SocketAddr) -> bool {
+    let members = (0..25).find_map(|_| members_at(address).ok().flatten());
+    members.is_some_and(|it| !it.membership.has(it.me.id))
+}

@@ -1,0 +1,123 @@
+//! A whole setup file: the [`Setup`], and the table `[changes]`. `models/simulations/changes.toml`
+//! is an example.
+
+use super::check::within;
+use super::outcome::Outcome;
+use super::setup::{MAX_MS, Setup};
+use super::world::Prepared;
+use anyhow::{Context as _, Result, anyhow};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::level::{Count, Level};
+use dynamo_protocol::policy::Policy;
+use dynamo_protocol::ring::Replication;
+use dynamo_shell::{file, latency};
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+
+/// What to simulate.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Simulation {
+    /// The cluster, its clients and its faults.
+    #[serde(flatten)]
+    pub setup: Setup,
+    /// How the cluster changes; `None` if it stays as it was founded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Changes>,
+}
+
+/// Changes of the members and of the quorums.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Changes {
+    /// How many of the nodes are not members when the clients begin. These are the last nodes.
+    pub spares: u32,
+    /// How many nodes found the cluster, with N, R and W no higher than their number. The cluster
+    /// grows to its members and quorums before clients and faults begin. By default, all members.
+    pub founders: Option<u32>,
+    /// The mean time between two changes. Each is a join, a leave, a replacement or one of
+    /// `replications`. `None` means no change.
+    pub every_ms: Option<u64>,
+    /// The values that N, R and W may change to.
+    pub replications: Vec<Replication>,
+    /// When a change has lasted this long, the operator declares suspected members down. `None`
+    /// means never.
+    pub down_after_ms: Option<u64>,
+    /// Consistency levels, such as `"all"`. Half of the requests ask for one of them.
+    pub levels: Vec<String>,
+}
+
+impl From<Setup> for Simulation {
+    fn from(setup: Setup) -> Simulation {
+        Simulation { setup, changes: None }
+    }
+}
+
+impl Simulation {
+    /// Reads and checks a setup file.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn read(path: &Path) -> Result<Simulation> {
+        let text = latency::read(path)?;
+        let fits = |setup: &Setup| setup.cluster.check(&setup.members());
+        let (mut setup, changes) = file::parse_with_extra(path, &text, Some("changes"), fits)?;
+        setup.folder = path.parent().unwrap_or(Path::new("")).into();
+        let simulation = Simulation { setup, changes };
+        simulation.check().with_context(|| path.display().to_string())?;
+        Ok(simulation)
+    }
+
+    /// Formats this simulation as a setup file.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn to_toml(&self) -> Result<String> {
+        Ok(toml::to_string(self)?)
+    }
+
+    /// Simulates one run. The same simulation and seed give the same outcome.
+    pub fn run(&self, seed: u64) -> Result<Outcome> {
+        Ok(Prepared::new(self)?.run(seed))
+    }
+
+    /// Simulates one run with a variant of the protocol, such as a known bug from the museum.
+    #[doc(hidden)]
+    pub fn run_with_policy(&self, seed: u64, policy: Policy) -> Result<Outcome> {
+        Ok(Prepared::new(self)?.with_policy(policy).run(seed))
+    }
+
+    pub(super) fn check(&self) -> Result<()> {
+        self.setup.check()?;
+        self.config().and(self.levels()).map(drop)
+    }
+
+    /// Returns the configuration with which the cluster is founded.
+    pub(super) fn config(&self) -> Result<Config> {
+        let (setup, config) = (&self.setup, self.setup.config()?);
+        let Some(changes) = &self.changes else { return Ok(config) };
+        changes.check(setup)?;
+        let founders = changes.founders.unwrap_or(setup.nodes - changes.spares);
+        let most = u8::try_from(founders).unwrap_or(u8::MAX);
+        let [n, r, w] = [setup.cluster.n, setup.cluster.r, setup.cluster.w].map(|it| it.min(most));
+        let settings = Replication { n, r, w }.over(&setup.cluster);
+        let layout = settings.layout(setup.members()[..founders as usize].to_vec())?;
+        Ok(Config::founded_as(setup.cluster.name.as_deref(), settings, layout)?)
+    }
+
+    pub(super) fn levels(&self) -> Result<Vec<Level>> {
+        let names = self.changes.iter().flat_map(|changes| &changes.levels);
+        let levels = names.map(|name| name.parse::<Count>().map(Level::from));
+        levels.collect::<Result<_, _>>().map_err(|error| anyhow!("changes.levels: {error}"))
+    }
+}
+
+impl Changes {
+    fn check(&self, setup: &Setup) -> Result<()> {
+        within("changes.spares", self.spares, 0, setup.nodes - u32::from(setup.cluster.n))?;
+        within("changes.founders", self.founders.unwrap_or(1), 1, setup.nodes - self.spares)?;
+        within("changes.every-ms", self.every_ms.unwrap_or(1), 1, MAX_MS)?;
+        within("changes.down-after-ms", self.down_after_ms.unwrap_or(0), 0, MAX_MS)?;
+        self.replications.iter().try_for_each(|replication| {
+            within("n in changes.replications", replication.n.into(), 1, setup.nodes)?;
+            replication.check().context("changes.replications")
+        })
+    }
+}

@@ -1,0 +1,74 @@
+//! Tests simulated clusters whose members and quorums change.
+
+use crate::sample;
+use dynamo_protocol::policy::Policy;
+use dynamo_sim::{Event, Faults, Outcome, Property, Simulation};
+use std::path::Path;
+
+fn changing() -> Simulation {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
+    Simulation::read(&folder.join("changes.toml")).unwrap()
+}
+
+#[track_caller]
+fn safe_runs(simulation: &Simulation, seeds: std::ops::Range<u64>) -> Outcome {
+    let mut all = Outcome::default();
+    seeds.for_each(|seed| all.merge(&simulation.run(seed).unwrap()));
+    assert!(
+        !all.violations.keys().any(|it| simulation.setup.must_hold(*it)),
+        "{:?}",
+        all.violations
+    );
+    all
+}
+
+fn loses(simulation: &Simulation, seed: u64, choices: &[(&str, &str)]) -> bool {
+    let mut policy = Policy::default();
+    assert!(choices.iter().all(|(rule, choice)| policy.choose(rule, choice)));
+    let outcome = simulation.run_with_policy(seed, policy);
+    outcome.unwrap().violations.contains_key(&Property::NoLostWrite)
+}
+
+const DROPS: (&str, &str) = ("unfetched-copy", "dropped");
+const SERVES: (&str, &str) = ("unconfirmed-layout", "serves");
+
+#[test]
+fn changes_and_faults_lose_nothing_and_every_change_ends() {
+    let all = safe_runs(&changing(), 0..sample(20, 2_000));
+    for name in ["joins", "leaves", "replacements", "replications", "declared-down"] {
+        assert!(all.counts[name] > 0, "{name}");
+    }
+}
+
+#[test]
+fn without_the_rules_for_old_layouts_the_same_mix_loses_writes() {
+    let mut simulation = changing();
+    if !dynamo_sample::is_thorough() {
+        // Let the founder lose the disk. By chance, that takes hundreds of seeds.
+        let faults = &mut simulation.setup.faults;
+        faults.crashes.as_mut().unwrap().disk_losses = 0;
+        faults.events.push(Event { erase: Some(0), ..Event::at(2_000.0, 100.0) });
+        simulation.setup.load.duration_ms = 5_000;
+    }
+    let seed = (0..5_000).find(|seed| loses(&simulation, *seed, &[DROPS, SERVES])).unwrap();
+    println!("seed {seed}");
+    safe_runs(&simulation, seed..seed + 1);
+}
+
+#[test]
+fn a_wiped_founder_that_is_cut_off_hands_its_puts_to_the_owners() {
+    let mut simulation = changing();
+    let wipe = Event { erase: Some(0), ..Event::at(1_000.0, 100.0) };
+    let split = Event { split: Some(vec![0]), ..Event::at(1_000.0, 29_000.0) };
+    simulation.setup.faults = Faults { events: vec![wipe, split], ..Faults::default() };
+    assert!((0..5).any(|seed| loses(&simulation, seed, &[DROPS])));
+    safe_runs(&simulation, 0..5);
+}
+
+#[test]
+fn a_change_that_cannot_end_is_reported() {
+    let mut simulation = changing();
+    simulation.setup.network.loss = 1.0;
+    let what = &simulation.run(0).unwrap().violations[&Property::Converges].what;
+    assert!(what.contains("does not grow") && what.contains("n0 is in layout 0"), "{what}");
+}
