@@ -3,8 +3,8 @@
 use super::{CheckError, key};
 use crate::clock::Instant;
 use crate::explore::{
-    Checkpoint, Exploration, Limits, Progress, Space, Spill, Stopped, explore, explore_frontier,
-    explore_kept, explore_spilled,
+    Checkpoint, Exploration, Limits, Progress, Space, Spill, Stopped, Threads, explore,
+    explore_frontier, explore_kept, explore_spilled,
 };
 use crate::scenario::Property;
 use crate::world::{Action, ClusterModel};
@@ -27,7 +27,8 @@ impl Storage<'_> {
         !matches!(self, Storage::Memory(_))
     }
 
-    /// Searches the whole model.
+    /// Searches the whole model. If a pruned answer turns out to matter, searches again without
+    /// pruning.
     pub(super) fn exhaust(
         self,
         model: &ClusterModel,
@@ -36,8 +37,8 @@ impl Storage<'_> {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Exploration<Action>, CheckError> {
-        let packed = model.packed();
-        Ok(packed.unpacked(match self {
+        let (began, packed) = (Instant::now(), model.packed());
+        let found = packed.unpacked(match self {
             Storage::Memory(_) => self.explore(&packed, asked, every_way, limits, report),
             Storage::Kept(folder) => explore_kept(
                 &packed,
@@ -53,7 +54,24 @@ impl Storage<'_> {
                 &Spill::new(folder, &key(model, asked)),
                 report,
             )?,
-        }))
+        });
+        let holds =
+            !found.hit_limit() && (every_way || asked.iter().any(|it| found.trace(*it).is_none()));
+        if !holds
+            || !model.prunes()
+            || packed.late_answers_are_idle((Threads::new(limits.threads), &|| true)).is_ok()
+        {
+            return Ok(found);
+        }
+        drop(packed);
+        let limits =
+            Limits { time: limits.time.map(|it| it.saturating_sub(began.elapsed())), ..limits };
+        let unpruned = model.clone().without_pruning();
+        let mut again =
+            Storage::Memory(None).exhaust(&unpruned, asked, every_way, limits, report)?;
+        let missed = found.refuted.into_iter().filter(|it| again.trace(it.0).is_none());
+        again.refuted.extend(Vec::from_iter(missed));
+        Ok(again)
     }
 
     /// Runs a search in memory, without checkpoints. If memory runs out, restarts the search on

@@ -3,9 +3,9 @@
 //! if it changes its node, answers a client or causes further work.
 //!
 //! The reduction makes two assumptions. First, if a message changes nothing now, or its receiver is
-//! down, then delivering it later adds no new behaviour. Second, a node that does not renew a timer
-//! sets it again when there is new work. Both assumptions are tested by searches without pruning:
-//! `--reductions off`, and every fourth generated scenario (`families/`).
+//! down, then delivering it later adds no new behaviour. `packed/late.rs` checks this for responses.
+//! Second, a node sets a timer when there is new work for it. Both assumptions are also tested by
+//! searches without pruning: `--reductions off`, and every fourth generated scenario (`families/`).
 
 use super::ClusterModel;
 use super::memo::{Event, Handled};
@@ -13,8 +13,8 @@ use super::network::{compares_trees, is_gossip};
 use super::state::{Envelope, Host, State};
 use crate::hashed::Hashed;
 use crate::scenario::Fault;
-use dynamo_protocol::door::{Effect, Timer};
-use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::door::{Effect, Start, Timer};
+use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl ClusterModel {
         self
     }
 
-    pub(super) fn prunes(&self) -> bool {
+    pub(crate) fn prunes(&self) -> bool {
         !self.is_unpruned && !self.may_begin_again()
     }
 
@@ -139,19 +139,27 @@ impl ClusterModel {
         })
     }
 
-    /// Whether firing `timer` has left the node unchanged. If the only change is that the timer is
-    /// no longer set, the node normally counts as unchanged too. That does not apply while the node
-    /// checks its disk for a rollback. During that check it ignores even timers that have work to
-    /// do.
+    /// Whether firing `timer` has left the node unchanged, except that the timer may have
+    /// [lapsed rightly](Self::may_lapse).
     fn is_same(&self, host: &Hashed<Host>, timer: Timer, after: &Handled) -> bool {
-        let serves = host.up().is_some_and(|node| !node.is_verifying());
         let has_lapsed = || {
             let others = host.timers.iter().filter(|other| **other != timer);
             after.sent.is_empty()
                 && others.eq(&after.host.timers)
                 && after.host.process == host.process
         };
-        after.host == *host || (!self.is_unpruned && serves && has_lapsed())
+        after.host == *host || (!self.is_unpruned && has_lapsed() && self.may_lapse(host, timer))
+    }
+
+    /// Whether the node has no more use for `timer`: if it restarted now, it would not set the
+    /// timer either. A node that checks its disk ignores even timers that have work to do.
+    pub(super) fn may_lapse(&self, host: &Hashed<Host>, timer: Timer) -> bool {
+        let Some(node) = host.up().filter(|node| !node.is_verifying()) else { return false };
+        let start = Event::Start(node.id(), Start::Restart { latest: ClientId(0) });
+        let step = |host, event| Some(self.handled(&host, &event)?.host.clone());
+        let restarted =
+            [Event::Flush, Event::Crash, start].into_iter().try_fold(host.clone(), step);
+        restarted.is_some_and(|restarted| !restarted.timers.contains(&timer))
     }
 
     /// Whether a background timer of `node` would do useful work if it fired now. That depends on

@@ -138,7 +138,7 @@ impl Host {
         self.after_in(&Variant::default(), config, event)
     }
 
-    fn after_in(
+    pub(super) fn after_in(
         &self,
         variant: &Variant,
         config: &Arc<Config>,
@@ -168,13 +168,20 @@ impl Host {
         if let Event::Expire(name) = event {
             expire(config, process, name);
         }
+        let effects = host.take(variant, event)?;
+        Some((host, effects))
+    }
+
+    /// Gives the inputs of `event` to the node. Returns `None` if the node is down.
+    pub(super) fn take(&mut self, variant: &Variant, event: &Event) -> Option<Effects> {
+        let Process::Up(process) = &mut self.process else { return None };
         if let Event::Timer(timer) = event {
-            host.timers.remove(timer);
+            self.timers.remove(timer);
         }
         let inputs = event.inputs().into_iter();
         let effects = Effects(inputs.flat_map(|input| variant.handle(process, input)).collect());
-        network::set_timers(&effects, &mut host.timers);
-        Some((host, effects))
+        network::set_timers(&effects, &mut self.timers);
+        Some(effects)
     }
 
     fn down(disk: Disk) -> Host {

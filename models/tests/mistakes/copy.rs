@@ -100,6 +100,16 @@ impl Copy {
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
+    /// Checks one scenario with the planted bug `mistake`. Returns whether a property holds.
+    pub(crate) fn says_holds(&self, mistake: usize, scenario: &Path) -> bool {
+        let mut runner = Command::new(self.0.join("target/release/examples/runner"));
+        let output = runner.arg(scenario).env("DYNAMO_MISTAKE", mistake.to_string()).output();
+        let said = String::from_utf8(output.expect("it was built").stdout).expect("text");
+        let (verdicts, _) = said.split_once("\nbounds: ").expect("the check ends");
+        println!("mistake {mistake}: {verdicts}");
+        verdicts.contains(": holds")
+    }
+
     /// Enables the planted bug `mistake`, and checks that nodes follow the proved model
     /// (`refines`). Searches up to `states` states of each scenario. Returns the first forbidden
     /// step, if any.

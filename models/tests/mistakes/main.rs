@@ -24,6 +24,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use weave::find;
 
+/// Cargo arguments that build `runner.rs`.
+const RUNNER: [&str; 7] =
+    ["build", "--release", "-p", "dynamo-models", "--no-default-features", "--example", "runner"];
+
 /// The check that detected a planted bug, with its message. `None` if no check detected the bug.
 type Found = Option<(Catcher, String)>;
 
@@ -62,8 +66,7 @@ fn every_mistake_is_noticed() {
 
     let are_for_check = asked.iter().any(|(_, mistake)| mistake.caught_by == Catcher::Check);
     if are_for_check || asked.is_empty() {
-        let runner = ["--no-default-features", "--example", "runner"];
-        copy.build(&[&["build", "--release", "-p", "dynamo-models"], &runner[..]].concat());
+        copy.build(&RUNNER);
     }
     if asked.is_empty() {
         return println!("no mistake has {wanted:?} in its name or mechanism; the copy is built");
@@ -104,6 +107,20 @@ fn every_mistake_is_noticed() {
     let missed: Vec<&str> = missed.map(|((_, mistake), _)| mistake.name.as_str()).collect();
     assert!(missed.is_empty(), "not noticed by what was expected to: {missed:?}");
     assert!(outdated.is_empty(), "some mistakes are out of date, see above");
+}
+
+/// Each scenario in `hidden/` has the name of a mistake that breaks its property.
+#[test]
+#[ignore = "builds a copy of the core; `.ci/thorough` runs it"]
+fn no_reduction_hides_a_mistake() {
+    let (workspace, all) = everything();
+    let copy = Copy::new(&workspace, &all);
+    copy.build(&RUNNER);
+    for file in std::fs::read_dir(workspace.join("models/tests/mistakes/hidden")).unwrap() {
+        let file = file.unwrap().path();
+        let place = all.iter().position(|it| *it.name == *file.file_stem().unwrap()).unwrap();
+        assert!(copy.says_holds(0, &file) && !copy.says_holds(place + 1, &file), "{file:?}");
+    }
 }
 
 /// Returns the path of the workspace, and the list of all bugs to plant.

@@ -128,6 +128,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-refill-that-begins-anew-sets-no-timers",
             "only-the-first-silence-is-looked-after",
             "a-sloppy-put-does-not-follow-up",
+            "timer-lapses",
         ],
     ),
     (

@@ -83,8 +83,9 @@ fn wrong(report: &Report) -> Vec<String> {
     verdicts.chain(unreached).filter(counts).collect()
 }
 
-/// Prints the setup, and the counterexamples of unexpected verdicts.
+/// Prints the verdicts, the setup, and the counterexamples of unexpected verdicts.
 fn tell(report: &Report) {
+    println!("{report}\nno abstraction: {:?}", report.no_abstraction);
     println!("{}", text(&Trace::new(&report.model, None, &[])));
     for different in report.judgements.iter().filter(|j| j.outcome() == Outcome::Different) {
         if let Verdict::Refuted(actions) = &different.verdict {

@@ -15,6 +15,7 @@ mod abstraction;
 mod actions;
 mod cache;
 mod judge;
+mod late;
 mod narrowed;
 mod parts;
 mod reads;

@@ -133,6 +133,10 @@ pub(super) struct Pool<T> {
 }
 
 impl<T> Pool<T> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.values.iter().map(|(_, value)| value)
+    }
+
     /// Returns the number of the value with this hash. If the hash is new, calls `make` and stores
     /// the value. Values are not compared: equal 128-bit hashes count as equal values.
     pub(super) fn number(&self, hash: u128, make: impl FnOnce() -> T) -> u32 {

@@ -98,7 +98,7 @@ impl Abstraction {
         });
         let mut said: Vec<u64> = before.said.iter().copied().chain(sent).chain(answers).collect();
         said.sort_unstable();
-        Outcome { host: self.without_stragglers(&host).unwrap_or(host), said }
+        Outcome { host: self.without_stragglers(&host, None).unwrap_or(host), said }
     }
 
     /// Fires all retry timers, so that the node suspects no peer. The caller compares two orders of
@@ -111,7 +111,7 @@ impl Abstraction {
     }
 }
 
-fn request_of(event: &Event) -> Option<RequestId> {
+pub(super) fn request_of(event: &Event) -> Option<RequestId> {
     match event {
         Event::Request(request, _) => Some(request.id),
         Event::Message(envelope, _) => envelope.message.request(),

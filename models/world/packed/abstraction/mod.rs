@@ -25,11 +25,12 @@ mod commutes;
 mod judge;
 mod losses;
 mod met;
-mod premises;
+pub(super) mod premises;
 mod progress;
 mod roles;
 mod silent;
 mod steps;
+mod stragglers;
 
 pub use premises::PremiseError;
 

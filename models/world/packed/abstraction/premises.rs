@@ -8,21 +8,22 @@
 //!    background merges can reach, and must send only known objects. Each message must bring its
 //!    exchange closer to the end.
 //! 2. **A get that has answered its client does only read repair**, whichever responses arrive
-//!    late.
+//!    late, and whenever it ends (`stragglers.rs`).
 //! 3. **Steps commute** (`commutes.rs`).
 //! 4. **A restart after a crash does not depend on when it happens.**
 //! 5. **A store only merges, and a node makes progress** (`progress.rs`).
+//! 6. **A late response changes nothing** (`../late.rs`).
 //!
-//! Premises 2 and 3 are checked only against a node's next step, and not against longer sequences
-//! of steps.
+//! Premise 3 is checked only against a node's next step.
 
 use super::Abstraction;
 use super::met::{InPool, Met};
 use super::roles::Role;
+use super::stragglers::late_copies;
 use crate::explore::Threads;
 use crate::hashed::Hashed;
 use crate::world::memo::Event;
-use crate::world::{Envelope, Host, client_of, network};
+use crate::world::{Envelope, Host, network};
 use dynamo_protocol::door::{Ambient, Effect, Effects, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
 use dynamo_protocol::merkle::{Hash, MAX_DEPTH};
@@ -42,11 +43,11 @@ pub enum PremiseError {
     Broken(String),
 }
 
-pub(super) type Checked<T = ()> = Result<T, PremiseError>;
+pub(crate) type Checked<T = ()> = Result<T, PremiseError>;
 
 /// A callback that is called between chunks of work while the model's assumptions are checked. The
 /// check stops if the callback returns false.
-pub(super) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
+pub(crate) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
 
 type Packets = BTreeSet<Hashed<Envelope>>;
 
@@ -55,7 +56,7 @@ const PIECE: usize = 64;
 
 /// Runs `check` on all items in parallel, and collects its outputs. If several items fail, returns
 /// the smallest error, so that the result does not depend on thread scheduling.
-pub(super) fn each<T: Sync, F: Send>(
+pub(crate) fn each<T: Sync, F: Send>(
     (threads, goes_on): (Threads, GoesOn<'_>),
     items: &[T],
     check: impl Fn(&T, &mut Vec<F>) -> Checked + Sync,
@@ -99,6 +100,8 @@ impl Abstraction {
             checked.push((pool, self.only_merges(threads, pool, in_pool, earlier)?));
         }
         self.steps_commute(threads, &met)?;
+        self.gets_end_with_repair(threads, &met)?;
+        self.real.late_answers_are_idle(threads)?;
         self.nodes_progress(&met)?;
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
@@ -149,7 +152,7 @@ impl Abstraction {
         sent: &mut Vec<Hashed<Envelope>>,
     ) -> Checked {
         let site = self.site(pool, node, host);
-        let host = site.closure[0];
+        let host = &self.real.parts.hosts[host].host;
         let is_refilling = host.up().is_some_and(|node| node.is_refilling());
         for &timer in host.timers.iter().filter(|timer| matches!(timer, Timer::Exchange(_))) {
             let Some((mut after, effects)) =
@@ -167,7 +170,9 @@ impl Abstraction {
             // Once a node has fetched all its lost data, this timer sends nothing and is not set
             // again. Restore the timer, so that the check below does not count its absence as a
             // change.
-            if network::sent(&effects, site.node).next().is_none() {
+            if network::sent(&effects, site.node).next().is_none()
+                && self.model().may_lapse(host, timer)
+            {
                 after.timers.insert(timer);
             }
             let is_silent = site.closure.contains(&&after) && site.sends(&effects, is_repair, sent);
@@ -218,29 +223,9 @@ impl Abstraction {
         sent: &mut Vec<Hashed<Envelope>>,
         depth: u8,
     ) -> Checked {
-        let (Some(id), Some(node)) = (self.straggler(host), host.up()) else { return Ok(()) };
-        let plan = self.model().plan();
-        let step = plan.step(client_of(id.client), id.sequence as usize - 1);
-        // The checker's extra read at the end of a run is not a step of any client. So its key is
-        // known only if the scenario has just one key.
-        let key = step.map(|step| plan.key(step)).or((plan.keys().len() == 1).then_some(0));
-        let objects =
-            site.objects.iter().filter(|it| key.is_some_and(|key| plan.keys()[key] == it.0));
-        let copies = objects
-            .map(|it| Some(it.1.clone()))
-            .chain([None])
-            .map(|object| AnyLayout::Copy { id, object });
-        let answers: Vec<AnyLayout> = copies.chain([AnyLayout::Refilling { id }]).collect();
-        let silent =
-            self.nodes().map(|from| NodeId(from.into())).filter(|from| node.waits_for(*from));
-        let late = silent.flat_map(|from| answers.iter().map(move |answer| (from, answer))).map(
-            |(from, answer)| {
-                let (view, message) = (node.view(), answer.clone().into());
-                let envelope =
-                    Envelope { from, to: site.node, view, message, orphan: false, dying: 0 };
-                Event::Message(Hashed::new(envelope), Ambient::default())
-            },
-        );
+        let Some(id) = self.straggler(host) else { return Ok(()) };
+        let answers = late_copies(host, id, site.objects).chain([AnyLayout::Refilling { id }]);
+        let late = answers.flat_map(|answer| self.arrivals(host, &answer));
         for event in late.chain([Event::Timer(Timer::Straggler(id))]) {
             let Some((after, effects)) = host.after(self.model().config(), &event) else {
                 continue;
@@ -290,7 +275,7 @@ impl Site<'_> {
     /// message must pass `is_allowed`, and may carry only objects from `self.objects`.
     ///
     /// Adds the messages to `sent`, so that the caller checks them next. Two kinds are not added.
-    /// Responses are skipped, because the model removes responses to a finished request. Pages of
+    /// Responses are skipped, because `late.rs` checks them. Pages of
     /// data for a node that lost its disk are skipped, because the search delivers them explicitly.
     fn sends(
         &self,
@@ -313,7 +298,7 @@ impl Site<'_> {
     }
 }
 
-pub(super) fn ensure(holds: bool, premise: impl FnOnce() -> String) -> Checked {
+pub(crate) fn ensure(holds: bool, premise: impl FnOnce() -> String) -> Checked {
     if holds { Ok(()) } else { Err(PremiseError::Broken(premise())) }
 }
 

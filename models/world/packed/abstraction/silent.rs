@@ -151,7 +151,11 @@ impl Abstraction {
     /// Finds a get at this host that has already answered its client. Such a get still waits for
     /// late responses, but only to do read repair.
     pub(super) fn straggler(&self, host: &Host) -> Option<RequestId> {
-        host.timers.iter().find_map(|timer| match *timer {
+        self.stragglers(host).next()
+    }
+
+    fn stragglers(&self, host: &Host) -> impl Iterator<Item = RequestId> {
+        host.timers.iter().filter_map(|timer| match *timer {
             Timer::Straggler(id) if !self.is_of_put(Some(id)) => Some(id),
             _ => None,
         })
@@ -159,12 +163,11 @@ impl Abstraction {
 
     /// Ends each get that has answered its client and only waits for late responses, by firing its
     /// timeout. Returns the new state of the node, with the disk unchanged. Returns `None` if the
-    /// node has no such get.
-    pub(super) fn without_stragglers(&self, host: &Host) -> Option<Host> {
+    /// node has no such get. The get `kept` stays open.
+    pub(super) fn without_stragglers(&self, host: &Host, kept: Option<RequestId>) -> Option<Host> {
         let mut settled: Option<Host> = None;
-        for _ in 0..host.timers.len() {
+        for id in self.stragglers(host).filter(|id| Some(*id) != kept) {
             let before = settled.as_ref().unwrap_or(host);
-            let Some(id) = self.straggler(before) else { break };
             settled =
                 Some(before.after(self.model().config(), &Event::Timer(Timer::Straggler(id)))?.0);
         }
@@ -216,7 +219,7 @@ impl Abstraction {
                 true => pool,
                 false => self.pool_of([host].into_iter(), known),
             };
-            let Some(settled) = self.without_stragglers(whole) else { return (host, pool) };
+            let Some(settled) = self.without_stragglers(whole, None) else { return (host, pool) };
             let settled = self.real.pack_host(node.into(), &Hashed::new(settled));
             self.met().pools.entry(pool).or_default().stragglers.insert((node, host, settled));
             (settled, pool)
