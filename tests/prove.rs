@@ -48,3 +48,68 @@ fn installed_z3_proves_the_model_and_refutes_it_without_a_guard() {
     assert!(code == 1 && said.starts_with("NOT PROVED: 1 of"), "{said}");
     assert!(said.contains("release.vote_kept fails") && !said.contains("Theorems:"), "{said}");
 }
+
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_proves_nothing_from_a_contradiction_or_a_broken_axiom() {
+    let folder = tempfile::tempdir().unwrap();
+    for (text, expected, part) in [
+        ("axiom [a] p axiom [b] ~p invariant [i] false", 1, "init.satisfiable fails"),
+        ("after init { assume [a] false; p := true } invariant [i] false", 1, "are contradictory"),
+        ("export action t = { assume [a] false; ensure false }", 1, "t.satisfiable fails"),
+        ("axiom [a] p export action t = { require [b] ~p; ensure false }", 1, "t.satisfiable"),
+        ("export action go = { assume [a] false; p := true }", 1, "go.satisfiable fails"),
+        ("axiom [a] p export action go = { p := false }", 1, "go.a fails"),
+        ("axiom [a] p after init { p := false }", 1, "init.a fails"),
+        ("axiom [a] p export action go = { p := true }", 0, "Proved: all 2"),
+    ] {
+        let model = format!("relation p {text} export action easy = {{ ensure true }}");
+        fs::write(folder.path().join("mine.ivy"), model).unwrap();
+        let (code, said) = prove(folder.path(), None, &["mine.ivy"]);
+        assert!(code == expected && said.contains(part), "{text}: {said}");
+        assert_eq!(said.contains("Theorems:"), expected == 0, "{text}: {said}");
+    }
+}
+
+/// Proves one obligation with a shell script in place of z3. The script runs `on_assumptions` for
+/// the query for a contradiction, and `on_obligation` for the obligation.
+#[cfg(unix)]
+fn with_fake_solver(on_assumptions: &str, on_obligation: &str, timeout: &str) -> (i32, String) {
+    let folder = tempfile::tempdir().unwrap();
+    let script = format!(
+        "#!/bin/sh\ncase \"$1$(cat)\" in\n--version) echo version 0;;\n\
+         *assert*) {on_obligation};;\n*) {on_assumptions};;\nesac\n"
+    );
+    fs::write(folder.path().join("script"), script).unwrap();
+    fs::write(folder.path().join("mine.ivy"), "invariant [i] true").unwrap();
+    // Another process writes the program. A file that this process wrote may still be open in a
+    // fork of another test, and then cannot be executed.
+    let copied = Command::new("install").current_dir(&folder).args(["script", "z3"]).status();
+    assert!(copied.unwrap().success());
+    let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    prove(folder.path(), Some(&path), &["mine.ivy", "--solver", "z3", "--timeout", timeout])
+}
+
+#[test]
+#[cfg(unix)]
+fn only_clean_answers_of_the_solver_are_a_proof() {
+    for (on_assumptions, on_obligation, expected, part) in [
+        ("echo sat", "echo unsat", 0, "Proved: all 1"),
+        ("echo sat", "echo unsat; echo '(error x)'", 64, "z3 failed: (error x)"),
+        ("echo sat", "echo unsat; exit 1", 64, "z3 failed: exit status: 1"),
+        ("echo unsat", "echo unsat", 1, "the assumptions are contradictory"),
+        ("echo unknown", "echo unsat", 2, "the assumptions may be contradictory"),
+    ] {
+        let (code, said) = with_fake_solver(on_assumptions, on_obligation, "1m");
+        assert!(code == expected && said.contains(part), "{on_obligation}: {said}");
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn a_solver_that_hangs_is_killed() {
+    for hang in ["exec sleep 60", "echo unsat; exec sleep 60 >&-"] {
+        let (code, said) = with_fake_solver("echo sat", hang, "1s");
+        assert!(code == 2 && said.contains("stopped 1 of 1 obligations"), "{hang}: {said}");
+    }
+}

@@ -110,6 +110,10 @@ impl<'a> Parser<'a> {
             self.tokens.expect(";")?;
         }
         if self.tokens.take("ensure") {
+            // As a theorem, `init` would not have to establish the invariants.
+            if action.name == "init" {
+                return Err(self.tokens.error("`init` cannot have an `ensure`".into()));
+            }
             action.ensure = Some(self.scope(&action.parameters).closed_formula()?);
         } else {
             while action.assignments.is_empty() || self.tokens.take(";") {

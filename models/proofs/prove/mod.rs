@@ -2,6 +2,8 @@
 
 mod counterexample;
 mod counting;
+#[cfg(test)]
+mod mechanisms;
 mod obligations;
 mod solver;
 #[cfg(test)]
@@ -10,7 +12,7 @@ mod tests;
 pub use obligations::Obligation;
 pub use solver::{Solver, SolverError};
 
-use crate::ivy::{Claim, Model};
+use crate::ivy::{Action, Claim, Model};
 use serde::Serialize;
 use solver::Answer;
 use std::sync::Mutex;
@@ -39,7 +41,8 @@ pub struct Proof {
     pub assumptions: Vec<Statement>,
     /// The axioms about quorums, which were evaluated for every N up to 9 and every R and W.
     pub checked_axioms: Vec<Statement>,
-    /// The proof obligations (claims sent to the solver) that are not proved.
+    /// The proof obligations (claims sent to the solver) that are not proved. An entry named
+    /// `ACTION.satisfiable` says that the assumptions of that action are, or may be, contradictory.
     pub failures: Vec<Failure>,
 }
 
@@ -75,7 +78,7 @@ pub enum Outcome {
     Inconclusive,
     /// The solver has found a counterexample to induction: a state that satisfies the invariants,
     /// but leads to a violation. If that state is reachable, the model is wrong. Otherwise the
-    /// proof needs another invariant.
+    /// proof needs another invariant. Contradictory assumptions also have this outcome.
     Failed,
 }
 
@@ -101,7 +104,7 @@ impl Proof {
 
 impl Model {
     /// Sends all proof obligations to the solver, in parallel on all processors. `limit` is the
-    /// time limit for each obligation. `goes_on` is called before each obligation; once it returns
+    /// time limit for each obligation. `goes_on` is called before each query; once it returns
     /// `false`, the remaining obligations are inconclusive.
     pub fn prove(
         &self,
@@ -114,21 +117,27 @@ impl Model {
         // a solver process, and so never runs in a browser.
         let start = std::time::Instant::now();
         let (version, obligations) = (solver.version()?, self.obligations());
+        let ask = |script: String| match goes_on().then(|| solver.ask(&script, limit)) {
+            Some(Ok(answer)) => Ok(answer),
+            // Report an error only if the proof was not interrupted. Ctrl-C also kills the solver's
+            // process, which looks like an error.
+            Some(Err(error)) if goes_on() => Err(error),
+            _ => Ok(Answer::Unknown),
+        };
+        let contradiction = self.contradiction(ask)?;
         let outcomes = in_parallel(&obligations, |obligation| {
-            match goes_on().then(|| solver.ask(&obligation.script(), limit)) {
-                Some(Ok(Answer::Unsatisfiable)) => Ok(Outcome::Proved),
-                Some(Ok(Answer::Satisfiable(_))) => Ok(Outcome::Failed),
-                // Report an error only if the proof was not interrupted. Ctrl-C also kills the
-                // solver's process, which looks like an error.
-                Some(Err(error)) if goes_on() => Err(error),
-                _ => Ok(Outcome::Inconclusive),
-            }
+            ask(obligation.script()).map(|answer| match answer {
+                Answer::Unsatisfiable => Outcome::Proved,
+                Answer::Satisfiable(_) => Outcome::Failed,
+                Answer::Unknown => Outcome::Inconclusive,
+            })
         });
         let outcomes = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
         let (counted, trusted): (Vec<_>, Vec<_>) =
             self.axioms.iter().partition(|axiom| counting::is_about_quorums(self, axiom));
         let mut failures: Vec<_> = counted.iter().filter_map(|it| self.miscounted(it)).collect();
-        let (mut theorems, mut lemmas) = (Vec::new(), failures.first().map(|it| it.outcome));
+        failures.extend(contradiction);
+        let (mut theorems, mut lemmas) = (Vec::new(), failures.iter().map(|it| it.outcome).max());
         for (obligation, &outcome) in obligations.iter().zip(&outcomes) {
             let sentence =
                 obligation.invariant.map_or(&obligation.action.sentence, |it| &it.sentence);
@@ -162,6 +171,31 @@ impl Model {
             checked_axioms: counted.into_iter().map(statement).collect(),
             failures,
         })
+    }
+
+    /// Returns the first assumptions that the solver cannot satisfy together with the axioms. It
+    /// tries `init`, each theorem and each action with an `assume`. A contradiction proves anything.
+    fn contradiction(
+        &self,
+        ask: impl Fn(String) -> Result<Answer, SolverError>,
+    ) -> Result<Option<Failure>, SolverError> {
+        let assumes =
+            |it: &&Action| it.ensure.is_some() || it.guards.iter().any(|it| it.is_assumed);
+        let actions = self.actions.iter().filter(assumes).map(|it| (it.name.as_str(), it));
+        for (name, action) in std::iter::once(("init", &self.init)).chain(actions) {
+            let outcome = match ask(self.consistency(action))? {
+                Answer::Satisfiable(_) => continue,
+                Answer::Unsatisfiable => Outcome::Failed,
+                Answer::Unknown => Outcome::Inconclusive,
+            };
+            let sentence = format!(
+                "The axioms and the guards of `{name}` must not contradict each other, because a \
+                 contradiction proves anything."
+            );
+            let statement = Statement { name: format!("{name}.satisfiable"), sentence };
+            return Ok(Some(Failure { statement, outcome, counterexample: Vec::new() }));
+        }
+        Ok(None)
     }
 
     fn miscounted(&self, axiom: &Claim) -> Option<Failure> {

@@ -4,6 +4,9 @@
 //! There are three kinds of obligation. First, the initial state satisfies every invariant. Second,
 //! every action preserves every invariant, provided that all invariants held before. Third, each
 //! theorem follows from the invariants.
+//!
+//! Every obligation assumes the axioms. So an action that assigns a symbol of an axiom must preserve
+//! that axiom too.
 
 use crate::ivy::{Action, Assignment, Claim, Expr, Formula, Model, Operator, Quantifier};
 use std::fmt::Write;
@@ -13,7 +16,7 @@ use std::fmt::Write;
 pub struct Obligation<'a> {
     pub(crate) model: &'a Model,
     pub(crate) action: &'a Action,
-    /// The invariant that `action` must preserve. `None` if the action is a theorem.
+    /// The invariant or axiom that `action` must preserve. `None` if the action is a theorem.
     pub(crate) invariant: Option<&'a Claim>,
     /// The solver's input in SMT-LIB, without the final `check-sat` command.
     pub(crate) assertions: String,
@@ -54,10 +57,9 @@ impl Model {
         if let Some(conclusion) = &action.ensure {
             return vec![obligation(None, conclusion)];
         }
-        let is_open = |Claim { formula, .. }: &&Claim| {
-            self.is_init(action) || before.formula(formula) != after.formula(formula)
-        };
-        let open = self.invariants.iter().filter(is_open);
+        let is_changed = |it: &&Claim| before.formula(&it.formula) != after.formula(&it.formula);
+        let invariants = self.invariants.iter().filter(|it| self.is_init(action) || is_changed(it));
+        let open = self.axioms.iter().filter(is_changed).chain(invariants);
         open.map(|invariant| obligation(Some(invariant), &invariant.formula)).collect()
     }
 
@@ -66,6 +68,29 @@ impl Model {
     #[cfg(test)]
     pub(crate) fn enabled(&self, action: &Action) -> String {
         Script::enabled(self, action).text
+    }
+
+    /// Returns a script that is satisfiable unless the axioms and the guards of `action` contradict
+    /// each other. It omits the invariants: a theorem may say that they exclude its premises.
+    pub(super) fn consistency(&self, action: &Action) -> String {
+        let mut script = Script::axioms(self);
+        script.enter(action, &[]);
+        script.text + "(check-sat)\n"
+    }
+
+    /// Returns a script that is satisfiable if `init` and then `actions` can run, and violate each
+    /// `ensure` among them. It assumes no invariant. All parameters must have different names.
+    #[cfg(test)]
+    pub(super) fn violation(&self, actions: &[Action]) -> String {
+        let mut script = Script::axioms(self);
+        for action in std::iter::once(&self.init).chain(actions) {
+            script.enter(action, &[]);
+            action.assignments.iter().for_each(|assignment| script.assign(assignment));
+            if let Some(conclusion) = &action.ensure {
+                script.line(format!("(assert (not {}))", script.formula(conclusion)));
+            }
+        }
+        script.text + "(check-sat)\n"
     }
 
     fn is_init(&self, action: &Action) -> bool {
@@ -87,9 +112,15 @@ impl<'a> Script<'a> {
         Script { model, text: String::new(), versions: vec![0; model.symbols.len()] }
     }
 
-    /// Starts a solver's input: declares the model's types and symbols, and asserts the axioms, the
-    /// invariants and the action's guards.
+    /// Starts a solver's input that asserts the axioms, the invariants and the action's guards.
     fn enabled(model: &'a Model, action: &Action) -> Script<'a> {
+        let mut script = Script::axioms(model);
+        script.enter(action, if model.is_init(action) { &[] } else { &model.invariants });
+        script
+    }
+
+    /// Starts a solver's input: declares the model's types and symbols, and asserts the axioms.
+    fn axioms(model: &'a Model) -> Script<'a> {
         let mut script = Script::new(model);
         script.line("(set-logic UF)".into());
         for sort in &model.sorts {
@@ -100,16 +131,22 @@ impl<'a> Script<'a> {
             let (name, sorts, result) = (&symbol.name, sorts.join(" "), script.sort(symbol.result));
             script.line(format!("(declare-fun {name}.0 ({sorts}) {result})"));
         }
-        for parameter in &action.parameters {
-            let (name, sort) = (&parameter.name, script.sort(Some(parameter.sort)));
-            script.line(format!("(declare-const ?{name} {sort})"));
-        }
-        let invariants = model.invariants.iter().filter(|_| !model.is_init(action));
-        let guards = action.guards.iter().map(|guard| &guard.claim);
-        for Claim { name, formula, .. } in model.axioms.iter().chain(invariants).chain(guards) {
-            script.line(format!("; {name}\n(assert {})", script.formula(formula)));
-        }
+        model.axioms.iter().for_each(|axiom| script.assert(axiom));
         script
+    }
+
+    /// Declares the action's parameters, and asserts `invariants` and the action's guards.
+    fn enter(&mut self, action: &Action, invariants: &[Claim]) {
+        for parameter in &action.parameters {
+            let (name, sort) = (&parameter.name, self.sort(Some(parameter.sort)));
+            self.line(format!("(declare-const ?{name} {sort})"));
+        }
+        let guards = action.guards.iter().map(|guard| &guard.claim);
+        invariants.iter().chain(guards).for_each(|claim| self.assert(claim));
+    }
+
+    fn assert(&mut self, Claim { name, formula, .. }: &Claim) {
+        self.line(format!("; {name}\n(assert {})", self.formula(formula)));
     }
 
     fn line(&mut self, line: String) {

@@ -1,8 +1,17 @@
 //! Runs an SMT solver from the `PATH`. Each question to the solver starts a new process.
 
-use std::io::{self, Write};
-use std::process::{Command, Stdio};
+use std::io::{self, Read, Write};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc;
+use std::thread;
 use std::time::Duration;
+
+/// A solver that ignores its time limit is killed this long after the limit.
+const GRACE: Duration = Duration::from_secs(1);
+/// The time that a solver gets to print its version.
+const VERSION_LIMIT: Duration = Duration::from_secs(5);
+/// The interval between checks whether a solver that has closed its output has exited.
+const EXIT_POLL: Duration = Duration::from_millis(1);
 
 /// An SMT solver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,47 +55,82 @@ impl Solver {
 
     /// The version of the installed program.
     pub fn version(self) -> Result<String, SolverError> {
-        let said = self.run(&["--version"], "")?;
+        let hangs = || SolverError::Failed(self.name(), "it does not answer `--version`".into());
+        let (_, said) = self.run(&["--version"], "", VERSION_LIMIT)?.ok_or_else(hangs)?;
         let mut words = said.split_whitespace().skip_while(|word| *word != "version");
         Ok(words.nth(1).unwrap_or("unknown").into())
     }
 
     pub(crate) fn ask(self, script: &str, limit: Duration) -> Result<Answer, SolverError> {
         let milliseconds = limit.as_millis().clamp(1, u32::MAX.into());
-        let said = match self {
-            Solver::Z3 => self.run(&["-in", &format!("-t:{milliseconds}")], script),
+        let run = |arguments: &[&str]| self.run(arguments, script, limit.saturating_add(GRACE));
+        let finished = match self {
+            Solver::Z3 => run(&["-in", &format!("-t:{milliseconds}")]),
             // cvc5 needs `--finite-model-find`. Without it, cvc5 can neither prove nor refute some
             // obligations.
             Solver::Cvc5 => {
                 let limit = format!("--tlimit-per={milliseconds}");
-                self.run(&["--lang=smt2", "--finite-model-find", "--e-matching", &limit], script)
+                run(&["--lang=smt2", "--finite-model-find", "--e-matching", &limit])
             }
         }?;
+        let Some((status, said)) = finished else { return Ok(Answer::Unknown) };
         // Accept a verdict only on the first line. If an error message comes first, the solver has
         // skipped an assertion, and its verdict is not valid.
         let (first, rest) = said.split_once('\n').unwrap_or((&said, ""));
-        match first.trim() {
-            "unsat" => Ok(Answer::Unsatisfiable),
-            "sat" => Ok(Answer::Satisfiable(rest.into())),
-            "unknown" | "timeout" => Ok(Answer::Unknown),
-            "" => Err(SolverError::Failed(self.name(), "it gave no answer".into())),
-            other => Err(SolverError::Failed(self.name(), other.into())),
-        }
+        let error = rest.lines().find(|line| line.trim_start().starts_with("(error"));
+        let problem = match (first.trim(), error) {
+            ("unknown" | "timeout", _) => return Ok(Answer::Unknown),
+            ("sat" | "unsat", Some(error)) => error.into(),
+            ("sat" | "unsat", _) if !status.success() => status.to_string(),
+            ("unsat", _) => return Ok(Answer::Unsatisfiable),
+            ("sat", _) => return Ok(Answer::Satisfiable(rest.into())),
+            ("", _) => "it gave no answer".into(),
+            (other, _) => other.into(),
+        };
+        Err(SolverError::Failed(self.name(), problem))
     }
 
-    fn run(self, arguments: &[&str], input: &str) -> Result<String, SolverError> {
+    /// Returns the solver's exit status and output, or `None` if it was killed after `limit`.
+    fn run(
+        self,
+        arguments: &[&str],
+        input: &str,
+        limit: Duration,
+    ) -> Result<Option<(ExitStatus, String)>, SolverError> {
         let mut command = Command::new(self.name());
         command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(|why| SolverError::Missing(self.name(), why))?;
-        let stdin = child.stdin.take();
-        // Write the input on a separate thread, because the solver may produce output before it has
-        // read everything. Write errors are ignored: if the solver stops reading, its output says
-        // why.
-        let output = std::thread::scope(|scope| {
-            scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
-            child.wait_with_output()
-        });
-        let output = output.map_err(|why| SolverError::Failed(self.name(), why.to_string()))?;
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        let finished = communicate(&mut child, input.into(), limit);
+        // Both calls do nothing if the solver has exited.
+        child.kill().and_then(|()| child.wait()).ok();
+        finished.map_err(|why| SolverError::Failed(self.name(), why.to_string()))
+    }
+}
+
+/// Sends `input` to the process, and waits at most `limit` for its output and its exit.
+fn communicate(
+    child: &mut Child,
+    input: String,
+    limit: Duration,
+) -> io::Result<Option<(ExitStatus, String)>> {
+    #[allow(clippy::disallowed_types)] // Code that starts a process never runs in a browser.
+    let start = std::time::Instant::now();
+    let (mut stdin, mut stdout) =
+        child.stdin.take().zip(child.stdout.take()).expect("both are piped");
+    let (sender, output) = mpsc::channel();
+    // Do not join these threads: a child of the solver may keep the pipes open after the limit.
+    // Write errors are ignored: if the solver stops reading, its output says why.
+    thread::spawn(move || stdin.write_all(input.as_bytes()));
+    thread::spawn(move || {
+        let mut bytes = Vec::new();
+        sender.send(stdout.read_to_end(&mut bytes).map(|_| bytes))
+    });
+    let Ok(bytes) = output.recv_timeout(limit) else { return Ok(None) };
+    loop {
+        match child.try_wait()? {
+            Some(status) => return Ok(Some((status, String::from_utf8_lossy(&bytes?).into()))),
+            None if start.elapsed() >= limit => return Ok(None),
+            None => thread::sleep(EXIT_POLL),
+        }
     }
 }

@@ -4,7 +4,7 @@
 use super::*;
 use crate::DYNAMO;
 
-const LIMIT: Duration = Duration::from_secs(300);
+pub(super) const LIMIT: Duration = Duration::from_secs(300);
 
 /// Returns the three Ivy models: of the protocol, of membership changes, and of tombstone removal.
 /// Only the first model is compared with the protocol code.
@@ -13,11 +13,11 @@ fn models() -> [Model; 3] {
     texts.map(|text| Model::parse(text).unwrap())
 }
 
-fn is_satisfiable(script: &str) -> bool {
+pub(super) fn is_satisfiable(script: &str) -> bool {
     matches!(Solver::Z3.ask(script, LIMIT).unwrap(), Answer::Satisfiable(_))
 }
 
-fn changed(old: &str, new: &str) -> Model {
+pub(super) fn changed(old: &str, new: &str) -> Model {
     assert_eq!(DYNAMO.matches(old).count(), 1, "{old}");
     Model::parse(&DYNAMO.replace(old, new)).unwrap()
 }
@@ -140,6 +140,7 @@ fn a_wrong_model_is_refused_with_its_line() {
         ("axiom [a] up(true)", "line 3: expected a `node`"),
         ("axiom [a] N = M", "line 3: expected a formula"),
         ("\naxiom [a] up(N", "line 4: expected `)`, but the file ends"),
+        ("after init { ensure true }", "line 3: `init` cannot have an `ensure`"),
         ("type up", "line 3: `up` is declared twice"),
         ("after init { up(N) := up(M) }", "line 3: each variable of an assignment must be"),
         ("axiom [a] up(N) + 1", "line 3: `+` is not part of the notation"),

@@ -14,12 +14,12 @@ use std::time::Duration;
 /// Prove the protocol's abstract model for any number of nodes, writes and faults.
 ///
 /// The theorems: no acknowledged write is lost, strict reads are fresh, siblings are exact, and
-/// replicas converge. The proofs cover the abstract model, not the code. `dynamo check` shows that
-/// the code follows the model in every step explored. Needs z3 or cvc5 on the PATH.
+/// replicas that have seen the same writes are equal. The proofs cover the abstract model, not the
+/// code. `dynamo check` compares steps of the code with the model. Needs z3 or cvc5 on the PATH.
 #[derive(Args)]
 #[command(after_help = "\
-Exit codes: 0 all is proved, 1 an obligation has a counterexample, 2 a limit or Ctrl-C came first, 64 bad usage or \
-input, or no solver.
+Exit codes: 0 all is proved, 1 an obligation has a counterexample or the assumptions are contradictory, 2 a limit or \
+Ctrl-C came first, 64 bad usage or input, or no working solver.
 
 Examples:
   dynamo prove
@@ -54,8 +54,8 @@ enum SolverName {
 const NO_SOLVER: &str = "no SMT solver is on the PATH; install one, for example with `apt-get install z3` or \
     `brew install z3`";
 
-const SCOPE: &str = "This is proved of the model for any size. `dynamo check` shows that the code follows the model \
-    in every step explored. docs/proofs.md says what the model leaves out.";
+const SCOPE: &str = "This is proved of the model for any size. `dynamo check` compares steps of the code \
+    with the model. docs/proofs.md says what the model leaves out.";
 
 pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     if args.print {
@@ -74,7 +74,8 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
     let bar = ProgressBar::new(model.obligations().len() as u64);
     let proof = model.prove(solver, args.timeout, &|| {
-        bar.inc(1);
+        // The queries for contradictions come on top of the obligations.
+        bar.inc((Some(bar.position()) < bar.length()).into());
         !is_interrupted()
     });
     bar.finish_and_clear();
@@ -83,7 +84,8 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
         true => say(format_args!("{}\n", serde_json::to_string(&proof)?))?,
         false => say(text(&proof, own.is_none()))?,
     }
-    Ok(judged(count(&proof, Outcome::Failed) > 0, proof.is_complete()))
+    let has_failed = proof.failures.iter().any(|it| it.outcome == Outcome::Failed);
+    Ok(judged(has_failed, proof.is_complete()))
 }
 
 fn load(file: &Path) -> anyhow::Result<Model> {
@@ -105,19 +107,24 @@ fn emit(model: &Model, folder: &Path) -> anyhow::Result<()> {
     ))
 }
 
-fn count(proof: &Proof, outcome: Outcome) -> usize {
-    proof.failures.iter().filter(|failure| failure.outcome == outcome).count()
+fn headline(Proof { failures, obligations, .. }: &Proof) -> String {
+    let (contradictions, others): (Vec<_>, Vec<_>) =
+        failures.iter().partition(|it| it.statement.name.ends_with(".satisfiable"));
+    let count = |outcome| others.iter().filter(|it| it.outcome == outcome).count();
+    let contradiction = contradictions.iter().map(|it| it.outcome).max();
+    match (contradiction, count(Outcome::Failed), count(Outcome::Inconclusive)) {
+        (Some(Outcome::Failed), ..) => "NOT PROVED: the assumptions are contradictory".into(),
+        (Some(_), 0, 0) => "INCONCLUSIVE: the assumptions may be contradictory".into(),
+        (None, 0, 0) => format!("Proved: all {obligations} obligations"),
+        (_, 0, open) => {
+            format!("INCONCLUSIVE: a limit or Ctrl-C stopped {open} of {obligations} obligations")
+        }
+        (_, failed, _) => format!("NOT PROVED: {failed} of {obligations} obligations failed"),
+    }
 }
 
 fn text(proof: &Proof, is_built_in: bool) -> String {
-    let Proof { solver, version, obligations, seconds, .. } = proof;
-    let result = match (count(proof, Outcome::Failed), count(proof, Outcome::Inconclusive)) {
-        (0, 0) => format!("Proved: all {obligations} obligations"),
-        (0, open) => {
-            format!("INCONCLUSIVE: a limit or Ctrl-C stopped {open} of {obligations} obligations")
-        }
-        (failed, _) => format!("NOT PROVED: {failed} of {obligations} obligations failed"),
-    };
+    let (Proof { solver, version, seconds, .. }, result) = (proof, headline(proof));
     let mut parts = vec![format!("{result} ({solver} {version}, {seconds:.1} s).")];
     let is_shown = |it: &&Failure| it.outcome == Outcome::Failed || !is_interrupted();
     parts.extend(proof.failures.iter().filter(is_shown).map(failure));
