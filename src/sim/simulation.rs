@@ -104,8 +104,12 @@ impl Simulation {
 
     pub(super) fn levels(&self) -> Result<Vec<Level>> {
         let names = self.changes.iter().flat_map(|changes| &changes.levels);
-        let levels = names.map(|name| name.parse::<Count>().map(Level::from));
-        levels.collect::<Result<_, _>>().map_err(|error| anyhow!("changes.levels: {error}"))
+        let level = |name: &String| {
+            let count: Count = name.parse().map_err(|error| anyhow!("changes.levels: {error}"))?;
+            within("a number in changes.levels", count.of(1).into(), 1, self.setup.nodes)?;
+            Ok(Level::from(count))
+        };
+        names.map(level).collect()
     }
 }
 

@@ -58,7 +58,7 @@ impl Node {
         let by_version = base.policy().has(Wrong::SameLayoutByVersion);
         if if by_version { is_same_version } else { is_same } {
             if membership.has(from) {
-                confirmation::by_member(base);
+                confirmation::confirm(base);
             }
             change.confirm(base, from, done);
             Coordinator { requests, base }.ask_again(from);
@@ -109,6 +109,7 @@ impl Node {
             _ => mine.merge(theirs),
         };
         if merged != *mine {
+            leftovers::before_news(base, &mine, &merged);
             self.adopt(merged.clone());
         }
         if merged == **theirs {

@@ -248,11 +248,12 @@ pub(super) fn layout_changed(
     before: &Rings,
     skips: bool,
 ) {
-    forget_former_members(base, before);
     let Some(check) = check else { return };
     let now = witnesses(&base.rings, base.id);
     let added = &now - &witnesses(before, base.id);
-    if !check.doubts || base.is(Flag::Unconfirmed) {
+    // A node that joins again, on a new disk, continues above the counters of its old disk.
+    let joins = !skips && !before.contains(base.id);
+    if joins || !check.doubts || base.is(Flag::Unconfirmed) {
         expect_any(base, &added);
     }
     check.silent.retain(|peer| now.contains(peer));
@@ -261,17 +262,6 @@ pub(super) fn layout_changed(
     for peer in added {
         check.silent.insert(peer);
         base.send(peer, AnyLayout::AskMark { life: check.life });
-    }
-}
-
-/// Removes the stored rollback counters of nodes that are no longer in a cluster with this one. If
-/// such a node gets a new disk before they meet again, its counter would make that disk look old.
-fn forget_former_members(base: &mut Base, before: &Rings) {
-    for &peer in before.live().flat_map(Ring::nodes) {
-        let have_parted = !(base.rings.contains(peer) && base.rings.contains(base.id));
-        if peer != base.id && have_parted && number(base, &RecordKey::MarkOf(peer)) > 0 {
-            base.store.remove(&RecordKey::MarkOf(peer), Durability::Durable);
-        }
     }
 }
 

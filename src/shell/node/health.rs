@@ -125,11 +125,11 @@ impl Shell {
             (self.node.is_verifying(), "starting"),
             (!self.node.is_member(), "no member"),
             (self.is_cut_off(), "cut off"),
+            (self.node.is_unconfirmed(), "unconfirmed"),
             // A node that is fetching its data (refilling) is not ready. The exception is a node
             // that fetches only for the next layout. When N, R or W change, all members do that at
             // the same time. If none of them were ready, a load balancer would drop them all.
             (self.node.is_refilling() && !self.node.only_gains(), "refilling"),
-            (self.node.is_unconfirmed(), "unconfirmed"),
             (self.node.store().is_full(), "disk full"),
         ];
         reasons.into_iter().find(|(is, _)| *is).map(|(_, why)| why)

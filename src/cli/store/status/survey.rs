@@ -134,8 +134,8 @@ pub(super) fn state(status: &Status) -> &'static str {
         Some(its) if !its.membership.has(its.me.id) => NO_MEMBER,
         _ if status.is_cut_off() => "cut off",
         _ if status.is_disk_full() => "disk full",
-        _ if status.refilling => "refilling",
         _ if status.is_unconfirmed() => "unconfirmed",
+        _ if status.refilling => "refilling",
         _ => READY,
     }
 }

@@ -117,7 +117,7 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
             steps.push(step);
             base.store.put(RecordKey::Staged, Record::Staged(steps), Durability::Durable);
         }
-        (Ok(None), Command::Up(_)) => confirmation::by_guess(base),
+        (Ok(None), Command::Up(_)) => confirmation::confirm(base),
         (Ok(None), _) => base.store.remove(&RecordKey::Staged, Durability::Durable),
     }
     None

@@ -20,8 +20,8 @@ pub(crate) fn require(base: &mut Base) {
     }
 }
 
-/// Handles a member's gossip that shows the same membership as this node's.
-pub(crate) fn by_member(base: &mut Base) {
+/// Handles a guess, or a member's gossip that shows the same membership as this node's.
+pub(crate) fn confirm(base: &mut Base) {
     let is_changing = base.membership().is_some_and(|known| known.change().is_some());
     if base.is(Flag::Unconfirmed) && is_changing {
         // The new owners may have fetched from the lost disk, and do not fetch again.
@@ -32,9 +32,4 @@ pub(crate) fn by_member(base: &mut Base) {
 
 pub(super) fn is_guess(base: &Base, command: &Command) -> bool {
     base.is(Flag::Unconfirmed) && *command == Command::Up(base.id)
-}
-
-pub(super) fn by_guess(base: &mut Base) {
-    base.set_flag(Flag::Unfetched, true);
-    base.set_flag(Flag::Unconfirmed, false);
 }

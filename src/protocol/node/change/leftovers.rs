@@ -38,6 +38,15 @@ pub(crate) fn before_adopting(base: &mut Base, next: &Membership, skips: bool) {
     }
 }
 
+/// Only a member proposes a change. So if the only member hears of one, it has forgotten that
+/// change, and the new owners may already have fetched from its lost disk.
+pub(crate) fn before_news(base: &mut Base, mine: &Membership, news: &Membership) {
+    let is_alone = mine.members().all(|member| member.id == base.id);
+    if is_alone && news.change().is_some() {
+        base.set_flag(Flag::Unfetched, true);
+    }
+}
+
 /// Whether the cleanup must pause. Hints for all owners need more room than the copy, so a node
 /// with a full disk hands off each batch before it begins the next.
 pub(crate) fn waits_for_room(base: &Base) -> bool {

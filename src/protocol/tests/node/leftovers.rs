@@ -6,8 +6,9 @@ use crate::common::*;
 use dynamo_protocol::door::{Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Membership};
+use dynamo_protocol::message::AnyLayout;
 use dynamo_protocol::settings::Settings;
-use dynamo_protocol::store::{RecordKey, Store};
+use dynamo_protocol::versions::Incarnation;
 
 fn stages(scene: &Scene) -> [Membership; 3] {
     let proposed = scene.founding.propose(scene.moved.current().clone());
@@ -121,13 +122,26 @@ fn only_a_member_with_a_disk_or_the_operator_confirms_a_layout() {
 }
 
 #[test]
-fn the_rollback_counter_of_a_former_member_is_forgotten() {
-    let mut town = Town::new((2, 1, 2), 3, 3);
-    town.take(2, Input::Mark);
-    town.deliver_all();
-    let mark = |town: &Town| town.node(0).store().get(&RecordKey::MarkOf(NodeId(2)));
-    assert!(mark(&town).is_some());
-    let leaving = town.founding().propose(town.founding().current().leave(NodeId(2)).unwrap());
-    town.tell(0, 1, &leaving.advance().advance().advance());
-    assert_eq!(mark(&town), None);
+fn a_former_member_that_joins_on_a_new_disk_continues_above_its_old_counters() {
+    let mut town = Town::new((2, 1, 2), 2, 3);
+    town.restart(2);
+    let life = Incarnation(77);
+    town.take(2, Input::Verify { life, latest: BEFORE });
+    stages(&usual())[..2].iter().for_each(|stage| drop(town.tell(2, 0, stage)));
+    let effects = town.hear_here(2, 0, AnyLayout::KnownMark { life, mark: 7 }.into());
+    assert!(!notes(&effects).contains(&Note::OldDisk));
+    assert_eq!(sent(&effects), [(0, AnyLayout::Marked { mark: 8 }.into())]);
+}
+
+#[test]
+fn a_right_guess_costs_no_hints_in_the_next_change() {
+    let mut scene = usual();
+    scene.town.lose_disk(0);
+    scene.town.take(0, Input::Operator(Command::Up(NodeId(0))));
+    scene.town.fire(0, Timer::Exchange(NodeId(1)));
+    scene.town.deliver_all();
+    scene.replicate(0, 1, None);
+    pass_stages(&mut scene);
+    scene.town.tell(0, 1, &scene.moved);
+    assert_eq!(notes(&scene.town.fire(0, Timer::Settle)), [Note::Dropped]);
 }
