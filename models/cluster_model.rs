@@ -10,7 +10,7 @@
 //! | the node commits a batch, then sends | all effects of a step take place in the same step |
 //! | buffered writes reach the disk | [`Action::Flush`], at any time |
 //! | a deadline passes | [`Action::Fire`]. It is a fault if an answer could still come |
-//! | heartbeats stay away | the fault [`Action::Suspect`] |
+//! | heartbeats stay away | [`Action::Suspect`]: a fault, or see `heartbeats.rs` |
 //! | a machine fails, and starts again | [`Action::Crash`], [`Action::Recover`] |
 //! | free space falls below the reserve, and rises again | [`Action::Fill`], [`Action::MakeRoom`] |
 //! | a client gets no answer | [`Action::GiveUp`], once its node has lost the request; or the fault [`Action::LoseAnswer`] |
@@ -21,19 +21,18 @@
 //! between commit and send, which is not a separate step.
 
 use super::client::Answers;
+use super::config::config;
 use super::driver::Driver;
 use super::memo::{Event, Handled, Memo};
 use super::shown::Views;
 use super::state::ONE_WAY;
 use super::{Action, Disk, Host, Plan, State, Variant, Violated, network};
 use crate::hashed::Hashed;
-use crate::scenario::{
-    Batches, Faults, Placement, Problem, Property, Scenario, Schedule, Settings, Subject,
-};
+use crate::scenario::{Faults, Problem, Property, Scenario, Schedule, Subject};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
-use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::ring::{Layout, LayoutError, Member, Ring};
+use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::ring::LayoutError;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use std::sync::Arc;
@@ -51,6 +50,8 @@ pub struct ClusterModel {
     /// If true, messages that can no longer have an effect stay in flight instead of being pruned.
     pub(super) is_unpruned: bool,
     pub(super) prunes_unchecked: bool,
+    pub(super) has_heartbeats: bool,
+    pub(crate) has_old_clients: bool,
     pub(super) setup: Arc<Vec<Action>>,
     /// Overrides the initial state, see [`ClusterModel::continued`].
     pub(super) reached: Option<Arc<State>>,
@@ -113,6 +114,8 @@ impl ClusterModel {
             begins_after: Vec::new(),
             is_unpruned: false,
             prunes_unchecked: false,
+            has_heartbeats: false,
+            has_old_clients: false,
             setup: Arc::default(),
             reached: None,
             memo: Arc::new(Memo::of(variant)),
@@ -221,6 +224,7 @@ impl ClusterModel {
         self.network_actions(state, &mut actions);
         self.node_actions(state, &mut actions);
         self.expiries(state, &mut actions);
+        self.correct_suspicions(state, &mut actions);
         actions
     }
 
@@ -252,11 +256,11 @@ impl ClusterModel {
         action: &Action,
         after: &mut State,
         driver: &mut Driver<'_>,
-    ) {
+    ) -> Answers {
         after.clone_from(before);
         let asks_refines = self.asked().any(|property| property == Property::Refines);
         driver.checks_refinement |= asks_refines;
-        if let Some(fault) = action.fault() {
+        if let Some(fault) = self.cost(before, action) {
             after.spent[fault] += 1;
         }
         let answers = match self.tell(after, action, driver) {
@@ -273,6 +277,7 @@ impl ClusterModel {
         if asks_refines {
             after.violated.judge(Property::Refines, driver.deviation.is_none());
         }
+        answers
     }
 
     /// Runs the second half of a step: removes messages that can no longer have an effect, and
@@ -413,36 +418,4 @@ impl ClusterModel {
         let step = usize::from(state.run.clients[client].done);
         self.plan.step(client, step).is_none() && state.run.clients[client].waiting.is_none()
     }
-}
-
-/// Builds the protocol configuration of a scenario's cluster. First it numbers the nodes so that,
-/// without weights and zones, the preference list of `first_key` is n0, n1, n2, ... Then it gives
-/// each node its weight and zone, which may change that list.
-fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
-    let settings = &scenario.cluster.settings;
-    let founders = u64::from(scenario.founders());
-    let draft = Ring::new(&layout(settings, (0..founders).collect(), &Placement::default())?);
-    let walk: Vec<u64> = draft.preference_list(first_key).all().map(|n| n.0).collect();
-    let rank = |member: u64| walk.iter().position(|&m| m == member).unwrap_or(0) as u64;
-    let layout = layout(settings, (0..founders).map(rank).collect(), &scenario.placement)?;
-    let config = Config::founded_on(*settings, layout)?.with_policy(scenario.cluster.policy);
-    let config =
-        if scenario.batches == Batches::Small { config.with_small_batches() } else { config };
-    Ok(if scenario.membership.is_some() { config } else { config.without_gossip() })
-}
-
-/// Builds a layout with one member for each node id in `ids`. The members are named A, B, ...
-fn layout(
-    settings: &Settings,
-    ids: Vec<u64>,
-    placement: &Placement,
-) -> Result<Layout, LayoutError> {
-    let member = |(index, id): (usize, u64)| Member {
-        id: NodeId(id),
-        name: char::from(b'A' + index as u8).to_string(),
-        weight: placement.weight(id),
-        zone: placement.zone(id).cloned(),
-        address: String::new(),
-    };
-    settings.layout(ids.into_iter().enumerate().map(member).collect())
 }

@@ -305,7 +305,7 @@ fn many_scenarios_are_summed_up() {
     let (code, stdout, stderr) = suite(&["hint-handoff-off", "available-313"]);
     assert_eq!(code, Some(0), "{stderr}");
     assert!(
-        stdout.starts_with("As expected: 6 properties hold, 2 are refuted on purpose."),
+        stdout.starts_with("As expected: 5 properties hold, 2 are refuted on purpose."),
         "{stdout}"
     );
     assert!(stdout.contains("\nNext:\n  dynamo trace hint-handoff-off --property"), "{stdout}");

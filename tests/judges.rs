@@ -300,9 +300,6 @@ impl HistoryFeed {
                 _ => {}
             }
         }
-        if new.session != old.session {
-            self.clients[client] = Session::default();
-        }
         wrong
     }
 }
@@ -362,7 +359,9 @@ fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
     // `.ci/thorough` sets `THOROUGH`, to compare all scenarios.
     let (stride, enough) = if dynamo_sample::is_thorough() { (1, 10) } else { (4, 0) };
-    for (name, scenario) in worlds().into_iter().step_by(stride) {
+    let is_taken =
+        |(place, (name, _)): &(usize, (String, _))| place % stride == 0 || name.ends_with("broken");
+    for (_, (name, scenario)) in worlds().into_iter().enumerate().filter(is_taken) {
         random(&scenario, Withheld::Nothing, &mut compared)
             .unwrap_or_else(|what| panic!("{name}: {what}"));
         // Violations are rare in random runs, so also compare the checkers on the shortest

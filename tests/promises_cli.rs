@@ -128,20 +128,19 @@ fn each_answer_says_whether_it_is_proved_searched_or_by_rule() {
         "concurrent-writes",
         "read-your-writes",
         "regular",
-        "converges",
     ];
     for flags in ["--n 5 --r 3 --w 3 --quorum strict", "--n 9 --quorum strict"] {
         assert_eq!(with_basis(flags, "proof"), proved, "{flags}");
-        assert_eq!(with_basis(flags, "rule"), ["monotonic-reads", "linearizable"], "{flags}");
+        assert_eq!(with_basis(flags, "rule"), ["monotonic-reads", "linearizable", "converges"], "{flags}");
         assert!(with_basis(&format!("{flags} --durability buffered"), "proof").is_empty());
         let text = said(flags).split_whitespace().collect::<Vec<_>>().join(" ");
-        assert_eq!(text.matches("Basis: proved of the model for any size").count(), 6, "{text}");
-        assert!(text.contains("the code follows the model in every step explored"), "{text}");
+        assert_eq!(text.matches("Basis: proved of the model for any size").count(), 5, "{text}");
+        assert!(text.contains("the code follows the model in the steps that were compared"), "{text}");
     }
     assert!(with_basis("--n 9", "rule").contains(&"regular".into()), "sloppy quorums");
     assert_eq!(
         with_basis("--n 2 --quorum strict", "search"),
-        ["durable-f", "monotonic-reads", "linearizable"]
+        ["durable-f", "monotonic-reads", "linearizable", "converges"]
     );
     assert!(with_basis("--n 1 --quorum strict --search", "proof").is_empty());
 }
@@ -250,4 +249,33 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
             serde_json::from_str(&checked(&format!("{flags} {asked} --json"))).expect("JSON");
         assert_eq!(verdicts(&found["properties"]), expected, "{zones}");
     }
+}
+
+fn answer(arguments: &str, promise: &str) -> Value {
+    let all: Value = serde_json::from_str(&said(&format!("{arguments} --json"))).expect("JSON");
+    all["promises"].as_array().unwrap().iter().find(|it| it["name"] == promise).unwrap().clone()
+}
+
+#[test]
+fn a_yes_names_what_it_does_not_cover_and_a_no_denies_the_promise() {
+    let flags = "--n 3 --r 2 --w 2 --quorum strict";
+    let regular = answer(flags, "regular")["not-covered"].to_string();
+    assert!(["backups", "levels", "sloppy"].iter().all(|it| regular.contains(it)), "{regular}");
+    assert_ne!(answer(flags, "converges")["basis"], "proof");
+    let no = "No   An acknowledged write survives the loss of two disks.\n     Risk:  ";
+    assert!(said(flags).contains(no));
+}
+
+#[test]
+fn presets_follow_the_other_flags_as_their_stores_do() {
+    for (flags, promise, verdict) in [
+        ("cassandra-quorum --r LOCAL_ONE --w all", "monotonic-reads", "refuted"),
+        ("cassandra-one --r TWO --w quorum --faults 0", "monotonic-reads", "holds"),
+        ("cassandra-quorum --nodes 6", "regular", "holds"),
+    ] {
+        let answer = answer(&format!("--durability durable --like {flags}"), promise);
+        assert_eq!(answer["verdict"], verdict, "{flags}");
+    }
+    assert!(said("--like riak --pw 2").contains("a read with pr=0 can miss a write with pw=2"));
+    assert_eq!(said("--like riak --pw 2"), said("--like riak --pw 2 --pr 0"));
 }

@@ -13,6 +13,8 @@
 //! 3. Search subsets of the real runs, without a candidate as a guide.
 //! 4. Search the whole model exhaustively.
 //!
+//! After each stage, `hunt.rs` tries to refute with correct suspicions what seems to hold.
+//!
 //! A stage that gives up does so after a number of states, not after a time. So the results are the
 //! same on every machine, unless a search hits one of the caller's limits.
 

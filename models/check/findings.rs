@@ -140,8 +140,12 @@ impl fmt::Debug for Finding {
 /// Prints one line for each result, and then one line that says what was checked.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.findings().try_for_each(|finding| writeln!(f, "{finding}"))?;
+        for finding in self.findings() {
+            let empty = finding.name.parse().ok().and_then(|property| self.why_empty(property));
+            writeln!(f, "{finding}{}", empty.map_or(String::new(), |why| format!(", but {why}")))?;
+        }
         self.unreached().try_for_each(|mechanism| writeln!(f, "{mechanism}: not reached"))?;
+        self.not_covered().iter().try_for_each(|gap| writeln!(f, "not covered: {gap}"))?;
         write!(f, "bounds: {}", self.bounds())
     }
 }

@@ -42,7 +42,8 @@ impl Report {
         let faults = self.model.scenario().faults;
         let mut text = self.budgets_left();
         text += match (faults.restored_disks, faults.unnoticed) {
-            (false, _) => "",
+            (false, false) => "",
+            (false, true) => ", a restarted node checks its disk",
             (true, false) => ", a crash may take a disk back to an earlier state",
             (true, true) => ", a crash takes a disk back to its backup, and nobody tells the node",
         };

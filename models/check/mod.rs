@@ -6,8 +6,11 @@
 
 mod builder;
 mod decide;
+mod empty;
 mod findings;
+mod gaps;
 mod header;
+mod hunt;
 mod part;
 mod pass;
 mod passes;
@@ -21,6 +24,7 @@ pub use decide::Method;
 #[doc(hidden)]
 pub use decide::{Decision, Strategy, decide};
 pub use findings::{Finding, Status};
+pub use gaps::Gap;
 #[doc(hidden)]
 pub use part::refute_in_part;
 pub use premise::{Outside, Refinement};
@@ -33,8 +37,9 @@ use crate::explore::{
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::trace::varied_model_for;
-use crate::world::{Action, ClusterModel, Kind, ModelError};
+use crate::world::{Action, ClusterModel, Kind, ModelError, Premise};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 #[doc(hidden)]
@@ -91,6 +96,8 @@ pub struct Report {
     placed: placed::Placed,
     /// The results for user-defined properties and goals.
     own: Vec<Finding>,
+    /// The premises without a witness, once somebody has asked.
+    unwitnessed: OnceLock<Vec<(Premise, bool)>>,
 }
 
 #[doc(hidden)]
@@ -270,6 +277,7 @@ impl Report {
             no_abstraction,
             placed: placed::Placed::default(),
             own: Vec::new(),
+            unwitnessed: OnceLock::new(),
         }
     }
 

@@ -88,7 +88,8 @@ pub(super) fn one_by_one(
         let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
         let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
         let found = pass(&models[place], &asked[place], Limits { time, ..options.limits })?;
-        decisions[place] = Some(Decision::of(found, &asked[place]));
+        decisions[place] =
+            Some(Decision::of(found, &asked[place]).hunted(&models[place], options.limits));
     }
     Ok(Report::of(&models[0], decisions, can_judge).with_premise(options.limits, &mut |_| true))
 }

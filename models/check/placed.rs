@@ -58,7 +58,7 @@ pub(super) fn in_each(
 }
 
 impl Report {
-    fn holds(&self, property: Property) -> bool {
+    pub(super) fn holds(&self, property: Property) -> bool {
         self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
     }
 

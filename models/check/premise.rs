@@ -15,8 +15,7 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Refinement {
-    /// The proved model allows every step that the exhaustive searches explored. This says nothing
-    /// about other steps.
+    /// The proved model allows every step of the scenario.
     Holds,
     /// The proved model does not allow some explored step. The report has a verdict for `refines`.
     Refuted,
@@ -25,18 +24,31 @@ pub enum Refinement {
     /// Refinement was not checked, because the nodes run a deliberate bug or a user's variant of
     /// the protocol. Such nodes are expected to differ from the proved model.
     OtherProtocol,
+    /// The proved model allows the steps that led to this many states. The scenario has other
+    /// steps, because no search of the full model came to its end.
+    Partial(u64),
+    /// No search has taken a step.
+    NotChecked,
 }
 
 impl Report {
     /// Returns whether the abstract model of the proofs (`docs/proofs.md`) allows all explored
     /// steps.
     pub fn refinement(&self) -> Refinement {
+        let is_complete = |&(property, method): &(Property, Method)| {
+            let is_watched = property == Property::Refines || self.model.watches_refinement();
+            is_watched && method == Method::Exhaustive && self.holds(property)
+        };
         match (self.model.scenario().outside_the_proof(), self.finding(Property::Refines.name())) {
             (Some(outside), _) => Refinement::Outside(outside),
             (_, Some(asked)) if asked.trace.is_some() => Refinement::Refuted,
             _ if self.marks().has(DEVIATED) => Refinement::Refuted,
             (_, None) if !self.model.watches_refinement() => Refinement::OtherProtocol,
-            _ => Refinement::Holds,
+            _ if self.methods.iter().any(is_complete) => Refinement::Holds,
+            (_, None) if self.passes().any(|pass| pass.progress.unique > 1) => {
+                Refinement::Partial(self.unique())
+            }
+            _ => Refinement::NotChecked,
         }
     }
 
@@ -73,6 +85,8 @@ impl fmt::Display for Refinement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Refinement::Holds => f.write_str("holds"),
+            Refinement::Partial(states) => write!(f, "partial: {states} states"),
+            Refinement::NotChecked => f.write_str("not checked"),
             Refinement::Refuted => f.write_str("refuted"),
             Refinement::Outside(outside) => write!(f, "outside the model: {outside}"),
             Refinement::OtherProtocol => f.write_str("outside the model: a changed protocol"),

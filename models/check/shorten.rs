@@ -40,7 +40,9 @@ pub(super) fn shortened(
         }
         place -= 1;
         let mut shorter = trace.clone();
-        if !shorter.remove(place).is_fault() && refutes(model, property, &shorter) {
+        let is_kept =
+            shorter.remove(place).fault().is_some_and(|it| model.scenario().faults[it] > 0);
+        if !is_kept && refutes(model, property, &shorter) {
             trace = shorter;
         }
     }
@@ -56,9 +58,10 @@ pub(super) fn shortened(
 /// hits its state limit, the result is false.
 pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
     let mut states: Vec<State> = vec![model.initial()];
+    let widest = model.clone().with_heartbeats();
     for action in trace {
         let state = &states[states.len() - 1];
-        if !model.actions(state).contains(action) {
+        if !widest.actions(state).contains(action) {
             return false;
         }
         states.push(model.step(state, action));

@@ -23,14 +23,7 @@ impl Answer {
         let states = grouped(self.states);
         match self.source {
             Source::Proof => {
-                let assumed = match self.promise {
-                    Promise::Converges => ", if exchanges keep happening and find each difference",
-                    _ => "",
-                };
-                format!(
-                    "proved of the model for any size ({}){assumed}",
-                    self.theorems().join(", ")
-                )
+                format!("proved of the model for any size ({})", self.theorems().join(", "))
             }
             Source::Rule => format!("by rule, compared with searches up to N = {LARGEST_SEARCHED}"),
             Source::Search if !super::is_searchable(&self.cluster) => {
@@ -44,7 +37,9 @@ impl Answer {
                     false => format!("at most {}", counted(self.most.into(), "fault")),
                 };
                 let when = if self.source == Source::Table { "" } else { " just now" };
-                format!("searched{when} with at most {nodes} and {faults} ({states} states)")
+                let disk =
+                    if self.promise == Promise::DurableF { ", and then one lost disk" } else { "" };
+                format!("searched{when} with at most {nodes} and {faults}{disk} ({states} states)")
             }
         }
     }

@@ -26,7 +26,8 @@ pub fn bounds_of_searches(most: u8) -> String {
 }
 
 const PROVED: &str = "A proved \"Yes\" is proved of the model for any size (`dynamo prove`); the code follows the model \
-    in every step explored.";
+    in the steps that were compared. It covers deletes and any number of faults, except lost disks beyond those asked \
+    about. A restored backup counts as a lost disk.";
 
 const WITH_ANTI_ENTROPY: &str = "Where anti-entropy is on, lost disks and repeated messages were left out of the \
     searches that ask whether replicas become equal again.";
@@ -37,13 +38,15 @@ fn explored_within(most: u8) -> String {
         1 => "with at most one fault",
         _ => "with at most two faults",
     };
+    let gaps = Vec::from_iter(crate::check::Gap::ALL.iter().map(|gap| gap.what())).join("; ");
     format!(
         "A searched \"Yes\" held in every run of a small cluster, in every order of messages, {faults}. The \
-         cluster has one key, at most two writes, and two reads at any nodes. This is no proof for larger ones."
+         cluster has one key, at most two writes, and two reads at any nodes. This is no proof for larger ones. \
+         After a fault, real nodes do more than was searched: {gaps}."
     )
 }
 
-/// Describes the cases that the answers do not cover, for runs with at most `most` faults.
+/// Describes the cases that searches and rules do not cover, for runs with at most `most` faults.
 pub fn not_covered(most: u8) -> String {
     let more = ["faults", "two faults at once", "three faults at once"][usize::from(most.min(2))];
     let more = format!("{more}, except lost disks that an answer names");

@@ -38,6 +38,8 @@ pub struct LevelAnswer {
 }
 
 const LOCAL: Count = Count::LocalQuorum;
+/// Riak's default for `pr` and `pw`: no owner has to answer.
+pub const NONE: Count = Count::Number(0);
 const EACH: Count = Count::EachQuorum;
 
 /// Answers each `Question` about consistency levels and zones for the cluster that `layout`
@@ -71,7 +73,8 @@ pub fn in_zones(settings: &Settings, layout: &Layout) -> Vec<LevelAnswer> {
 /// reply). Returns `None` if either count depends on zones or exceeds N.
 pub fn of_owners(n: u8, pr: Count, pw: Count) -> Option<LevelAnswer> {
     let size = |count: Count| {
-        Some(count.of(n)).filter(|size| *size <= n && !Level::from(count).has_zones())
+        Some(if count == NONE { 0 } else { count.of(n) })
+            .filter(|size| *size <= n && !Level::from(count).has_zones())
     };
     let overlaps = size(pr)? > n - size(pw)?;
     Some(LevelAnswer { question: Question::Owners { pr, pw }, broken_for: f64::from(!overlaps) })
@@ -177,6 +180,8 @@ impl LevelAnswer {
                 format!("A read with local-quorum in {zone} {sees} a write with {write}")
             }
             Question::Owners { pr, pw } => {
+                let [pr, pw] =
+                    [pr, pw].map(|it| if it == NONE { "0".into() } else { it.to_string() });
                 return format!(
                     "While fallbacks stand in, a read with pr={pr} {sees} a write with pw={pw}."
                 );
@@ -186,6 +191,11 @@ impl LevelAnswer {
             true => format!("{text}."),
             false => format!("{text}, for {}.", share_of_keys(self.broken_for)),
         }
+    }
+
+    /// Returns the guarantee as a sentence, whether or not it holds.
+    pub fn claim(&self) -> String {
+        LevelAnswer { broken_for: 0.0, ..*self }.sentence()
     }
 
     pub fn json(&self) -> Value {

@@ -19,6 +19,7 @@ mod deletes;
 pub mod levels;
 mod proved;
 mod rules;
+mod scope;
 pub mod table;
 mod terms;
 pub mod words;

@@ -23,7 +23,7 @@ pub struct Proved {
 /// Returns the theorems that prove a guarantee for runs with at most `most` faults, or `None` if no
 /// theorem applies.
 pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
-    let Settings { n, r, w, quorum, anti_entropy, handoff, .. } = cluster.settings;
+    let Settings { n, r, w, quorum, .. } = cluster.settings;
     if Outside::of(cluster).is_some() || cluster.policy.unsafe_choices().next().is_some() {
         return None;
     }
@@ -39,11 +39,6 @@ pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
         }
         Promise::ReadYourWrites | Promise::Regular if overlaps => {
             (&["regular"], Some(w.checked_sub(1)?))
-        }
-        // The theorem `converged` assumes that anti-entropy is on, and that every hint is handed
-        // off.
-        Promise::Converges if anti_entropy && (handoff || is_strict) => {
-            (&["never_further", "nearer", "converged"], None)
         }
         _ => return None,
     };

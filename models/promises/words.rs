@@ -135,6 +135,11 @@ impl Answer {
         }
     }
 
+    /// Returns the guarantee as a sentence, whether or not it holds.
+    pub fn claim(&self) -> String {
+        kept(self.promise, &self.terms)
+    }
+
     /// Formats a suggested change of settings, such as `read-repair = blocking`. The text also
     /// lists the faults that would still break the guarantee.
     pub fn advice(&self, remedy: &Remedy) -> String {
@@ -182,6 +187,8 @@ impl Answer {
             "name": self.promise.name(),
             "verdict": verdict,
             "sentence": self.sentence(),
+            "promise": self.claim(),
+            "not-covered": (verdict == "holds").then(|| self.not_covered()),
             "broken-by": self.broken_by.as_deref().map(faults),
             "others-may-break-it": self.is_example,
             "condition": self.terms.sentence().filter(|_| verdict == "holds"),

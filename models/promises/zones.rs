@@ -18,6 +18,8 @@ pub struct ZoneAnswer {
     /// The zone whose loss breaks the property for the most keys, and the fraction of the ring
     /// affected. `None` if the property holds.
     pub broken_by: Option<(String, f64)>,
+    /// The other zones whose loss breaks the property.
+    others: Vec<(String, f64)>,
 }
 
 /// The cluster's members, grouped by zone. A member that has no zone forms its own group.
@@ -82,8 +84,10 @@ pub fn answers(settings: &Settings, layout: &Layout) -> Vec<ZoneAnswer> {
             let broken = ring.ranges().filter(|(_, list)| breaks(zone, *list));
             (name.clone(), broken.map(|(size, _)| size as f64 / u128::MAX as f64).sum::<f64>())
         };
-        let shares = zones.0.iter().rev().map(share).filter(|(_, share)| *share > 0.0);
-        ZoneAnswer { property, broken_by: shares.max_by(|one, other| one.1.total_cmp(&other.1)) }
+        let shares = zones.0.iter().map(share).filter(|(_, share)| *share > 0.0);
+        let mut others = Vec::from_iter(shares);
+        others.sort_by(|one, other| other.1.total_cmp(&one.1));
+        ZoneAnswer { property, broken_by: (!others.is_empty()).then(|| others.remove(0)), others }
     };
     [Property::DurableF, Property::AvailableWrites, Property::AvailableReads].map(answer).into()
 }
@@ -133,8 +137,20 @@ pub(super) fn share_of_keys(share: f64) -> String {
 impl ZoneAnswer {
     /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
     pub fn sentence(&self) -> String {
+        let other = |(zone, share): &(String, f64)| format!("{zone} ({})", share_of_keys(*share));
+        let others = super::terms::listed(self.others.iter().map(other).collect(), " and ");
+        let first = self.about(self.broken_by.as_ref());
+        if others.is_empty() { first } else { format!("{first} The same goes for {others}.") }
+    }
+
+    /// Returns the guarantee as a sentence, whether or not it holds.
+    pub fn claim(&self) -> String {
+        self.about(None)
+    }
+
+    fn about(&self, broken_by: Option<&(String, f64)>) -> String {
         let requests = if self.property == Property::AvailableWrites { "Writes" } else { "Reads" };
-        match (self.property, &self.broken_by) {
+        match (self.property, broken_by) {
             (Property::DurableF, None) => {
                 "An acknowledged write is stored in two zones or more, as long as nothing fails. Then it \
                  survives the loss of any one zone."

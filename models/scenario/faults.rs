@@ -132,7 +132,7 @@ impl Fault {
 }
 
 pub(super) const KEYS: &[&str] = &{
-    let mut keys = ["total"; Fault::ALL.len() + 5];
+    let mut keys = ["total"; Fault::ALL.len() + 6];
     let mut place = 0;
     while place < Fault::ALL.len() {
         keys[place] = Fault::ALL[place].budget();
@@ -142,6 +142,7 @@ pub(super) const KEYS: &[&str] = &{
     keys[place + 1] = "skewed-clocks";
     keys[place + 2] = zones::CUTS;
     keys[place + 3] = zones::LOSS;
+    keys[place + 4] = "disk-check";
     keys
 };
 
@@ -241,7 +242,8 @@ pub struct Faults {
     pub restored_disks: bool,
     /// If true, the node is not told that its disk was restored, and must find out from its
     /// neighbours. The backup is then the disk as it was when the cluster was created, or at a
-    /// `flush` step of the setup. Has an effect only if `restored_disks` is set.
+    /// `flush` step of the setup. Without `restored_disks`, a node makes the same check
+    /// of a disk that is intact (`disk-check = "on"`).
     pub unnoticed: bool,
     /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
@@ -278,6 +280,11 @@ impl Faults {
     /// Allows each kind of fault as often as `budgets` says, and sets the total to the sum.
     pub fn at_most(budgets: FaultCounts) -> Faults {
         Faults { budgets, total: Some(budgets.total()), ..Faults::default() }
+    }
+
+    /// Whether a crash takes a disk back to its backup, and nobody tells the node.
+    pub(crate) fn hides_restores(&self) -> bool {
+        self.restored_disks && self.unnoticed
     }
 
     /// The budgets that remain after `spent`. All are 0 once the total is used up.

@@ -3,7 +3,7 @@
 
 use super::table::Table;
 use super::{Move, Op, Problem, Quorum, Scenario, ScenarioError, Step};
-use dynamo_protocol::level::Level;
+use dynamo_protocol::level::{Count, Level};
 use std::fmt;
 
 /// Parses the consistency level and the kind of quorum that may follow the key in a client step.
@@ -21,7 +21,7 @@ pub(super) fn read<'t>(
                 level.replicas = Some(count.parse()?);
             }
             Some((name, count)) if name == owners && level.owners.is_none() => {
-                level.owners = Some(count.parse()?);
+                level.owners = (count != "0").then(|| count.parse()).transpose()?;
             }
             None if kind.is_none() => kind = Some(word.parse().map_err(|it| no_value(op, it))?),
             _ => {
@@ -80,6 +80,39 @@ impl Scenario {
     /// The consistency levels of all steps that have one.
     pub(crate) fn levels(&self) -> impl Iterator<Item = Level> {
         self.clients.iter().flatten().filter_map(Step::level)
+    }
+
+    /// Returns the quorum of the final read: the cluster's, unless that is weaker than every get of
+    /// the clients. Then it is that of the weakest get. The final read may happen in any zone, so
+    /// it asks all zones in place of the local one.
+    pub(crate) fn final_quorum(&self) -> Option<Quorum> {
+        let cluster = &self.cluster;
+        let strength = |quorum: &Option<Quorum>| {
+            let level = quorum.and_then(Quorum::level).unwrap_or_default();
+            let is_sloppy =
+                quorum.map_or(cluster.quorum, |it| it.in_cluster(cluster.quorum)).is_sloppy();
+            let [replicas, owners] =
+                [level.replicas, level.owners].map(|it| it.map(|it| it.of(cluster.n)));
+            [
+                replicas.unwrap_or(cluster.r),
+                owners.unwrap_or(0),
+                u8::from(!is_sloppy),
+                u8::from(level.has_zones()),
+            ]
+        };
+        let gets = self.clients.iter().flatten().filter(|it| !it.is_put()).map(|it| it.quorum);
+        let asks_more =
+            |get| strength(&get).into_iter().zip(strength(&None)).any(|(it, usual)| it > usual);
+        let mut weakest =
+            gets.clone().min_by_key(strength).filter(|_| gets.clone().all(asks_more))??;
+        if let Quorum::Level(Level { replicas, owners, .. }) = &mut weakest {
+            for count in
+                [replicas, owners].into_iter().filter(|it| **it == Some(Count::LocalQuorum))
+            {
+                *count = Some(Count::EachQuorum);
+            }
+        }
+        Some(weakest)
     }
 
     /// Returns the quorum for a probe: an extra put or get with which the checker tests

@@ -134,7 +134,7 @@ impl Mechanism {
                 "add a `[membership]` table",
             ),
             M::OldDisk => unless(
-                faults.unnoticed,
+                faults.hides_restores(),
                 "no disk goes back unnoticed",
                 "set restored-disks to `unnoticed`",
             ),

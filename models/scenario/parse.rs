@@ -289,11 +289,17 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
     let budget =
         |&fault: &Fault| Ok((fault, table.bounded(fault.budget(), 0, MAX_BUDGET)?.unwrap_or(0)));
     let restored = table.name_or("restored-disks", Restored::Off)?;
+    let checks = table.name_or("disk-check", Switch::Off)?.is_on();
+    if checks && restored == Restored::On {
+        let message = "disk-check is `on`, but restored-disks = `on` tells a node about its disk";
+        let problem = Problem::new(message, "set restored-disks to `unnoticed`");
+        return Err(table.problem_with("disk-check", problem));
+    }
     let faults = Faults {
         budgets: Fault::ALL.iter().map(budget).collect::<Result<FaultCounts, ScenarioError>>()?,
         total: table.bounded("total", 0, MAX_BUDGET)?,
         restored_disks: restored != Restored::Off,
-        unnoticed: restored == Restored::Unnoticed,
+        unnoticed: checks || restored == Restored::Unnoticed,
         skewed_clocks: table.name_or("skewed-clocks", Switch::Off)?.is_on(),
         ..Faults::default()
     };

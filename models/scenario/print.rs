@@ -182,6 +182,8 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     };
     let restored =
         restored.map(|(choice, what)| line(format!("restored-disks = \"{choice}\""), what));
+    let checks = || line("disk-check = \"on\"", "a restarted node asks whether its disk is old");
+    let restored = restored.or_else(|| faults.unnoticed.then(checks));
     let skewed = faults
         .skewed_clocks
         .then(|| line("skewed-clocks = \"on\"", "n1's clock is a tick ahead of n0's, and so on"));

@@ -101,14 +101,14 @@ fn a_theorem_applies_only_within_its_assumptions() {
         let (before, after) = (all(&base, 1), all(&changed, most));
         Vec::from_iter(before.into_iter().filter(|it| !after.contains(it)).map(Promise::name))
     };
-    assert_eq!(all(&base, 1).len(), 6);
-    assert_eq!(lacks(|it| it.reap = true, 0).len(), 6);
-    assert_eq!(lacks(|it| it.durability = Durability::OneDurable, 0).len(), 6);
-    assert_eq!(lacks(|it| it.versioning = Versioning::LastWriterWins, 0).len(), 6);
-    assert_eq!(lacks(|it| assert!(it.policy.choose("store", "overwrite")), 0).len(), 6);
+    assert_eq!(all(&base, 1).len(), 5);
+    assert_eq!(lacks(|it| it.reap = true, 0).len(), 5);
+    assert_eq!(lacks(|it| it.durability = Durability::OneDurable, 0).len(), 5);
+    assert_eq!(lacks(|it| it.versioning = Versioning::LastWriterWins, 0).len(), 5);
+    assert_eq!(lacks(|it| assert!(it.policy.choose("store", "overwrite")), 0).len(), 5);
     assert_eq!(lacks(|it| it.quorum = Quorum::Sloppy, 1), ["read-your-writes", "regular"]);
     assert_eq!(lacks(|it| (it.r, it.w) = (1, 2), 0), ["read-your-writes", "regular"]);
-    assert_eq!(lacks(|it| it.anti_entropy = false, 1), ["converges"]);
+    assert!(!all(&base, 1).iter().any(|it| it.name() == "converges"));
     assert_eq!(lacks(|_| (), 2), ["durable-f"]);
     for promise in all(&base, 1) {
         for theorem in proved(&base, promise, 1).unwrap().theorems {

@@ -31,7 +31,10 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     let within = Scenario::load_all(SCENARIOS).unwrap().into_iter().filter(is_within).count();
     assert!(2 * within >= GOLDEN.lines().filter(|line| line.contains(": ")).count(), "{within}");
     for (name, scenario) in sampled(suite_up_to(3_000).into_iter().filter(is_within), 4) {
-        assert_eq!(Check::new(&scenario).run().unwrap().refinement(), Refinement::Holds, "{name}");
+        // A search ends early once all its properties are refuted.
+        let found = Check::new(&scenario).run().unwrap().refinement();
+        let ends_early = scenario.to_toml().contains("= \"refuted\"");
+        assert!(found == Refinement::Holds || ends_early && matches!(found, Refinement::Partial(_)), "{name}");
     }
 }
 

@@ -52,6 +52,13 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
         assert!(!scenario.expect.is_empty());
         let unforetold = |j: &&Judgement| j.expected.is_none();
         assert!(!report.judgements.iter().any(|j| unforetold(&j)), "{name} foretells everything");
+        for Judgement { property, .. } in &report.judgements {
+            unexpected.extend(
+                report
+                    .why_empty(*property)
+                    .map(|why| format!("{name}: {property} holds, but {why}")),
+            );
+        }
         if report.outcome() != Outcome::AsExpected {
             unexpected.push(format!("{name}: {}", surprises(report).join("; ")));
         }

@@ -39,7 +39,7 @@ impl Trace {
                 }
                 Action::LoseAnswer { client, .. } => {
                     tell(*client, self.call(place, *client, &contexts));
-                    contexts.retain(|(other, _), _| other != client);
+                    contexts.retain(|(other, _), _| other != client || !self.model.has_old_clients);
                     tell(*client, EventKind::Unknown);
                 }
                 Action::FinalRead { key, .. } => {
@@ -48,7 +48,7 @@ impl Trace {
                     tell(self.model.plan().clients(), what);
                 }
                 Action::GiveUp { client, .. } => {
-                    contexts.retain(|(other, _), _| other != client);
+                    contexts.retain(|(other, _), _| other != client || !self.model.has_old_clients);
                     tell(*client, EventKind::Unknown);
                 }
                 _ => {}
@@ -97,7 +97,7 @@ impl Trace {
             }
             Answer::NotFound { .. } => vec![],
             _ if plan.ends_session(client, number, answer) => {
-                contexts.retain(|(other, _), _| *other != client);
+                contexts.retain(|(other, _), _| *other != client || !self.model.has_old_clients);
                 return EventKind::Unknown;
             }
             _ => return EventKind::Refused,

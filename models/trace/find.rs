@@ -176,7 +176,7 @@ fn look_in(
         Encoding::Actor => {
             use crate::stateright::{Order, on_actors};
             let done = on_actors(&model, properties, Some(Order::BreadthFirst), limits, report);
-            crate::check::Decision::of(done, properties)
+            crate::check::Decision::of(done, properties).hunted(&model, limits)
         }
     };
     let done = &decision.exploration;

@@ -207,6 +207,12 @@ impl Trace {
             effects.0.retain(|effect| !self.model.is_lost_answer(before, &action, effect));
         }
         let events = event::events(before, &after, did);
+        let mut text = action.to_string();
+        if action.is_fault() && after.spent == before.spent {
+            // A correct suspicion.
+            text = text.replace("FAULT ", "");
+            self.model = self.model.clone().with_heartbeats();
+        }
         let flight = self.end(&action, step);
         let sent = events.iter().filter_map(|event| match event {
             Event::Sends { from, to, message } => {
@@ -217,7 +223,6 @@ impl Trace {
         });
         self.flights.extend(sent);
         let digests = after.nodes.iter().map(|host| digest(host)).collect();
-        let text = action.to_string();
         self.steps.push(Step { action, text, flight, events, after, digests });
         self.ahead = OnceLock::new();
     }
@@ -265,7 +270,7 @@ impl Trace {
         Length {
             actions: self.steps.len(),
             operations: count(&Action::is_client_operation),
-            faults: count(&Action::is_fault),
+            faults: self.last().spent.total().into(),
             background: count(&is_background),
         }
     }

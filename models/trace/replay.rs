@@ -68,8 +68,14 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     };
     // If the replay fails, retry with other rules for removing messages that have no effect. The
     // file may come from a search that kept all messages, or from an earlier version that removed
-    // more.
-    let others = [model.clone().without_pruning(), model.clone().pruning_unchecked()];
+    // more, and whose clients forgot their contexts.
+    let earlier = model.clone().with_old_clients();
+    let others = [
+        model.clone().without_pruning(),
+        earlier.clone(),
+        earlier.clone().without_pruning(),
+        earlier.pruning_unchecked(),
+    ];
     let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
         others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
     })?;
@@ -101,16 +107,16 @@ fn reaching(trace: Trace, names: &[String]) -> Result<Trace, Mismatch> {
 fn replay_step(trace: &mut Trace, step: usize, record: &StepRecord) -> Result<(), Mismatch> {
     let actions = match trace.model.setup().get(step - 1) {
         Some(action) => vec![action.clone()],
-        None => trace.model.actions(trace.last()),
+        None => trace.model.clone().with_heartbeats().actions(trace.last()),
     };
     let action = actions.into_iter().find(|action| ActionName::of(action) == record.action);
     let action = action.ok_or_else(|| Mismatch::Action { step, text: record.text.clone() })?;
-    let (text, found) = (&record.text, action.to_string());
-    if *text != found {
+    trace.push(action);
+    let (text, found) = (&record.text, &trace.steps[step - 1].text);
+    if text != found {
         let why = format!("step {step}: the text is `{text}`, but the action is `{found}`");
         return Err(Mismatch::File(why));
     }
-    trace.push(action);
     let digests = (0..).zip(&trace.steps[step - 1].digests).map(named);
     let digests: BTreeMap<String, String> = digests.collect();
     if !digests.keys().eq(record.digests.keys()) {

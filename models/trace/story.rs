@@ -77,6 +77,9 @@ impl Trace {
             Action::Wipe(node) => {
                 format!("{node} has refused its old disk and stops. The operator empties the disk.")
             }
+            Action::Suspect { node, peer } if !step.text.starts_with("FAULT") => {
+                format!("{node} misses the heartbeats of {peer}, and rightly suspects it.")
+            }
             Action::Suspect { node, peer } => {
                 format!("Fault: {node} misses the heartbeats of {peer}, and suspects it.")
             }

@@ -27,10 +27,9 @@ pub(super) struct Answered {
     pub(super) returned: Option<Puts>,
     /// The puts of the key acknowledged before the get began.
     pub(super) acknowledged: Puts,
-    /// The client's own acknowledged puts of the key in this session.
+    /// The client's own acknowledged puts of the key.
     pub(super) own: Puts,
-    /// The puts that this client's previous get of the key returned. Only gets of the current
-    /// session count.
+    /// The puts that this client's previous get of the key returned.
     pub(super) previous: Puts,
     /// Whether the request failed. A refusal by a node that is not a member of the cluster does not
     /// count as a failure.
@@ -157,7 +156,7 @@ impl ClusterModel {
             id: request_id(reader, 0, 0),
             key: key.clone(),
             operation: Operation::Get,
-            quorum: None,
+            quorum: self.scenario().final_quorum().filter(|_| !self.has_old_clients),
         };
         self.ask(state, node, request)
     }
@@ -239,12 +238,8 @@ impl ClusterModel {
             (Answer::Refused(_), Some(_)) => state.run.ghost.end(operation, Phase::Absent),
             _ => {}
         }
-        if ends_session {
-            new_session(&mut script);
-        } else if !self.forget(client, step + 1, key, &mut memory) {
-            script.memory.insert(key, memory);
-        }
-        script.memory.retain(|&key, memory| !self.forget(client, step + 1, key, memory));
+        script.memory.insert(key, memory);
+        self.prepare(client, &mut script, ends_session);
         state.run.clients[client] = Hashed::new(script);
         Some(answered)
     }
@@ -266,7 +261,25 @@ impl ClusterModel {
         let script = &mut *state.run.clients[client];
         script.waiting = None;
         script.done += 1;
-        new_session(script);
+        self.prepare(client, script, true);
+    }
+
+    /// Prepares a client for its next step. In a new session it keeps its contexts, and still
+    /// expects to read its own writes.
+    fn prepare(&self, client: usize, script: &mut Client, ends_session: bool) {
+        let (next, keeps) = (usize::from(script.done), !(ends_session && self.has_old_clients));
+        script.memory.retain(|&key, memory| keeps && !self.forget(client, next, key, memory));
+        if ends_session {
+            script.session = script.done;
+        }
+    }
+
+    /// Makes a client forget everything after a failure, and the final read use the cluster's R.
+    /// Traces of earlier versions need this.
+    #[must_use]
+    pub(crate) fn with_old_clients(mut self) -> ClusterModel {
+        self.has_old_clients = true;
+        self
     }
 
     /// The puts whose values or tombstones a get returned. Empty for other answers.
@@ -302,9 +315,4 @@ impl ClusterModel {
         }
         *memory == Memory::default()
     }
-}
-
-fn new_session(client: &mut Client) {
-    client.memory.clear();
-    client.session = client.done;
 }

@@ -48,7 +48,7 @@ impl ClusterModel {
             Process::Up(_) => {}
             Process::Down(_) => actions.push(Action::Recover(node)),
         }
-        if host.disk().has_buffered() && !self.faults().unnoticed {
+        if host.disk().has_buffered() && !self.faults().hides_restores() {
             actions.push(Action::Flush(node));
         }
         if left[Fault::DiskLoss] > 0
@@ -162,9 +162,8 @@ impl ClusterModel {
         }
     }
 
-    /// Returns the event that makes a restarted node check whether its disk was rolled back. Only
-    /// scenarios in which a disk can be rolled back unnoticed need this check. For other scenarios,
-    /// returns `None`.
+    /// Returns the event that makes a restarted node check whether its disk was rolled back. `None`
+    /// unless the scenario has `disk-check`, or disks that are restored unnoticed.
     pub(super) fn verify(&self, state: &State) -> Option<Event> {
         self.faults()
             .unnoticed
@@ -176,7 +175,7 @@ impl ClusterModel {
     /// before the counter arrives, so the model does not crash the node in the meantime.
     fn announces_rollback_counter(&self, state: &State, node: NodeId) -> bool {
         let tells = |e: &Hashed<Envelope>| e.from == node && is_rollback_update(&e.message);
-        self.faults().unnoticed && state.network.iter().any(tells)
+        self.faults().hides_restores() && state.network.iter().any(tells)
     }
 
     /// Returns the input with which a crashed node restarts. If its disk is empty or was restored

@@ -185,7 +185,7 @@ impl Kind {
             Kind::LoseDisk => may(Fault::DiskLoss),
             Kind::Flush => {
                 (cluster.durability != Durability::Durable || faults.restored_disks)
-                    && !faults.unnoticed
+                    && !faults.hides_restores()
             }
             Kind::Verify => faults.unnoticed && goes_down,
             Kind::Partition => may(Fault::Partition),

@@ -8,6 +8,7 @@ mod cart;
 mod client;
 #[path = "../cluster_model.rs"]
 mod cluster_model;
+mod config;
 mod describe;
 mod disk;
 mod driver;
@@ -15,6 +16,7 @@ mod duties;
 mod expiry;
 mod faults;
 mod founding;
+mod heartbeats;
 mod idle;
 mod inputs;
 mod judge;
@@ -34,6 +36,7 @@ mod state;
 mod symmetry;
 mod table;
 mod variant;
+mod witness;
 
 pub use action::Action;
 pub(crate) use action::names_of;
@@ -61,3 +64,4 @@ pub use state::{
     Client, Envelope, Host, Memory, Network, Nodes, Process, Run, State, Violated, Waiting,
 };
 pub(crate) use variant::Variant;
+pub(crate) use witness::Premise;

@@ -14,13 +14,19 @@ impl Scenario {
     /// Returns the reason why the proofs in `models/proofs/` do not cover this scenario. Returns
     /// `None` if they cover it.
     pub fn outside_the_proof(&self) -> Option<Outside> {
+        Outside::ALL.iter().copied().find(|feature| self.has(*feature))
+    }
+
+    pub(crate) fn has(&self, feature: Outside) -> bool {
         let of_step =
             |it: &scenario::Step| Outside::of_request(&self.cluster, it.is_put(), it.quorum);
-        Outside::of(&self.cluster.settings)
-            .or(self.membership.is_some().then_some(Outside::LayoutChange))
-            .or(self.faults.unnoticed.then_some(Outside::UnnoticedBackup))
-            .or(self.clients.iter().flatten().find_map(of_step))
-            .or(self.expiry.is_on().then_some(Outside::Expiry))
+        match feature {
+            Outside::LayoutChange => self.membership.is_some(),
+            Outside::UnnoticedBackup => self.faults.hides_restores(),
+            Outside::Levels => self.clients.iter().flatten().find_map(of_step).is_some(),
+            Outside::Expiry => self.expiry.is_on(),
+            _ => Outside::of(&self.cluster) == Some(feature),
+        }
     }
 }
 

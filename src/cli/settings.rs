@@ -3,6 +3,8 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use dynamo_protocol::level::Count;
+use dynamo_protocol::names::Problem;
 use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
 use std::collections::BTreeMap;
 
@@ -94,4 +96,9 @@ fn flag(setting: &'static Setting, assumed: &Settings) -> Arg {
     }
     let names = setting.names.iter().map(|(name, about)| PossibleValue::new(*name).help(*about));
     flag.value_name("NAME").value_parser(PossibleValuesParser::new(names))
+}
+
+/// Parses `--pr` and `--pw`. As in Riak, 0 means that no owner has to answer.
+pub(crate) fn owners(text: &str) -> Result<Count, Problem> {
+    if text == "0" { Ok(Count::Number(0)) } else { text.parse() }
 }

@@ -242,7 +242,8 @@ impl fmt::Display for Count {
     }
 }
 
-/// Parsing also accepts Cassandra's spelling, such as `LOCAL_QUORUM`.
+/// Parsing also accepts Cassandra's spelling, such as `LOCAL_QUORUM` and `TWO`. `LOCAL_ONE` means
+/// `one`: a replica of any zone may answer.
 impl FromStr for Count {
     type Err = Problem;
 
@@ -253,7 +254,9 @@ impl FromStr for Count {
             return number.map(Count::Number).ok_or_else(problem);
         }
         let name = text.to_lowercase().replace('_', "-");
-        let count = Count::NAMES.iter().find(|(known, _)| *known == name).map(|(_, count)| *count);
+        let aliases = [("local-one", 1), ("two", 2), ("three", 3)]
+            .map(|(name, it)| (name, Count::Number(it)));
+        let count = Count::NAMES.iter().chain(&aliases).find(|it| it.0 == name).map(|it| it.1);
         count.ok_or_else(|| unknown("level", text, &Count::NAMES.map(|(name, _)| name)))
     }
 }

@@ -6,7 +6,7 @@ use super::load::Task;
 use super::network::pick;
 use super::places::Line;
 use super::queue::Time;
-use super::world::{Finished, Happening, World};
+use super::world::{Finished, Happening, NO_CLIENT, World};
 use dynamo_judge::long::{Begun, Write};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
 use dynamo_protocol::level::Quorum;
@@ -265,8 +265,9 @@ impl World {
         }
     }
 
+    /// Returns the client of a request. Only a scripted client uses session 0.
     pub(super) fn client_of(&self, id: RequestId) -> u32 {
-        self.sessions[id.client.0 as usize - 1]
+        id.client.0.checked_sub(1).map_or(NO_CLIENT, |place| self.sessions[place as usize])
     }
 
     fn go_on(&mut self, client: u32) {

@@ -18,6 +18,7 @@
 //! | `judge` | compares answers and disks with the true history (crate `dynamo-judge`) |
 //! | `refinement` | compares the steps of nodes with the proved model (crate `dynamo-proofs`) |
 //! | `outcome`, `sum`, `sweep`, `shrink` | results of many runs; smaller setups that still fail |
+//! | `scripted` | a run with the requests and faults of a scenario, to compare it with the model |
 //! | `live` | a cluster that a page shows and breaks |
 //! | [`pbs`] | probabilistically bounded staleness, without the core |
 
@@ -45,6 +46,8 @@ pub mod pbs;
 mod places;
 mod queue;
 mod refinement;
+#[doc(hidden)]
+pub mod scripted;
 mod setup;
 mod shrink;
 mod simulation;

@@ -213,7 +213,12 @@ impl Prepared {
     }
 
     pub(super) fn with_policy(self, policy: Policy) -> Prepared {
-        Prepared { config: Arc::new(Config::clone(&self.config).with_policy(policy)), ..self }
+        let config = Config::clone(&self.config).with_policy(policy);
+        self.with_config(config)
+    }
+
+    pub(super) fn with_config(self, config: Config) -> Prepared {
+        Prepared { config: Arc::new(config), ..self }
     }
 
     pub(super) fn run(&self, seed: u64) -> Outcome {

@@ -156,11 +156,19 @@ pub(crate) fn item(cluster: &Cluster, answer: &Answer, more: &[Markup]) -> Marku
     });
     html! {
         li class=(class) data-promise=(answer.promise) {
-            p { b { (word) } " " (answer.sentence()) }
+            @if answer.holds() == Some(false) {
+                p { b { (word) } " " (answer.claim()) }
+                p { "Risk: " (answer.sentence()) }
+            } @else {
+                p { b { (word) } " " (answer.sentence()) }
+            }
             p.next {
                 @if let Some(run) = run { a.go href={ "#" (run) } { "Watch the run" } }
                 @for part in more { (part) }
                 span.effort { (answer.basis()) }
+                @if answer.holds() == Some(true) {
+                    span.effort { "not with " (answer.not_covered().join(", ")) }
+                }
             }
         }
     }

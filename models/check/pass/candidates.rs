@@ -6,7 +6,7 @@ use crate::check::Method;
 use crate::check::shorten::shortened;
 use crate::explore::{Threads, explore, explore_walks};
 use crate::scenario::{FaultCounts, Property};
-use crate::world::{Abstraction, Action, Narrowed, Orders, PremiseError};
+use crate::world::{Abstraction, Action, DEVIATED, Narrowed, Orders, Packed, PremiseError};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
@@ -50,6 +50,7 @@ impl Pass<'_> {
         let Ok(done) = self.count(report, |report| {
             Ok::<_, Infallible>(storage.explore(&abstraction, &asked, every_way, limits, report))
         });
+        self.note_deviation(abstraction.real());
         let mut doubtful = Vec::new();
         for (refuted, candidate) in &done.refuted {
             for &property in open.iter().filter(|it| Abstraction::stand_in(**it) == *refuted) {
@@ -119,6 +120,12 @@ impl Pass<'_> {
         is_real
     }
 
+    fn note_deviation(&mut self, searched: &Packed) {
+        if searched.has_deviated() {
+            self.found.marks.add(DEVIATED);
+        }
+    }
+
     pub(super) fn narrowed(&mut self, report: Report<'_>) {
         let (whole, faults) = (self.model.packed(), self.model.scenario().faults.budgets);
         for (search, orders, _) in ATTEMPTS.into_iter().filter(|(.., is_guided)| !is_guided) {
@@ -149,6 +156,7 @@ impl Pass<'_> {
                 Search::Walks => explore_walks(part, asked, (WALKED_STEPS, limits), report),
             })
         });
+        self.note_deviation(part.whole);
         for (property, trace) in part.whole.unpacked(done).refuted {
             let trace = shortened(self.model, property, trace, &self.goes_on());
             self.refute(property, trace, Method::Narrowed);

@@ -5,6 +5,7 @@ mod candidates;
 
 use super::CheckError;
 use super::decide::{Decision, Method, Strategy};
+use super::hunt::hunt;
 use super::storage::Storage;
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits, Progress, Space as _, Stopped};
@@ -106,7 +107,23 @@ impl<'a> Pass<'a> {
         }
     }
 
+    /// Runs one stage, and then hunts for counterexamples of what that stage has cleared.
     pub(super) fn run(&mut self, stage: Stage, report: Report<'_>) -> Result<(), CheckError> {
+        let mut closed = self.open.clone();
+        self.run_stage(stage, report)?;
+        closed
+            .retain(|it| !self.open.contains(it) && !self.is_covered(*it, FaultCounts::default()));
+        let Strategy { every_way, limits, .. } = self.strategy;
+        for (property, trace) in hunt(self.model, &closed, every_way, limits) {
+            if self.found.trace(property).is_none() {
+                self.methods.retain(|(decided, _)| *decided != property);
+            }
+            self.refute(property, trace, Method::Narrowed);
+        }
+        Ok(())
+    }
+
+    fn run_stage(&mut self, stage: Stage, report: Report<'_>) -> Result<(), CheckError> {
         if self.is_done() {
             return Ok(());
         }
@@ -244,13 +261,10 @@ impl<'a> Pass<'a> {
     }
 
     fn spent(&self, trace: &[Action]) -> FaultCounts {
-        self.model
-            .setup()
+        trace
             .iter()
-            .chain(trace)
-            .filter_map(Action::fault)
-            .map(|fault| (fault, 1))
-            .collect()
+            .fold(self.model.initial(), |state, action| self.model.step(&state, action))
+            .spent
     }
 
     fn refute(&mut self, property: Property, trace: Vec<Action>, method: Method) {

@@ -91,6 +91,24 @@ pub enum Outside {
 }
 
 impl Outside {
+    /// All features that the proved model does not describe.
+    pub const ALL: &[Outside] = &[
+        Outside::Versioning,
+        Outside::Buffering,
+        Outside::Reaping,
+        Outside::LayoutChange,
+        Outside::UnnoticedBackup,
+        Outside::Levels,
+        Outside::Import,
+        Outside::Expiry,
+    ];
+
+    /// Whether the cluster's settings rule this feature in or out ([`Outside::of`]). The others
+    /// depend on what clients and operators do.
+    pub const fn is_setting(self) -> bool {
+        matches!(self, Outside::Versioning | Outside::Buffering | Outside::Reaping)
+    }
+
     /// Returns [`Outside::Levels`] if this put or get may wait for fewer replicas than the
     /// cluster's W or R, and `None` otherwise. Requests that wait for more replicas are within the
     /// proved model, because a larger quorum contains a quorum of the usual size.

@@ -9,6 +9,7 @@ mod deletes;
 mod draw;
 mod levels;
 mod proved;
+mod scope;
 mod zones;
 
 use crate::is_thorough;

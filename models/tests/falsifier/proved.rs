@@ -34,8 +34,8 @@ fn proved_claim(promise: Promise, rng: &mut Rng) -> Claim {
 
 #[test]
 fn no_proved_answer_is_refuted() {
-    use Promise::{ConcurrentWrites, Converges, DurableF, NoLostWrite, ReadYourWrites, Regular};
-    let promises = [NoLostWrite, DurableF, ConcurrentWrites, ReadYourWrites, Regular, Converges];
+    use Promise::{ConcurrentWrites, DurableF, NoLostWrite, ReadYourWrites, Regular};
+    let promises = [NoLostWrite, DurableF, ConcurrentWrites, ReadYourWrites, Regular];
     let (mut held, mut decided) = (BTreeSet::new(), 0);
     for (seed, promise) in seeds().step_by(2).zip(promises.into_iter().cycle()) {
         let rng = &mut Rng::seed_from_u64(seed);

@@ -16,14 +16,7 @@ fn assert_only_refuted_with(scenario: &str, mistake: fn(&mut Node<Disk>, Input) 
 
 #[test]
 fn an_exchange_timer_that_lapses_for_a_suspect() {
-    let scenario = r#"
-        format = 1
-        title = "Both owners may suspect each other"
-        cluster = { nodes = 2, n = 2, r = 1, w = 2, read-repair = "off" }
-        client = [{ steps = ["put k@0", "put k@1"] }]
-        faults = { drops = 2 }
-        expect = { converges = "holds" }
-    "#;
+    let scenario = include_str!("../mistakes/hidden/timer-lapses.toml");
     assert_only_refuted_with(scenario, |node, input| match input {
         Input::Timer(Timer::Exchange(peer)) if node.suspects().any(|it| it == peer) => {
             Effects::default()

@@ -54,11 +54,15 @@ impl Compared {
             let decision = as_if_large(&model, false);
             for property in model.asked() {
                 let verdict = decision.verdict(property);
+                if let Verdict::Refuted(run) = &verdict
+                    && !replays(&model, property, run)
+                {
+                    // Only the hunt adds correct suspicions.
+                    assert!(replays(&model.clone().with_heartbeats(), property, run), "{name}");
+                    continue;
+                }
                 let expected = if whole.trace(property).is_some() { "refuted" } else { "holds" };
                 assert_eq!(verdict.name(), expected, "{name}, {property}:\n{}", scenario.to_toml());
-                if let Verdict::Refuted(run) = verdict {
-                    assert!(replays(&model, property, &run), "{name}, {property}: {run:?}");
-                }
                 match decision.method(property) {
                     Some(Method::Abstraction) => self.abstraction += 1,
                     Some(Method::Narrowed) => self.narrowed += 1,
@@ -116,7 +120,10 @@ fn no_verdict_of_a_random_scenario_differs() {
 
 /// For each property, the minimal sets of faults among its counterexamples.
 fn ways(found: &Exploration<Action>) -> BTreeSet<(Property, FaultCounts)> {
-    let spent = |run: &[Action]| run.iter().filter_map(Action::fault).map(|it| (it, 1)).collect();
+    // These scenarios have no budget for suspicions, so each is a correct one.
+    let cost =
+        |action: &Action| action.fault().filter(|_| !matches!(action, Action::Suspect { .. }));
+    let spent = |run: &[Action]| run.iter().filter_map(cost).map(|it| (it, 1)).collect();
     let all: BTreeSet<(Property, FaultCounts)> =
         found.refuted.iter().map(|(property, run)| (*property, spent(run))).collect();
     let is_minimal = |way: &&(Property, FaultCounts)| {
@@ -136,8 +143,11 @@ fn the_minimal_sets_of_faults_do_not_differ() {
     let mut sets = 0;
     for (cluster, scripts) in worlds {
         let [model, _] = passes(&world(cluster, scripts, faults));
-        let whole =
-            model.search_frontier(&Vec::from_iter(model.asked()), Limits::default(), &mut |_| true);
+        let whole = model.clone().with_heartbeats().search_frontier(
+            &Vec::from_iter(model.asked()),
+            Limits::default(),
+            &mut |_| true,
+        );
         assert_eq!(ways(&as_if_large(&model, true).exploration), ways(&whole), "{cluster}");
         sets += ways(&whole).len();
     }

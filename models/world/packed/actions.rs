@@ -52,6 +52,13 @@ impl Packed {
             self.model.expiries(&self.unpack(state), &mut expiries);
             actions.extend(expiries.into_iter().map(|action| self.pack_action(action)));
         }
+        if self.model.has_heartbeats {
+            let all = u8::MAX >> (8 - self.model.scenario().cluster.nodes);
+            let ask = || self.ask(&mut caches.actions, state, &ClusterModel::correct_suspicions);
+            let list =
+                caches.partitions.answer(self.outlines(state, all).wrapping_add(faults), ask);
+            caches.actions.copy(list, actions);
+        }
     }
 
     /// Adds the clients' possible actions to `actions`, using a cache. The cache key contains

@@ -34,6 +34,7 @@ use crate::scenario::{FaultCounts, MAX_NODES, Property};
 use cache::{Shards, spread};
 use parts::{Packet, Parts};
 use std::hash::{Hash, Hasher};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 #[doc(hidden)]
 pub struct Packed {
@@ -43,6 +44,8 @@ pub struct Packed {
     initial: PackedState,
     asks_resurrection: bool,
     asks_unique_dots: bool,
+    /// Whether the proved model forbids a step that some search has taken.
+    has_deviated: AtomicBool,
 }
 
 /// A compact state: each host, message and other part is stored as its number in an interning
@@ -84,6 +87,7 @@ impl ClusterModel {
             initial: PackedState::default(),
             asks_resurrection: asks(Property::NoResurrection),
             asks_unique_dots: asks(Property::UniqueDots),
+            has_deviated: AtomicBool::new(false),
         };
         packed.initial = packed.pack(&self.initial());
         packed
@@ -130,6 +134,10 @@ impl ClusterModel {
 }
 
 impl Packed {
+    pub(crate) fn has_deviated(&self) -> bool {
+        self.has_deviated.load(Ordering::Relaxed)
+    }
+
     /// Returns the hash of the message that `action` acts on. Call this only for actions on
     /// messages. Unlike the message's interned number, the hash is the same in every process.
     pub(crate) fn hash_of_message(&self, action: PackedAction) -> u64 {

@@ -7,10 +7,11 @@ use super::{Packed, PackedAction, PackedState};
 use crate::explore::{Marks, Space as _};
 use crate::scenario::{Property, Subject};
 use crate::world::idle::is_of_finished_request;
-use crate::world::{Kind, Violated};
+use crate::world::{DEVIATED, Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use smallvec::SmallVec;
+use std::sync::atomic::Ordering;
 
 /// The cached effect of an action on a compact state. It does not include changes to the messages
 /// that are already in flight.
@@ -279,6 +280,7 @@ impl Packed {
         };
         let whole = self.unpack_action(action);
         self.model.act_and_mark(&mut after, &before, &whole, &mut marks, None, &mut watch);
+        self.has_deviated.fetch_or(marks.has(DEVIATED), Ordering::Relaxed);
         let (node, parts) = (usize::from(action.node), &self.parts);
         let (old, new) = (&before.nodes[node], &after.nodes[node]);
         let host = if old.is(new) { state.hosts[node] } else { self.pack_host(node, new) };

@@ -10,7 +10,7 @@ pub(super) struct ReadLevel {
     #[arg(long, value_name = "LEVEL")]
     r: Option<Count>,
     /// How many of the replicas that answer the read must be owners of the key, not fallbacks
-    #[arg(long, value_name = "LEVEL")]
+    #[arg(long, value_name = "LEVEL", value_parser = crate::settings::owners)]
     pr: Option<Count>,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct WriteLevel {
     #[arg(long, value_name = "LEVEL")]
     w: Option<Count>,
     /// How many of the replicas that acknowledge the write must be owners of the key, not fallbacks
-    #[arg(long, value_name = "LEVEL")]
+    #[arg(long, value_name = "LEVEL", value_parser = crate::settings::owners)]
     pw: Option<Count>,
 }
 
@@ -48,5 +48,6 @@ impl From<&WriteLevel> for Level {
 }
 
 fn level(replicas: Option<Count>, owners: Option<Count>) -> Level {
+    let owners = owners.filter(|count| *count != Count::Number(0));
     owners.into_iter().fold(replicas.map(Level::from).unwrap_or_default(), Level::with_owners)
 }

@@ -119,6 +119,7 @@ impl World {
         };
         let model = model_for(&self.scenario, self.property)?;
         let mut run = Trace::new(&model, self.property, &[]);
+        let model = model.with_heartbeats();
         let places = query.get("steps").unwrap_or("").split('.').filter(|place| !place.is_empty());
         for place in places {
             let place = place.parse();

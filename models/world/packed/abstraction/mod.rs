@@ -131,6 +131,7 @@ impl Abstraction {
             (scenario.expiry.is_on(), "tombstones or hints expire"),
             (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
             (scenario.faults.restored_disks, "disks are restored"),
+            (scenario.faults.unnoticed, "restarted nodes check their disks"),
             (scenario.batches == Batches::Small, "batches are small"),
             (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
             (scenario.levels().next().is_some(), "requests have consistency levels"),

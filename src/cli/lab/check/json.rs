@@ -4,7 +4,7 @@ use super::engine::{Search, name as name_of};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::{Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
+use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
@@ -26,6 +26,12 @@ pub(super) fn of(name: &str, report: &Report, search: Search) -> Value {
             "expected": judgement.expected.map(|expected| expected.name()),
             "method": report.method(judgement.property).map(Method::name),
         });
+        if judgement.verdict == Verdict::Holds {
+            let scenario = report.model.scenario();
+            let gap = |it: Gap| json!({ "name": it.name(), "what": it.what(), "setting": it.setting(scenario) });
+            object["empty"] = report.why_empty(judgement.property).into();
+            object["not-covered"] = Gap::of(scenario).map(gap).collect();
+        }
         if let Verdict::Refuted(trace) = &judgement.verdict {
             object["steps"] = trace.len().into();
             object["counterexample"] = counterexample(report, judgement.property, trace);

@@ -182,7 +182,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         Ok(reports) => reports,
         Err(error) => return args.large.failed(error, args.json),
     };
-    let (elapsed, tried) = (started.elapsed(), generated::after_the_suite(args)?);
+    let (tried, elapsed) = (generated::after_the_suite(args)?, started.elapsed());
     if !args.json && !is_silent {
         say_findings(&args.text(&reports, scenarios.len(), elapsed, tried.as_ref()))?;
         say(smaller)?;

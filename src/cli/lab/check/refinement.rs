@@ -4,20 +4,23 @@
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::Checked;
 use dynamo_models::check::Refinement;
+use dynamo_models::numbers::grouped;
 use std::collections::BTreeMap;
 
-const FOLLOWS: &str =
-    "The core follows the model that `dynamo prove` proves, in every step explored";
+const FOLLOWS: &str = "The core follows the model that `dynamo prove` proves";
 
 /// Returns a paragraph that says in how many scenarios the core's steps matched the proved model,
 /// and why the other scenarios were not compared. Returns `None` if the core deviated in every
 /// scenario, because a deviation is printed as a separate verdict.
 pub(super) fn text(reports: &[Checked]) -> Option<String> {
     let (mut following, mut outside) = (0, BTreeMap::<String, usize>::new());
+    let (mut partial, mut states, mut unchecked) = (0, 0, 0);
     for (_, report) in reports {
         match report.refinement() {
             Refinement::Holds => following += 1,
             Refinement::Outside(why) => *outside.entry(why.to_string()).or_default() += 1,
+            Refinement::Partial(count) => (partial, states) = (partial + 1, states + count),
+            Refinement::NotChecked => unchecked += 1,
             Refinement::Refuted => {}
             _ => *outside.entry("a changed protocol".into()).or_default() += 1,
         }
@@ -25,12 +28,20 @@ pub(super) fn text(reports: &[Checked]) -> Option<String> {
     let is_one = reports.len() == 1;
     let reason = |(why, count)| if is_one { why } else { format!("{why} ({count})") };
     let reasons = Vec::from_iter(outside.into_iter().map(reason)).join(", ");
-    let follows = match following {
-        0 => None,
-        _ if is_one => Some(format!("{FOLLOWS}.")),
-        _ => Some(format!("{FOLLOWS} of {following} scenarios.")),
-    };
-    let outside = (!reasons.is_empty()).then(|| format!("The proved model leaves out {reasons}."));
-    let text = Vec::from_iter(follows.into_iter().chain(outside)).join(" ");
+    let among = |count| if is_one { String::new() } else { format!(" of {count} scenarios") };
+    let sentences = [
+        (following, format!("{FOLLOWS}, in every step{}.", among(following))),
+        (
+            partial,
+            format!(
+                "The comparison{} with the proved model is partial: it allows the steps to {} states.",
+                among(partial),
+                grouped(states)
+            ),
+        ),
+        (unchecked, format!("No step{} was compared with the proved model.", among(unchecked))),
+        (reasons.len(), format!("The proved model leaves out {reasons}.")),
+    ];
+    let text = Vec::from_iter(sentences.into_iter().filter(|it| it.0 > 0).map(|it| it.1)).join(" ");
     (!text.is_empty()).then(|| paragraph("", &text))
 }

@@ -44,6 +44,7 @@ pub(super) fn text(
     parts.splice(..0, tried.and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
+    parts.extend(empty(reports));
     parts.push(topics(reports));
     if tally.on_purpose > 0 {
         parts.push(paragraph("", GOOD_NEWS));
@@ -52,6 +53,7 @@ pub(super) fn text(
     parts.extend(
         reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
     );
+    parts.extend(gaps(reports));
     parts.extend(super::refinement::text(reports));
     parts.extend(tried.map(Tried::sentence));
     parts.push(next(args, reports));
@@ -158,4 +160,26 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     let width = lines.iter().map(|(command, _)| command.len()).max().unwrap_or(0);
     let lines = lines.iter().map(|(command, about)| format!("\n  {command:width$}  {about}"));
     format!("Next:{}", lines.collect::<String>())
+}
+
+/// Lists the properties that hold only because nothing can break them.
+fn empty(reports: &[Checked]) -> Option<String> {
+    let mut lines = Vec::new();
+    for (named, report) in reports {
+        for property in report.judgements.iter().map(|it| it.property) {
+            let line =
+                |why| format!("{}: {property} holds, but {why}", crate::visible(&named.name));
+            lines.extend(report.why_empty(property).map(line));
+        }
+    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+fn gaps(reports: &[Checked]) -> Option<String> {
+    let count = reports.iter().filter(|(_, report)| !report.not_covered().is_empty()).count();
+    let text = format!(
+        "Under the faults of {count} of the scenarios, real nodes do more than was searched, such as \
+         noticing a dead peer by heartbeats. The check of one scenario names what, and the setting that adds it."
+    );
+    (count > 0).then(|| paragraph("", &text))
 }

@@ -35,6 +35,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
             "Holds, in an abstraction that covers every run within the bounds:",
             Group::HoldingInAbstraction,
         ),
+        ("Empty, because nothing in this scenario can break it:", Group::Empty),
     ];
     for (heading, group) in groups {
         let judgements = report.judgements.iter().filter(|one| Group::of(report, one) == group);
@@ -50,6 +51,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
             parts.push(format!("{heading}\n{}", blocks.join("\n")));
         }
     }
+    parts.extend(not_covered(report));
     let without = |why: &String| {
         paragraph("", &format!("The abstraction could not decide everything: {why}."))
     };
@@ -65,6 +67,12 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     parts.join("\n\n") + "\n"
 }
 
+fn not_covered(report: &Report) -> Option<String> {
+    let gaps = Vec::from_iter(report.not_covered().iter().map(|gap| paragraph("  - ", gap)));
+    let heading = "Real nodes do more under these faults. \"Holds\" does not cover:";
+    (!gaps.is_empty()).then(|| format!("{heading}\n{}", gaps.join("\n")))
+}
+
 /// The groups of verdicts, in the order in which they are printed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Group {
@@ -74,6 +82,7 @@ enum Group {
     RefutedInPart,
     Holding,
     HoldingInAbstraction,
+    Empty,
 }
 
 impl Group {
@@ -84,6 +93,7 @@ impl Group {
             (_, Verdict::Inconclusive) | (Outcome::Inconclusive, _) => Group::Inconclusive,
             (Outcome::AsExpected, Verdict::Refuted(_)) if is_exhaustive => Group::Refuted,
             (Outcome::AsExpected, Verdict::Refuted(_)) => Group::RefutedInPart,
+            _ if report.why_empty(judgement.property).is_some() => Group::Empty,
             (Outcome::AsExpected, Verdict::Holds) if is_exhaustive => Group::Holding,
             (Outcome::AsExpected, Verdict::Holds) => Group::HoldingInAbstraction,
         }
@@ -108,7 +118,9 @@ fn headline(report: &Report) -> String {
 pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judgement) -> String {
     let Judgement { property, verdict, expected } = one;
     let verdict_text = match verdict {
-        Verdict::Holds => "holds".into(),
+        Verdict::Holds => {
+            report.why_empty(*property).map_or("holds".into(), |why| format!("holds, but {why}"))
+        }
         Verdict::Refuted(actions) => {
             let after = match actions.len() {
                 0 => "before any action".into(),
@@ -136,6 +148,7 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
     let how = method.map_or(String::new(), |method| format!(" ({})", place(method)));
     let mut lines = match Group::of(report, one) {
         Group::Holding | Group::HoldingInAbstraction => return promise(*property),
+        Group::Empty => return paragraph("  ", &format!("{property} {verdict_text}")),
         _ => vec![
             format!("  {property} {verdict_text}{expected}{how}"),
             paragraph("    ", property.meaning()),

@@ -9,7 +9,7 @@ use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use serde_json::Value;
 
 /// A setting that `--every` can vary. The table gets a row for each value of the setting.
-#[derive(Clone, Copy, ValueEnum)]
+#[derive(Clone, Copy, PartialEq, ValueEnum)]
 pub(super) enum Every {
     Quorum,
     ReadRepair,
@@ -71,7 +71,14 @@ pub(in crate::lab) fn table(answers: &[Value]) -> String {
     let headings: Vec<&str> = headings.iter().map(String::as_str).collect();
     let table = columns::print(presets::NOTHING, &headings, 0..0, answers.iter().map(row));
     let text = |key: &str| answers.first().and_then(|it| it[key].as_str()).unwrap_or_default();
-    let bounds = format!("{} Not covered: {}.", text("bounds"), text("not-covered"));
+    let mut bounds =
+        format!("{} Searches and rules do not cover: {}.", text("bounds"), text("not-covered"));
+    let promises = answers.iter().filter_map(|it| it["promises"].as_array()).flatten();
+    let excluded = promises.filter_map(|it| it["not-covered"].as_array()).flatten();
+    let excluded = std::collections::BTreeSet::from_iter(excluded.filter_map(Value::as_str));
+    if !excluded.is_empty() {
+        bounds += &format!(" A \"Yes\" may not cover: {}.", Vec::from_iter(excluded).join(", "));
+    }
     let note = |(number, text): (u32, &String)| paragraph(&format!("({number}) "), text) + "\n";
     let mut notes: String = (1..).zip(&conditions).map(note).collect();
     let differences = answers.first().and_then(|it| it["store-differs"].as_array());

@@ -1,9 +1,10 @@
 //! `dynamo promises`: the guarantees of requests that choose their own consistency level.
 
-use crate::lab::columns::paragraph;
+use super::label::labelled;
 use crate::lab::members;
+use crate::settings::owners;
 use anyhow::{Context as _, Result};
-use dynamo_models::promises::levels::{LevelAnswer, in_zones, of_owners};
+use dynamo_models::promises::levels::{LevelAnswer, NONE, in_zones, of_owners};
 use dynamo_models::scenario::Cluster;
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::level::Count;
@@ -13,11 +14,11 @@ use std::path::Path;
 #[derive(clap::Args)]
 pub(super) struct OwnerFlags {
     /// Also show the guarantees when each read waits for this many of the key's owners (like Riak's
-    /// pr). LEVEL is a number, `one`, `quorum` or `all`
-    #[arg(long, value_name = "LEVEL", requires = "pw", conflicts_with_all = ["show", "every"])]
+    /// pr). LEVEL is a number, `one`, `quorum` or `all` [default with --pw: 0]
+    #[arg(long, value_name = "LEVEL", value_parser = owners, conflicts_with_all = ["show", "every"])]
     pr: Option<Count>,
-    /// With --pr: the number of a key's owners that writes wait for (like Riak's pw)
-    #[arg(long, value_name = "LEVEL", requires = "pr")]
+    /// The number of a key's owners that writes wait for (like Riak's pw)
+    #[arg(long, value_name = "LEVEL", value_parser = owners, conflicts_with_all = ["show", "every"])]
     pw: Option<Count>,
 }
 
@@ -29,8 +30,9 @@ impl Levels {
     /// `local-quorum` and `each-quorum`.
     pub(super) fn of(flags: &OwnerFlags, file: Option<&Path>, cluster: &Cluster) -> Result<Levels> {
         let mut answers = Vec::new();
-        if let Some((pr, pw)) = flags.pr.zip(flags.pw) {
-            let help = || format!("--pr and --pw take 1 to {}, one, quorum or all", cluster.n);
+        if flags.pr.or(flags.pw).is_some() {
+            let [pr, pw] = [flags.pr, flags.pw].map(|it| it.unwrap_or(NONE));
+            let help = || format!("--pr and --pw take 0 to {}, one, quorum or all", cluster.n);
             answers.push(of_owners(cluster.n, pr, pw).with_context(help)?);
         }
         let members = file.map(NodeConfig::read).transpose()?.as_ref().map(members::of);
@@ -45,7 +47,7 @@ impl Levels {
             return String::new();
         }
         let line = |answer: &LevelAnswer| {
-            paragraph(if answer.holds() { "Yes  " } else { "No   " }, &answer.sentence()) + "\n"
+            labelled(Some(answer.holds()), &answer.claim(), &answer.sentence())
         };
         let lines: String = self.0.iter().map(line).collect();
         format!(

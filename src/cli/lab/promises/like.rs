@@ -2,6 +2,7 @@
 
 use clap::ValueEnum;
 use dynamo_models::promises::{Deletes, Removal};
+use dynamo_models::scenario::Cluster;
 use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Versioning;
 
@@ -12,21 +13,25 @@ pub(super) enum Like {
     CassandraQuorum,
     /// Cassandra with ONE for reads and writes
     CassandraOne,
-    /// Riak KV with siblings
+    /// Riak KV with a newly created bucket type, which keeps siblings
     Riak,
 }
 
 const CASSANDRA: &[&str] = &[
     "By default it acknowledges a write before it syncs (commitlog_sync: periodic), so this preset has --durability \
      buffered. A crash here is a power cut or a crash of the machine. For commitlog_sync: batch, add --durability durable.",
-    "Its client or first coordinator stamps a write. Ours stamps a forwarded put when it arrives, so only ours lets a \
-     late put replace a newer write.",
+    "Its client or first coordinator stamps a write. Ours stamps a forwarded put when it arrives. So this preset asks \
+     about N nodes, where no put is forwarded.",
+    "A read repairs only the replicas that it asked, and none at ONE. So this preset has blocking read repair only if R \
+     is a majority. Ours then waits for N-R+1 copies, and Cassandra for R.",
     "Its coordinators keep hints for owners that are down, so replicas stay different less often than shown here.",
     "A node that has lost its disk copies each range from one replica, which may be stale. Ours copies from all, so a \
      lost disk can break there what holds here.",
 ];
 
 const RIAK: &[&str] = &[
+    "This preset is a newly created bucket type. The type `default` has allow_mult = false, and keeps only one of two \
+     concurrent writes.",
     "By default it acknowledges a write before it syncs (Bitcask's sync_strategy = none), so this preset has \
      --durability buffered. A crash here is a power cut or a crash of the machine. For o_sync, add --durability durable.",
     "A node that has lost its disk answers reads at once, and its \"not found\" counts towards R (notfound_ok). Ours \
@@ -55,6 +60,23 @@ impl Like {
             }
             Like::Riak => riak,
         }
+    }
+
+    /// Makes `cluster` behave as this store does with that R and that number of nodes.
+    pub(super) fn adapted(self, mut cluster: Cluster, keeps_read_repair: bool) -> Cluster {
+        if matches!(self, Like::Riak) {
+            return cluster;
+        }
+        cluster.read_repair = match cluster.r {
+            _ if keeps_read_repair => cluster.read_repair,
+            1 => ReadRepair::Off,
+            r if r > cluster.n / 2 => ReadRepair::Blocking,
+            _ => ReadRepair::Async,
+        };
+        if (cluster.quorum, cluster.versioning) == (Quorum::Strict, Versioning::LastWriterWins) {
+            cluster.nodes = cluster.n;
+        }
+        cluster
     }
 
     /// Returns the rule by which this database removes tombstones by default.

@@ -1,6 +1,7 @@
 //! `dynamo promises`: shows which guarantees a cluster gives its clients.
 
 mod every;
+mod label;
 mod levels;
 mod like;
 mod zones;
@@ -30,6 +31,7 @@ use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::Settings;
 use dynamo_sim::Shard;
 use every::Every;
+use label::labelled;
 use levels::{Levels, OwnerFlags};
 use like::Like;
 use serde_json::json;
@@ -100,7 +102,9 @@ pub(crate) struct PromisesArgs {
 
 pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
     let (base, nodes) = args.settings()?;
-    let clusters = every::settings(base, &args.every).into_iter().map(|it| cluster(it, nodes));
+    let clusters = every::settings(base, &args.every)
+        .into_iter()
+        .map(|it| Ok(args.as_in_store(cluster(it, nodes)?)));
     let clusters = clusters.collect::<anyhow::Result<Vec<_>>>()?;
     ensure!(
         (args.show.is_none() && !args.search) || clusters.iter().all(is_searchable),
@@ -190,8 +194,10 @@ impl PromisesArgs {
         answers.sort_by_key(|answer| answer.promise);
         if has_sentences {
             if let Some((holds, sentence)) = &deletes {
-                let word = holds.map_or("?", |holds| if holds { "Yes" } else { "No" });
-                say_findings(&format!("\n{}\n", paragraph(&format!("{word:<5}"), sentence)))?;
+                say_findings(&format!(
+                    "\n{}",
+                    labelled(*holds, "A deleted value stays deleted.", sentence)
+                ))?;
             }
             say_findings(&(zones.text(&self.settings.words()) + &levels.text()))?;
             say(end(cluster, self.faults, &self.bounds(), &down) + &self.differences())?;
@@ -212,7 +218,20 @@ impl PromisesArgs {
             || self.config.is_some()
             || self.like.is_some();
         let assumed = "This assumes sloppy quorums, as on a node. `dynamo check --n` assumes --quorum strict.\n";
-        format!("{}\n{}", title(cluster), if is_chosen { "" } else { assumed })
+        let more = self.nodes.filter(|nodes| *nodes != cluster.nodes).map(|nodes| format!("The answers for {nodes} nodes are the same: Cassandra stamps a write before it forwards it.\n"));
+        format!(
+            "{}\n{}{}",
+            title(cluster),
+            more.unwrap_or_default(),
+            if is_chosen { "" } else { assumed }
+        )
+    }
+
+    /// Adapts `cluster` to the store that `--like` names, after the other flags have changed it.
+    fn as_in_store(&self, cluster: Cluster) -> Cluster {
+        let is_chosen = self.settings.keys().any(|key| key == "read-repair")
+            || self.every.contains(&Every::ReadRepair);
+        self.like.map_or(cluster, |like| like.adapted(cluster, is_chosen))
     }
 
     /// Decides whether deleted values stay deleted in the database that `--like` names, and
@@ -348,12 +367,12 @@ impl PromisesArgs {
         last: &mut Option<Option<bool>>,
     ) -> String {
         let mut text = String::new();
-        for (verdict, word) in [(Some(true), "Yes"), (Some(false), "No"), (None, "?")] {
+        for verdict in [Some(true), Some(false), None] {
             for answer in answers.iter().filter(|answer| answer.holds() == verdict) {
                 let is_short = verdict == Some(true) && *last == Some(verdict);
                 let gap = if is_short { "" } else { "\n" };
                 *last = Some(verdict);
-                text += &format!("{gap}{}\n", paragraph(&format!("{word:<5}"), &answer.sentence()));
+                text += &format!("{gap}{}", labelled(verdict, &answer.claim(), &answer.sentence()));
                 match verdict {
                     Some(true) => {}
                     _ if !is_searchable(cluster) => {}
@@ -375,6 +394,10 @@ impl PromisesArgs {
                     }
                 }
                 text += &format!("{}\n", paragraph("     Basis:      ", &answer.basis()));
+                if verdict == Some(true) {
+                    text +=
+                        &(paragraph("     Not with:   ", &answer.not_covered().join(", ")) + "\n");
+                }
             }
         }
         text
@@ -404,6 +427,6 @@ fn end(cluster: &Cluster, most: u8, bounds: &str, down: &str) -> String {
     for note in notes(cluster) {
         text += &format!("\n{}\n", paragraph("", &note));
     }
-    let bounded = format!("{bounds} Not covered: {}.", not_covered(most));
+    let bounded = format!("{bounds} Searches and rules do not cover: {}.", not_covered(most));
     text + &format!("\n{}\n", paragraph("", &bounded))
 }

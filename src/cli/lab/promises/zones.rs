@@ -1,5 +1,6 @@
 //! `dynamo promises --config`: says which guarantees survive the loss of a whole zone.
 
+use super::label::labelled;
 use crate::lab::check::commands::quoted;
 use crate::lab::columns::paragraph;
 use crate::lab::members;
@@ -42,12 +43,15 @@ impl Zones {
     /// the configuration file. The suggested commands must repeat them.
     pub(super) fn text(&self, flags: &str) -> String {
         let answer = |answer: &ZoneAnswer| {
-            let sentence = visible(&answer.sentence());
+            let head = labelled(
+                Some(answer.broken_by.is_none()),
+                &answer.claim(),
+                &visible(&answer.sentence()),
+            );
             let text = match answer.broken_by {
-                None => format!("\n{}\n", paragraph("Yes  ", &sentence)),
+                None => format!("\n{head}"),
                 Some(_) => format!(
-                    "\n{}\n     See how:    dynamo check --config {}{flags} --property {}\n",
-                    paragraph("No   ", &sentence),
+                    "\n{head}     See how:    dynamo check --config {}{flags} --property {}\n",
                     quoted(&self.file),
                     answer.property
                 ),

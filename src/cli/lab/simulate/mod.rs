@@ -24,7 +24,6 @@ usage or input.
 
 Examples:
   dynamo simulate --runs 1000
-  dynamo simulate models/simulations/changes.toml --runs 100
   dynamo simulate risky.toml --seed 17 --refine all
   dynamo simulate risky.toml --minimise lost.json       # then: dynamo replay lost.json")]
 pub(crate) struct SimulateArgs {

@@ -1,0 +1,109 @@
+//! What real nodes do, and a search of the model does not cover.
+
+use super::Report;
+use crate::scenario::{Fault, Scenario};
+
+/// One known difference between real nodes and the model. `src/sim/tests/conformance/` and
+/// `models/tests/inputs.rs` look for differences that this list lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Gap {
+    /// A node suspects a peer whose heartbeats stay away.
+    Heartbeats,
+    /// A message arrives after its request has timed out.
+    LateMessages,
+    /// A restarted node checks its disk with its neighbours.
+    DiskCheck,
+    /// A node that has lost its disk waits for a confirmation of its layout.
+    Confirmation,
+    /// Inputs that no scenario gives a node.
+    OtherInputs,
+}
+
+impl Gap {
+    /// All differences.
+    pub const ALL: &[Gap] =
+        &[Gap::Heartbeats, Gap::LateMessages, Gap::DiskCheck, Gap::Confirmation, Gap::OtherInputs];
+
+    /// The differences that apply under the faults of `scenario`.
+    pub fn of(scenario: &Scenario) -> impl Iterator<Item = Gap> + '_ {
+        Gap::ALL.iter().copied().filter(|gap| gap.applies(scenario))
+    }
+
+    pub(super) fn applies(self, scenario: &Scenario) -> bool {
+        let faults = &scenario.faults;
+        let may = |fault| faults.left(Default::default())[fault] > 0;
+        let has_peers = scenario.cluster.nodes > 1;
+        let restarts = may(Fault::Crash) || may(Fault::DiskLoss);
+        let is_silent = restarts || may(Fault::Partition) || may(Fault::OneWayPartition);
+        let forgets = may(Fault::DiskLoss) || (faults.restored_disks && restarts);
+        match self {
+            Gap::Heartbeats | Gap::LateMessages => has_peers && is_silent,
+            Gap::DiskCheck => restarts && !faults.unnoticed,
+            Gap::Confirmation => forgets && scenario.membership.is_none(),
+            Gap::OtherInputs => true,
+        }
+    }
+
+    /// The name in JSON.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Gap::Heartbeats => "heartbeats",
+            Gap::LateMessages => "late-messages",
+            Gap::DiskCheck => "disk-check",
+            Gap::Confirmation => "confirmation",
+            Gap::OtherInputs => "other-inputs",
+        }
+    }
+
+    /// What real nodes do, as a noun phrase.
+    pub const fn what(self) -> &'static str {
+        match self {
+            Gap::Heartbeats => "noticing a dead or cut-off peer by heartbeats (searched in part)",
+            Gap::LateMessages => "a message that arrives after its timeout",
+            Gap::DiskCheck => "the check of the disk at a restart",
+            Gap::Confirmation => "the wait for a confirmed layout after a disk loss",
+            Gap::OtherInputs => "overload, imports and clocks that jump",
+        }
+    }
+
+    /// The setting that adds this behaviour to `scenario`, or more of it.
+    pub fn setting(self, scenario: &Scenario) -> Option<String> {
+        let more = |fault: Fault| {
+            let total = scenario.faults.total.map_or("", |_| " and a higher total");
+            format!("{} = {}{total} in [faults]", fault.budget(), scenario.faults[fault] + 1)
+        };
+        match self {
+            Gap::Heartbeats => Some(more(Fault::Suspicion)),
+            Gap::LateMessages => Some(more(Fault::Timeout)),
+            Gap::DiskCheck if scenario.faults.restored_disks => {
+                Some("restored-disks = \"unnoticed\" in [faults]".into())
+            }
+            Gap::DiskCheck => Some("disk-check = \"on\" in [faults]".into()),
+            Gap::Confirmation => Some("an empty table [membership]".into()),
+            Gap::OtherInputs => None,
+        }
+    }
+
+    /// The variants of the core's `Input` that the model may lack because of this difference.
+    #[doc(hidden)]
+    pub const fn inputs(self) -> &'static [&'static str] {
+        match self {
+            Gap::Heartbeats => &["Suspect"],
+            Gap::DiskCheck => &["Verify", "Mark"],
+            Gap::OtherInputs => &["Overload", "Import", "Clock"],
+            Gap::LateMessages | Gap::Confirmation => &[],
+        }
+    }
+}
+
+impl Report {
+    /// What real nodes do under this scenario's faults and no `holds` covers, each with the setting
+    /// that adds it. Empty if no property holds.
+    pub fn not_covered(&self) -> Vec<String> {
+        let scenario = self.model.scenario();
+        let holds = self.judgements.iter().any(|it| it.verdict == super::Verdict::Holds);
+        let line = |gap: Gap| Some(format!("{}: add {}", gap.what(), gap.setting(scenario)?));
+        Gap::of(scenario).filter(|_| holds).filter_map(line).collect()
+    }
+}

@@ -1,0 +1,68 @@
+//! What a "Yes" does not cover. One list gives the printed words, and decides whether a scenario is
+//! inside the answer, so that `tests/falsifier/` tries what the words allow.
+
+use super::words::Answer;
+use super::{Promise, Source};
+use crate::check::Outside;
+use crate::scenario::{Fault, Scenario};
+use std::fmt;
+
+#[derive(Clone, Copy)]
+enum Excluded {
+    Outside(Outside),
+    SloppyRequests,
+    OwnQuorums,
+    Backups,
+}
+
+impl Excluded {
+    fn is_in(self, scenario: &Scenario) -> bool {
+        match self {
+            Excluded::Outside(feature) => scenario.has(feature),
+            Excluded::SloppyRequests => scenario.asks_sloppily(),
+            Excluded::OwnQuorums => scenario.clients.iter().flatten().any(|it| it.quorum.is_some()),
+            Excluded::Backups => {
+                scenario.faults.restored_disks && scenario.faults[Fault::Crash] > 0
+            }
+        }
+    }
+}
+
+impl fmt::Display for Excluded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Excluded::Outside(feature) => feature.fmt(f),
+            Excluded::SloppyRequests => f.write_str("requests that ask for a sloppy quorum"),
+            Excluded::OwnQuorums => {
+                f.write_str("requests with their own consistency level or kind of quorum")
+            }
+            Excluded::Backups => f.write_str("restored backups"),
+        }
+    }
+}
+
+impl Answer {
+    fn excluded(&self) -> Vec<Excluded> {
+        let is_proved = self.source == Source::Proof;
+        let features = Outside::ALL.iter().filter(|feature| !feature.is_setting());
+        let features = features.map(|&feature| match feature {
+            Outside::Levels if !is_proved => Excluded::OwnQuorums,
+            Outside::UnnoticedBackup if !is_proved => Excluded::Backups,
+            _ => Excluded::Outside(feature),
+        });
+        let needs_owners =
+            is_proved && matches!(self.promise, Promise::ReadYourWrites | Promise::Regular);
+        features.chain(needs_owners.then_some(Excluded::SloppyRequests)).collect()
+    }
+
+    /// What clients and operators can do that this answer does not cover.
+    pub fn not_covered(&self) -> Vec<String> {
+        self.excluded().iter().map(ToString::to_string).collect()
+    }
+
+    /// Whether `scenario` has nothing of [`Answer::not_covered`].
+    #[doc(hidden)]
+    pub fn covers(&self, scenario: &Scenario) -> bool {
+        !self.excluded().iter().any(|it| it.is_in(scenario))
+    }
+}

@@ -1,0 +1,83 @@
+//! A report says no more than its searches have shown.
+
+use dynamo_models::check::{Outcome, Refinement, Report, check};
+use dynamo_models::explore::Limits;
+use dynamo_models::scenario::Scenario;
+
+fn report(steps: &[&str], rest: &str, states: Option<u64>) -> Report {
+    let cluster = "{ nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off' }";
+    let text = format!(
+        "format = 1\ntitle = 't'\ncluster = {cluster}\nclient = [{{ steps = {steps:?} }}]\n{rest}"
+    );
+    let limits = Limits { states, ..Limits::default() };
+    check(&Scenario::parse(&text, "empty.rs").unwrap(), &limits.into(), &mut |_| true).unwrap()
+}
+
+fn why_empty(steps: &[&str], faults: &str, property: &str) -> Option<String> {
+    let report =
+        report(steps, &format!("faults = {{ {faults} }}\nexpect.{property} = 'holds'"), None);
+    assert_eq!(report.outcome(), Outcome::AsExpected);
+    report.why_empty(property.parse().unwrap())
+}
+
+#[test]
+fn a_holds_without_a_witness_is_empty() {
+    for (property, empty, why) in [
+        ("read-your-writes", &["put a@0", "get b@0"][..], "no client reads after its own write"),
+        (
+            "monotonic-reads",
+            &["get a@0", "put a@0", "get a@0"],
+            "no client reads again after it has read a value",
+        ),
+        (
+            "no-resurrection",
+            &["get a@0", "put a@0", "delete a@0"],
+            "no acknowledged write deletes or replaces a value",
+        ),
+        ("no-lost-write", &["get a"], "no write is acknowledged"),
+    ] {
+        assert_eq!(why_empty(empty, "", property).as_deref(), Some(why));
+        assert_eq!(why_empty(&["put a@0", "get a@0", "delete a@0", "get a@0"], "", property), None);
+    }
+    let why = why_empty(&["get a"], "repeated-puts = 1", "available-reads");
+    assert_eq!(why.as_deref(), Some("none of the faults can happen"));
+}
+
+#[test]
+fn refinement_is_complete_only_if_a_search_was() {
+    let of =
+        |states| report(&["put a", "put a"], "expect.no-lost-write = 'holds'", states).refinement();
+    assert_eq!(of(None), Refinement::Holds);
+    assert!(matches!(of(Some(1)), Refinement::Partial(..10)));
+    assert!(matches!(of(Some(10)), Refinement::Partial(10..)));
+}
+
+#[test]
+fn the_final_read_is_no_weaker_than_the_weakest_get() {
+    for (steps, verdict) in
+        [(&["put a", "get a r=all"][..], "holds"), (&["get a", "put a", "get a r=all"], "refuted")]
+    {
+        let report = report(
+            &[steps, &["put a"]].concat(),
+            &format!("faults.drops = 1\nexpect.regular = '{verdict}'"),
+            None,
+        );
+        assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
+    }
+}
+
+#[test]
+fn a_holds_names_what_real_nodes_do_beyond_it() {
+    let gaps = |faults| {
+        report(&["put a@0"], &format!("{faults}\nexpect.no-lost-write = 'holds'"), None)
+            .not_covered()
+            .join("\n")
+    };
+    assert_eq!(gaps("faults.drops = 1"), "");
+    assert!(
+        ["suspicions = 1", "timeouts = 1", "disk-check"]
+            .iter()
+            .all(|it| gaps("faults.crashes = 1").contains(it))
+    );
+    assert!(!gaps("faults = { crashes = 1, disk-check = 'on' }").contains("disk"));
+}

@@ -1,0 +1,80 @@
+//! Tries to refute each "Yes" with backups, consistency levels and sloppy requests, as far as its
+//! printed conditions allow them.
+
+use super::draw::{self, Claim, Rng, one_of};
+use super::{Outcome, limits, outcome, seeds};
+use dynamo_models::promises::words::Answer;
+use dynamo_models::promises::{Promise, is_settled};
+use dynamo_models::scenario::{Fault, Quorum, Scenario};
+use dynamo_protocol::level::{Count, Level};
+use rand::{RngExt as _, SeedableRng as _};
+use std::collections::BTreeMap;
+
+const FEATURES: [&str; 3] = ["backups", "levels", "sloppy requests"];
+
+/// Adds one of [`FEATURES`]. Returns false if the scenario has no room for it.
+fn add(feature: &str, scenario: &mut Scenario, rng: &mut Rng) -> bool {
+    if feature == "backups" {
+        (scenario.faults.restored_disks, scenario.faults.unnoticed) = (true, rng.random_bool(0.5));
+        return scenario.faults[Fault::Crash] > 0;
+    }
+    let cluster = scenario.cluster;
+    let mut steps = Vec::from_iter(scenario.clients.iter_mut().flatten());
+    for _ in 0..rng.random_range(1..=2) {
+        let count = one_of(
+            rng,
+            &[Count::Number(1), Count::Quorum, Count::All, Count::LocalQuorum, Count::EachQuorum],
+        );
+        let level = one_of(
+            rng,
+            &[Level::from(count), Level::from(count), Level::default().with_owners(count)],
+        );
+        let step = rng.random_range(0..steps.len());
+        steps[step].quorum =
+            Some(if feature == "levels" { Quorum::Level(level) } else { Quorum::Sloppy });
+    }
+    feature == "levels" || (cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n)
+}
+
+/// Draws a "Yes", and a scenario with `feature` that the answer covers or does not cover.
+fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
+    let rng = &mut Rng::seed_from_u64(seed);
+    loop {
+        let (cluster, promise, most) =
+            (draw::cluster(rng), one_of(rng, Promise::ALL), one_of(rng, &[1, 1, 2]));
+        if cluster.n > 3 || !is_settled(&cluster, promise, most) {
+            continue;
+        }
+        let answer = Answer::find(&cluster, promise, most, limits(0), &mut |_| true).unwrap();
+        let claim =
+            Claim { cluster, property: promise.property(), terms: answer.terms.clone(), f: 1 };
+        let mut scenario = draw::scenario(&claim, rng);
+        if answer.holds() == Some(true)
+            && add(feature, &mut scenario, rng)
+            && answer.covers(&scenario) == is_covered
+        {
+            return (outcome(&claim, &scenario), scenario);
+        }
+    }
+}
+
+#[test]
+fn no_yes_is_refuted_by_what_it_covers() {
+    let mut counts = BTreeMap::<_, usize>::new();
+    let most = if crate::is_thorough() { usize::MAX } else { 15 };
+    for (seed, feature) in seeds().zip(FEATURES.into_iter().cycle()).take(most) {
+        let (outcome, scenario) = tried(feature, true, seed);
+        assert_ne!(outcome, Outcome::Refuted, "seed {seed}:\n{}", scenario.to_bare_toml());
+        *counts.entry((feature, outcome)).or_default() += 1;
+    }
+    println!("{counts:?}");
+    assert!(FEATURES.iter().all(|it| counts.contains_key(&(it, Outcome::Holds))));
+}
+
+#[test]
+fn what_a_yes_does_not_cover_refutes_it() {
+    for feature in &FEATURES[usize::from(!crate::is_thorough())..] {
+        let seed = (0..1_000).find(|seed| tried(feature, false, *seed).0 == Outcome::Refuted);
+        println!("{feature}: seed {}", seed.expect(feature));
+    }
+}

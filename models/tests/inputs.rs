@@ -1,0 +1,59 @@
+//! The model gives the core every kind of input that the shell gives it, or names it as a gap.
+
+use dynamo_models::check::Gap;
+use dynamo_models::scenario::Scenario;
+use dynamo_models::world::ClusterModel;
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use std::collections::BTreeSet;
+
+const SCENARIO: &str = r#"
+format = 1
+title = "A node joins, and a node may crash"
+cluster = { nodes = 4, n = 2, r = 1, w = 1 }
+membership = { founders = 3, operators = [["join 3@0"]] }
+client = [{ steps = ["put k", "get k"] }]
+faults = { crashes = 1 }
+"#;
+
+fn first_word(text: &str) -> String {
+    text.chars().take_while(char::is_ascii_alphanumeric).collect()
+}
+
+/// The variants of `Input`, read from its source, so that a new one cannot be forgotten here.
+fn variants() -> BTreeSet<String> {
+    let door = include_str!("../../src/protocol/door.rs");
+    let lines = door.lines().skip_while(|line| !line.starts_with("pub enum Input"));
+    let lines = lines.take_while(|line| *line != "}").filter_map(|line| line.strip_prefix("    "));
+    lines.map(first_word).filter(|name| !name.is_empty()).collect()
+}
+
+#[test]
+fn each_input_is_given_by_the_model_or_named_as_a_gap() {
+    let model = ClusterModel::new(&Scenario::parse(SCENARIO, "test.toml").unwrap()).unwrap();
+    let (mut inputs, mut rng) = (model.founding(), StdRng::seed_from_u64(1));
+    for _ in 0..50 {
+        let mut state = model.initial();
+        for _ in 0..40 {
+            let Some(action) = model.actions(&state).choose(&mut rng).cloned() else { break };
+            inputs.extend(model.inputs(&state, &action));
+            state = model.step(&state, &action);
+        }
+    }
+    let mut given = BTreeSet::from_iter(inputs.iter().map(|it| first_word(&format!("{:?}", it.1))));
+    for &name in Gap::of(model.scenario()).flat_map(Gap::inputs) {
+        assert!(given.insert(name.into()), "the model gives {name}");
+    }
+    assert_eq!(given, variants(), "give a new input in `models/world/`");
+}
+
+#[test]
+fn the_manual_names_each_gap() {
+    for gap in Gap::ALL {
+        assert!(
+            include_str!("../../docs/check.md").contains(&format!("| `{}` |", gap.name())),
+            "{gap:?}"
+        );
+    }
+}
