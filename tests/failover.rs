@@ -93,6 +93,41 @@ impl Mock {
         line
     }
 
+    /// Answers gets until the gateway has ended all earlier connections. Fails if a put arrives.
+    fn gets_no_put(&mut self, gateway: SocketAddr) {
+        let mut line = Line::to(gateway);
+        wait_until("the connection ends", || {
+            for asked in self.missed() {
+                assert_eq!(asked.1.operation, Operation::Get);
+                self.answer(&asked);
+            }
+            line.ask("INFO").contains("connected_clients:1\r")
+        });
+    }
+
+    /// Answers a get with `siblings`.
+    fn finds(&mut self, (from, request): &Asked, siblings: Vec<Written>) {
+        let (context, replicas) = (Versioning::Dotted.empty_context(), Default::default());
+        let answer = Answer::Found { siblings, context, replicas };
+        self.0
+            .send(*from, &Frame::Reply { id: request.id, view: Default::default(), answer })
+            .unwrap();
+    }
+
+    /// Serves a `SET` of the key `k`, and returns the version that it writes.
+    fn stores(&mut self, line: &mut Line, value: &str) -> Written {
+        thread::scope(|scope| {
+            scope.spawn(|| assert_eq!(line.ask(&format!("SET k {value}")), "OK"));
+            loop {
+                let asked = self.request();
+                self.answer(&asked);
+                if let Operation::Put { value, .. } = asked.1.operation {
+                    return Written { by: asked.1.id, value };
+                }
+            }
+        })
+    }
+
     fn gateway(&self) -> (Running, SocketAddr) {
         let flags = format!("--timeout-ms 600000 --node {}", self.address());
         gateway(&Cluster::start(1, 1, 1, 1), &flags)
@@ -166,13 +201,12 @@ fn a_set_replaces_nothing_after_its_client_has_closed_the_connection() {
     let mut line = node.line(address);
     line.0.write_all(b"SET k old\r\n").unwrap();
     let read = node.request();
-    // Send one more command, and then close the sending side of the connection.
+    // Send one more command, and then close the connection.
     line.0.write_all(b"DEL k\r\n").unwrap();
-    line.0.shutdown(Shutdown::Write).unwrap();
+    drop(line);
     assert_eq!(node.request_within(PAUSE), None);
     node.answer(&read);
-    let replies = node.serves(|| line.rest());
-    assert_eq!(replies.matches("-ERR not applied: the client has closed").count(), 2, "{replies}");
+    node.gets_no_put(address);
 }
 
 #[test]
@@ -182,12 +216,12 @@ fn an_abandoned_set_does_not_create_its_key() {
     let mut line = node.line(address);
     line.0.write_all(b"SET k old\r\n").unwrap();
     let read = node.request();
-    line.0.shutdown(Shutdown::Write).unwrap();
+    drop(line);
     assert_eq!(node.request_within(PAUSE), None);
     let (context, replicas) = (Versioning::Dotted.empty_context(), Default::default());
     let answer = Answer::NotFound { deletes: Vec::new(), context, replicas };
     node.0.send(read.0, &Frame::Reply { id: read.1.id, view: Default::default(), answer }).unwrap();
-    assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
+    node.gets_no_put(address);
 }
 
 /// Sends `commands` and closes the sending side of the connection, all in one TCP segment. `nc -N`
@@ -202,16 +236,53 @@ fn send_and_half_close(line: &mut Line, commands: &str) {
 fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
-    // Retry, because the gateway refuses the writes if the operating system has just delayed its
-    // process. That can happen on a busy machine.
-    wait_until("both writes", || {
-        let mut line = node.line(address);
-        send_and_half_close(&mut line, "SET k v\r\nDEL k\r\n");
-        let read = node.request();
-        assert_eq!(node.request_within(PAUSE), None);
-        node.answer(&read);
-        node.serves(|| line.rest()) == "+OK\r\n:1\r\n"
-    });
+    let mut line = node.line(address);
+    send_and_half_close(&mut line, "SET k v\r\nDEL k\r\n");
+    let read = node.request();
+    assert_eq!(node.request_within(PAUSE), None);
+    node.answer(&read);
+    assert_eq!(node.serves(|| line.rest()), "+OK\r\n:1\r\n");
+}
+
+#[test]
+fn a_client_that_half_closes_during_a_stall_is_served() {
+    let mut node = Mock::new();
+    let (_gateway, address) = node.gateway();
+    let mut line = node.line(address);
+    line.0.write_all(b"SET k v\r\n").unwrap();
+    let read = node.request();
+    line.0.write_all(b"DEL k\r\n").unwrap();
+    assert_eq!(node.request_within(PAUSE), None);
+    line.0.shutdown(Shutdown::Write).unwrap();
+    node.answer(&read);
+    assert_eq!(node.serves(|| line.rest()), "+OK\r\n:1\r\n");
+}
+
+/// A TCP proxy makes a closed connection look half closed.
+#[test]
+fn a_half_closed_set_replaces_no_later_set_of_another_gateway() {
+    let mut node = Mock::new();
+    let gateways = [(); 2].map(|()| node.gateway());
+    let [mut old, mut new] = gateways.each_ref().map(|it| node.line(it.1));
+    old.0.write_all(b"SET k old\r\n").unwrap();
+    let read = node.request();
+    assert_eq!(node.request_within(PAUSE), None);
+    old.0.shutdown(Shutdown::Write).unwrap();
+    let later = node.stores(&mut new, "new");
+    node.finds(&read, vec![later]);
+    assert!(node.serves(|| old.rest()).starts_with("-ERR not applied: the client has closed"));
+}
+
+#[test]
+fn get_shows_the_later_of_two_sets_that_did_not_see_each_other() {
+    let mut node = Mock::new();
+    let gateways = [(); 2].map(|()| node.gateway());
+    let [mut older, mut younger] = gateways.each_ref().map(|it| node.line(it.1));
+    let siblings = vec![node.stores(&mut younger, "old"), node.stores(&mut older, "new")];
+    younger.0.write_all(b"GET k\r\nQUIT\r\n").unwrap();
+    let read = node.request();
+    node.finds(&read, siblings);
+    assert_eq!(younger.rest(), "$3\r\nnew\r\n+OK\r\n");
 }
 
 #[test]
@@ -221,10 +292,10 @@ fn a_set_behind_a_slow_get_is_abandoned_with_it() {
     let mut line = node.line(address);
     line.0.write_all(b"GET k\r\nPING\r\nSET k old\r\n").unwrap();
     let read = node.request();
-    line.0.shutdown(Shutdown::Write).unwrap();
+    drop(line);
     assert_eq!(node.request_within(PAUSE), None);
     node.answer(&read);
-    assert!(node.serves(|| line.rest()).contains("-ERR not applied: the client has closed"));
+    node.gets_no_put(address);
 }
 
 #[test]
@@ -236,9 +307,10 @@ fn a_set_that_has_ended_during_a_pause_of_the_gateway_is_abandoned() {
     signal(Signal::STOP);
     waitpid(Some(Pid::from_child(&gateway.0)), WaitOptions::UNTRACED).unwrap();
     send_and_half_close(&mut line, "SET k old\r\n");
+    drop(line);
     thread::sleep(2 * PAUSE);
     signal(Signal::CONT);
-    assert!(node.serves(|| line.rest()).starts_with("-ERR not applied: the client has closed"));
+    node.gets_no_put(address);
 }
 
 /// A client sends a `SET` and closes the sending side of its connection. That `SET` must not

@@ -22,7 +22,8 @@ pub struct Put {
     pub value: Option<Value>,
     /// The context from an earlier get. The put replaces the versions that this get returned.
     pub context: Option<Context>,
-    /// Request ids that this put's id must exceed. See [`Client::continue_after`].
+    /// Request ids that this put's id must exceed. See [`Client::continue_after`]. The put's
+    /// sequence number exceeds theirs too.
     pub after: Vec<RequestId>,
 }
 
@@ -162,6 +163,7 @@ impl Client {
             let session = &mut self.sessions[place];
             session.refresh();
             put.after.iter().for_each(|id| session.pass(id.client));
+            put.after.iter().for_each(|id| session.skip_to(id.sequence));
             self.last = session.next_id();
             let operation =
                 Operation::Put { context: put.context.clone(), value: put.value.clone() };

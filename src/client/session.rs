@@ -31,6 +31,9 @@ const MAX_DIFFERENCE_MS: u64 = 1000;
 /// applied their puts.
 const MAX_AGE_MS: u64 = 10_000;
 
+/// A session skips only to sequence numbers below this one, so that it never runs out of numbers.
+const MAX_SKIP: u64 = 1 << 53;
+
 /// A client session, which is a sequence of requests numbered from 1. A session that starts later
 /// has a higher id.
 #[derive(Clone, Copy, Debug)]
@@ -92,6 +95,13 @@ impl Session {
         let begins = self.now_ms().max(session_started_ms(other) + 1);
         if self.id.client < other && begins < self.now_ms() + 2 * SPREAD_MS {
             self.id = RequestId { client: beginning_at(begins), sequence: 0 };
+        }
+    }
+
+    /// Makes the next sequence number exceed `sequence`, if that is below [`MAX_SKIP`].
+    pub(super) fn skip_to(&mut self, sequence: u64) {
+        if sequence < MAX_SKIP {
+            self.id.sequence = self.id.sequence.max(sequence);
         }
     }
 
@@ -187,6 +197,15 @@ mod tests {
         old.refresh();
         assert_eq!(young.id, before[0]);
         assert!(old.id.client > before[1].client && old.id.sequence == 0);
+    }
+
+    #[test]
+    fn a_session_skips_only_forwards_and_keeps_numbers_to_spare() {
+        let mut session = Session::new();
+        for (to, next) in [(7, 8), (3, 9), (MAX_SKIP, 10), (MAX_SKIP - 1, MAX_SKIP)] {
+            session.skip_to(to);
+            assert_eq!(session.next_id().sequence, next);
+        }
     }
 
     #[test]

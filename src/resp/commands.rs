@@ -18,7 +18,7 @@ const AS_REDIS: &str = "7.0.0";
 const MAX_NAME_BYTES: usize = 256;
 
 /// Each supported command as `(name, arguments, summary)`.
-const COMMANDS: [(&str, &str, &str); 20] = [
+const COMMANDS: [(&str, &str, &str); 21] = [
     ("get", "key", "The value of a key; of siblings, the latest."),
     ("mget", "key [key ...]", "The values of keys. They are not read at one instant."),
     ("exists", "key [key ...]", "How many of the keys have a value."),
@@ -38,6 +38,7 @@ const COMMANDS: [(&str, &str, &str); 20] = [
     ("ping", "[text]", "Answer without asking the cluster."),
     ("echo", "text", "Answer with the text."),
     ("select", "0", "There is one database."),
+    ("reset", "", "Return the connection to its initial state."),
     ("quit", "", "Close the connection."),
 ];
 
@@ -107,6 +108,7 @@ impl<'a> Connection<'a> {
                 self.has_quit = true;
                 Ok(Reply::OK)
             }
+            ("reset", []) => Ok(self.reset()),
             ("auth", [password]) => self.log_in(b"default", password),
             ("auth", [user, password]) => self.log_in(user, password),
             ("hello", _) => self.hello(arguments),
@@ -141,6 +143,14 @@ impl<'a> Connection<'a> {
             ("config", [what, patterns @ ..]) if is(what, "get") => Ok(config(patterns)),
             _ => Err(usage(name)),
         }
+    }
+
+    /// Ends a transaction, logs out, and forgets the name, the protocol version and the contexts.
+    fn reset(&mut self) -> Reply {
+        (self.name, self.version, self.is_after_multi) = (None, 2, false);
+        self.is_logged_in = self.gateway.settings.password.is_none();
+        self.store.iter_mut().for_each(Store::forget_contexts);
+        Reply::Status("RESET")
     }
 
     /// Handles a command after `MULTI`. Transactions are not supported, so each command is answered

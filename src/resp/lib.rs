@@ -13,12 +13,14 @@
 //! | `commands` | lists all commands, and implements those that concern the connection |
 //! | `pipeline` | decides which commands run concurrently |
 //! | `store` | gets and puts, contexts and siblings |
+//! | `order` | decides which sibling `GET` shows |
 //! | `writes` | orders slow writes of one key across connections |
 //! | `scan` | cursors and patterns |
 #![warn(missing_docs)]
 
 mod commands;
 mod line;
+mod order;
 mod pauses;
 mod pipeline;
 mod scan;

@@ -2,11 +2,10 @@
 //! client that sends one byte now and then could stay for ever.
 //!
 //! **The end of a connection.** A client that gives up closes its connection. A client such as
-//! `nc -N` closes only its sending half, and still waits for the replies. Both look the same in
-//! TCP, but their timing differs: the first client closes after waiting for a reply, and the second
-//! right after its last command. So the end of input counts as giving up, unless the gateway sees
-//! it before the client has waited [`SLOW`] for a reply. A fully closed socket also answers the
-//! next reply with a TCP reset, which always counts as giving up.
+//! `nc -N` closes only its sending half, and still waits for the replies. Both send a TCP FIN.
+//! If the gateway sees the FIN before the client has waited [`SLOW`], the client has not given up.
+//! Otherwise the gateway sends one byte of TCP urgent data, which is not part of the stream that the
+//! client reads. A fully closed socket answers with a reset, and only a reset counts as giving up.
 
 use crate::pauses::Pauses;
 use crate::writes::SLOW;
@@ -20,6 +19,9 @@ use std::time::{Duration, Instant};
 
 /// After this much idle time, the kernel starts to send TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_secs(300);
+
+/// How long the gateway waits for a reset after its probe. It must exceed the round-trip time.
+const RESET_WITHIN: Duration = Duration::from_millis(250);
 
 pub(crate) trait Stream: Read + Write {}
 
@@ -38,7 +40,7 @@ const MAX_BACKLOG: usize = 64 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Peer {
     Open,
-    /// The client closed its sending half right after its last command. It may still read replies.
+    /// The client closed its sending half. It may still read replies.
     HalfClosed,
     GaveUp,
 }
@@ -130,7 +132,8 @@ impl Line {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Ok(0) if !self.is_slow() && !pauses.is_recent() => peer.set(Peer::HalfClosed),
-                Ok(0) | Err(_) => peer.set(Peer::GaveUp),
+                Ok(0) => peer.set(probe(socket)),
+                Err(_) => peer.set(Peer::GaveUp),
             }
         }
         socket.set_nonblocking(false)?;
@@ -147,6 +150,24 @@ impl Line {
             left => Ok(left),
         }
     }
+}
+
+/// Finds out whether a client that has stopped sending still reads. Call it at most once for a
+/// connection: a second urgent byte would move the first one into the client's stream.
+fn probe(socket: &TcpStream) -> Peer {
+    // A full send buffer needs no probe, because a socket that closes with unread data resets.
+    let sent = SockRef::from(socket).send_out_of_band(b"\n");
+    if sent.is_err_and(|error| error.kind() != ErrorKind::WouldBlock) {
+        return Peer::GaveUp;
+    }
+    let deadline = Instant::now() + RESET_WITHIN;
+    while let Ok(None) = socket.take_error() {
+        if Instant::now() >= deadline {
+            return Peer::HalfClosed;
+        }
+        std::thread::sleep(RESET_WITHIN / 50);
+    }
+    Peer::GaveUp
 }
 
 impl Read for Line {

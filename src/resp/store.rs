@@ -2,7 +2,7 @@
 //!
 //! A connection remembers the context of each key's last `GET`, and its next `SET` replaces only
 //! the versions that this `GET` read. Without a remembered context, `SET` replaces all current
-//! versions. If a key has siblings, `GET` shows the one with the highest request id. `SET` reads
+//! versions. If a key has siblings, `GET` shows the latest one (`order.rs`). `SET` reads
 //! the key first, and uses a request id higher than all that it finds. So a `GET` after a `SET`
 //! shows the new value, even on a different connection. The id is also higher than that of every
 //! put with an unknown outcome, because such a put may still appear as a sibling.
@@ -16,6 +16,7 @@
 use crate::Gateway;
 use crate::commands::Outcome;
 use crate::line::{Line, Peer};
+use crate::order::{Timestamp, latest};
 use crate::pipeline::Width;
 use crate::wire::Reply;
 use crate::writes::{Writes, Writing};
@@ -72,6 +73,8 @@ struct Write {
     /// The "maybe applied" error of an earlier attempt, if there was one. It is reported instead of
     /// any later error.
     doubt: Option<String>,
+    /// Whether the read found a later write, which may have come through another gateway.
+    is_overtaken: bool,
 }
 
 pub(crate) struct Store<'a> {
@@ -85,9 +88,9 @@ pub(crate) struct Store<'a> {
     older_contexts: BTreeMap<Key, Context>,
 }
 
-/// Returns the value that `GET` shows, which is the sibling with the highest request id.
+/// Returns the value that `GET` shows, which is that of the latest sibling.
 pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Option<&'a Value> {
-    siblings.into_iter().max_by_key(|written| written.by)?.value.as_ref()
+    latest(siblings)?.value.as_ref()
 }
 
 impl Store<'_> {
@@ -112,14 +115,20 @@ impl Store<'_> {
         })
     }
 
+    pub(crate) fn forget_contexts(&mut self) {
+        self.contexts.clear();
+        self.older_contexts.clear();
+    }
+
     /// Runs commands on distinct keys: all reads together, then all puts.
     pub(crate) fn run_batch(&mut self, batch: &[&Access<'_>]) -> Vec<Outcome> {
+        let began = Timestamp::now();
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
         if writing.is_some() {
             // Check before the read whether the client has closed its sending half of the
-            // connection. If the gateway noticed that only after a slow read, it would assume that
-            // the client gave up.
+            // connection. If the gateway noticed that only after a slow read, it would have to probe
+            // the connection.
             self.line.peer();
         }
         let may_write =
@@ -130,7 +139,7 @@ impl Store<'_> {
             outcomes.push(match read {
                 Ok(_) if access.is_write() && !may_write => Err(BLOCKED.into()),
                 Ok(versions) => {
-                    let (reply, write) = self.prepare(place, access, versions);
+                    let (reply, write) = self.prepare(place, access, versions, began);
                     writes.extend(write);
                     Ok(reply)
                 }
@@ -150,6 +159,7 @@ impl Store<'_> {
         place: usize,
         access: &Access<'_>,
         versions: Versions,
+        began: Timestamp,
     ) -> (Reply, Option<Write>) {
         let ((siblings, present), key) = (versions, &access.key);
         let existed = Reply::Number(shown(&siblings).is_some().into());
@@ -165,15 +175,17 @@ impl Store<'_> {
             Action::Delete if siblings.iter().any(|it| it.value.is_some()) => (existed, None),
             Action::Delete | Action::Exists => return (existed, None),
         };
-        let (context, after) = match self.contexts.get(key).or(self.older_contexts.get(key)) {
+        let (context, mut after) = match self.contexts.get(key).or(self.older_contexts.get(key)) {
             Some(remembered) if !remembered.descends(&present) => {
                 (remembered.clone(), siblings.iter().map(|written| written.by).collect())
             }
             Some(remembered) => (remembered.clone(), Vec::new()),
             None => (present, Vec::new()),
         };
+        after.push(began.as_bound());
+        let is_overtaken = siblings.iter().any(|it| began.is_overtaken_by(it));
         let put = Put { key: key.clone(), value, context: Some(context), after };
-        (reply, Some(Write { place, put, doubt: None }))
+        (reply, Some(Write { place, put, doubt: None, is_overtaken }))
     }
 
     /// Sends the puts, and stores an error in `outcomes` for each that fails. A put with an unknown
@@ -194,7 +206,7 @@ impl Store<'_> {
             let peer = self.line.peer();
             let is_abandoned = |write: &mut Write| match peer {
                 Peer::Open => false,
-                Peer::HalfClosed => writing.is_overtaken(&write.put.key),
+                Peer::HalfClosed => write.is_overtaken || writing.is_overtaken(&write.put.key),
                 Peer::GaveUp => true,
             };
             writes.extract_if(.., is_abandoned).for_each(|write| fail(&write, CLOSED.into()));
@@ -243,7 +255,8 @@ impl Store<'_> {
     /// the one that `GET` shows.
     pub(crate) fn siblings(&mut self, key: &[u8]) -> Outcome {
         let (mut siblings, context) = self.read(&Key(key.into()))?;
-        siblings.sort_by_key(|written| written.by);
+        let first = latest(&siblings).map(|written| written.by);
+        siblings.sort_by_key(|written| (Some(written.by) == first, written.by));
         let context = postcard::to_allocvec(&context).map_err(|error| format!("ERR {error}"))?;
         let values = siblings.iter().rev().map(|written| reply(written.value.as_ref()));
         Ok(Reply::List(
@@ -260,12 +273,13 @@ impl Store<'_> {
             return Err("ERR this is no context of DYNAMO.GET".into());
         }
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
+        let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
         self.line.peer();
         if !writing.wait(Instant::now() + self.persistence) {
             return Err(BLOCKED.into());
         }
-        let after = Vec::from_iter(self.writes.doubted());
+        after.extend(self.writes.doubted());
         let put = Put { key: key.clone(), value, context: decoded, after };
         self.put_all(&[&put]).remove(0).map(|()| Reply::OK).map_err(|error| failure(&error))
     }

@@ -22,11 +22,9 @@ pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Command> {
     let from = &mut from.take(most);
     let first = line(from)?;
     if !first.starts_with(b"*") {
-        demand(!first.contains(&b'"') && !first.contains(&b'\''), "a line must have no quotes")?;
         // Reject HTTP requests, because any web page can make a browser post commands to this port.
         demand(!first.ends_with(b" HTTP/1.1"), "this is no web server")?;
-        let words = first.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
-        return Ok(words.map(Vec::from).collect());
+        return inline_words(&first);
     }
     let word = |_| {
         let (length, mut word) = (length(&line(from)?, "$", from.limit())?, Vec::new());
@@ -34,6 +32,55 @@ pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Command> {
         demand(line(from)?.is_empty(), "a string is longer than it says").map(|()| word)
     };
     (0..length(&first, "*", most)?).map(word).collect()
+}
+
+/// Splits an inline command into words, with the quoting rules of Redis.
+fn inline_words(mut rest: &[u8]) -> Result<Command> {
+    let mut words = Vec::new();
+    loop {
+        rest = rest.trim_ascii_start();
+        if rest.is_empty() {
+            return Ok(words);
+        }
+        let is_plain = |byte: &&u8| !byte.is_ascii_whitespace() && !b"\"'".contains(byte);
+        let mut word = Vec::from_iter(rest.iter().take_while(is_plain).copied());
+        rest = &rest[word.len()..];
+        if let [quote @ (b'"' | b'\''), quoted @ ..] = rest {
+            rest = unquote(*quote, quoted, &mut word)
+                .filter(|after| after.first().is_none_or(u8::is_ascii_whitespace))
+                .ok_or_else(|| {
+                    Error::new(ErrorKind::InvalidData, "unbalanced quotes in request")
+                })?;
+        }
+        words.push(word);
+    }
+}
+
+/// Appends the text before the closing `quote` to `word`, and returns the text after that quote.
+fn unquote<'a>(quote: u8, mut rest: &'a [u8], word: &mut Vec<u8>) -> Option<&'a [u8]> {
+    loop {
+        let (byte, after) = match rest {
+            [] => return None,
+            [b'\\', escape @ ..] if quote == b'"' => unescape(escape)?,
+            [b'\\', b'\'', after @ ..] => (b'\'', after),
+            [byte, after @ ..] if *byte == quote => return Some(after),
+            [byte, after @ ..] => (*byte, after),
+        };
+        word.push(byte);
+        rest = after;
+    }
+}
+
+/// Decodes the escape that follows a backslash. Returns its byte and the remaining text.
+fn unescape(text: &[u8]) -> Option<(u8, &[u8])> {
+    if let [b'x', high, low, after @ ..] = text
+        && let [Some(high), Some(low)] = [high, low].map(|it| char::from(*it).to_digit(16))
+    {
+        return Some(((high * 16 + low) as u8, after));
+    }
+    let (letter, after) = text.split_first()?;
+    let control = b"nrtba".iter().position(|it| it == letter);
+    Some((control.map_or(*letter, |place| b"\n\r\t\x08\x07"[place]), after))
 }
 
 const TOO_LONG: &str = "the command is too long";
@@ -129,6 +176,15 @@ impl Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_inline_command_has_the_quotes_of_redis() {
+        let words = inline_words(br#" a\n "b c" '' d"'\"\x41\xg\n" '\'\n"' "#).unwrap();
+        assert_eq!(words, ["a\\n", "b c", "", "d'\"Axg\n", "'\\n\""].map(str::as_bytes));
+        for bad in ["\"a", "it's", "'a'b", "\"a\\", "\"a\\\""] {
+            assert!(inline_words(bad.as_bytes()).is_err(), "{bad}");
+        }
+    }
 
     #[test]
     fn a_command_is_read_whole_or_not_at_all() {

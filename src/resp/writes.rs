@@ -20,7 +20,7 @@ pub(crate) const SLOW: Duration = Duration::from_millis(100);
 pub(crate) struct Writes {
     /// The writes in progress, for each key.
     open: Mutex<HashMap<Key, Vec<Open>>>,
-    /// The highest request id among puts whose outcome is unknown ("maybe applied").
+    /// The highest session and the highest sequence number among puts whose outcome is unknown.
     doubted: Mutex<Option<RequestId>>,
 }
 
@@ -70,7 +70,9 @@ impl Writes {
 
     pub(crate) fn doubt(&self, id: RequestId) {
         let mut highest = lock(&self.doubted);
-        *highest = highest.max(Some(id));
+        let RequestId { client, sequence } = highest.unwrap_or(id);
+        *highest =
+            Some(RequestId { client: client.max(id.client), sequence: sequence.max(id.sequence) });
     }
 
     pub(crate) fn doubted(&self) -> Option<RequestId> {
