@@ -74,7 +74,8 @@ impl Sources {
     }
 
     pub(super) fn send(&self, udp: &UdpSocket, bytes: &[u8], to: SocketAddr) -> Result<usize> {
-        let reached = self.reached.iter().find_map(|generation| generation.get(&to));
+        let unscoped = SocketAddr::new(to.ip(), to.port());
+        let reached = self.reached.iter().find_map(|generation| generation.get(&unscoped));
         let (parts, address) = ([IoSlice::new(bytes)], SockaddrStorage::from(to));
         let send = |source: ControlMessage<'_>| {
             sendmsg(udp.as_raw_fd(), &parts, &[source], MsgFlags::empty(), Some(&address))

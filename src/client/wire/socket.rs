@@ -8,7 +8,8 @@ use dynamo_shell::wire::codec::Datagram;
 use dynamo_shell::wire::seal::MAX_SEALED_BYTES;
 use mio::net::UdpSocket;
 use std::io::{ErrorKind, Result};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, SocketAddrV6};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The socket buffer size to request from the kernel. All datagrams of an object arrive in one
 /// burst, so the buffer has room for a few objects of the maximum size.
@@ -18,6 +19,9 @@ const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 pub struct Socket {
     pub udp: UdpSocket,
     is_v6: bool,
+    /// Whether the caller writes link-local addresses without a scope id. Senders are then reported
+    /// in that form too, or the caller would not recognise them.
+    omits_scope: AtomicBool,
     /// The datagram that was received last.
     pub buffer: [u8; MAX_SEALED_BYTES + 1],
 }
@@ -43,7 +47,12 @@ impl Socket {
         if let Err(error) = received.and(buffers.set_send_buffer_size(SOCKET_BUFFER_BYTES)) {
             tracing::debug!("the socket buffers keep their default size: {error}");
         }
-        Ok(Socket { udp: UdpSocket::from_std(udp), is_v6, buffer: [0; MAX_SEALED_BYTES + 1] })
+        Ok(Socket {
+            udp: UdpSocket::from_std(udp),
+            is_v6,
+            omits_scope: false.into(),
+            buffer: [0; MAX_SEALED_BYTES + 1],
+        })
     }
 
     /// Reads one datagram into [`Socket::buffer`].
@@ -57,9 +66,7 @@ impl Socket {
         read: impl FnOnce(&UdpSocket, &mut [u8]) -> Result<(usize, SocketAddr)>,
     ) -> Result<Received> {
         match read(&self.udp, &mut self.buffer) {
-            Ok((length, from)) => {
-                Ok(Received::From(SocketAddr::new(from.ip().to_canonical(), from.port()), length))
-            }
+            Ok((length, from)) => Ok(Received::From(self.sender(from), length)),
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Received::Drained),
             // An earlier datagram of ours was rejected (ICMP), or a signal arrived. The socket
             // still works.
@@ -68,8 +75,22 @@ impl Socket {
         }
     }
 
+    /// The address `from` in the form that callers use. `[fe80::1%2]` keeps its scope id.
+    fn sender(&self, from: SocketAddr) -> SocketAddr {
+        match from {
+            SocketAddr::V6(from) if from.scope_id() != 0 && !self.omits_scope.load(Relaxed) => {
+                SocketAddrV6::new(*from.ip(), from.port(), 0, from.scope_id()).into()
+            }
+            _ => SocketAddr::new(from.ip().to_canonical(), from.port()),
+        }
+    }
+
     /// The address `to` in the form that this socket needs for sending.
     pub fn destination(&self, to: SocketAddr) -> SocketAddr {
+        if matches!(to, SocketAddr::V6(to) if to.ip().is_unicast_link_local() && to.scope_id() == 0)
+        {
+            self.omits_scope.store(true, Relaxed);
+        }
         match to.ip() {
             IpAddr::V4(ip) if self.is_v6 => SocketAddr::new(ip.to_ipv6_mapped().into(), to.port()),
             _ => to,
@@ -98,4 +119,24 @@ fn is_transient(error: &std::io::Error) -> bool {
     let transient =
         [Interrupted, ConnectionRefused, HostUnreachable, NetworkDown, NetworkUnreachable];
     transient.contains(&error.kind())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sender_has_the_address_that_the_caller_sends_to() {
+        for (configured, reported) in [
+            ("[fe80::1%2]:7400", "[fe80::1%2]:7400"),
+            ("[fe80::1]:7400", "[fe80::1%2]:7400"),
+            ("[::1]:7400", "[::1]:7400"),
+            ("127.0.0.1:7400", "[::ffff:127.0.0.1]:7400"),
+        ] {
+            let mut socket = Socket::bind("127.0.0.1:0".parse().unwrap()).unwrap();
+            let to = socket.destination(configured.parse().unwrap());
+            let received = socket.receive_with(|_, _| Ok((0, reported.parse().unwrap())));
+            assert!(matches!(received, Ok(Received::From(from, 0)) if from == to), "{to}");
+        }
+    }
 }
