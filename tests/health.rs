@@ -95,6 +95,14 @@ fn a_context_outlives_a_restart_but_not_its_cluster() {
     assert!((0..3).all(|node| cluster.came_up(node)));
     let said = cluster.succeeds("put k new --context second");
     assert!(said.contains("another cluster") && said.contains("blind"), "{said}");
+    // The key now has a value. With vector clocks, a blind write would replace it.
+    for write in ["put k newer", "delete k"] {
+        let said = cluster.exits(1, &format!("{write} --context second"));
+        assert!(said.contains("not applied: the key has a value"), "{said}");
+    }
+    assert_eq!(cluster.values(0, "k"), ["new"]);
+    cluster.succeeds("get k --context second");
+    cluster.succeeds("put k newer --context second");
 }
 
 /// Runs `dynamo status --json`, and returns the exit code and the parsed output.

@@ -56,6 +56,25 @@ fn a_put_that_needs_a_suspected_owner_is_not_applied() {
     });
 }
 
+#[test]
+fn a_put_warns_if_its_local_quorum_is_one_replica() {
+    let cluster = Cluster::start_changed(&patient(3), &|cluster| {
+        for member in cluster.configs.iter_mut().flat_map(|config| &mut config.nodes) {
+            member.zone = Some(if member.id == 0 { "small" } else { "large" }.into());
+        }
+    });
+    for (node, flags, warns) in [
+        (0, "local-quorum", true),
+        (0, "local-quorum --pw 2", false),
+        (0, "one", false),
+        (1, "local-quorum", false),
+    ] {
+        let said =
+            cluster.succeeds(&format!("put k v --w {flags} --node {}", cluster.address(node)));
+        assert_eq!(said.contains("local-quorum is 1 replica"), warns, "{flags}: {said}");
+    }
+}
+
 /// Starts seven nodes, four in zone east and three in zone west. A network partition separates the
 /// two zones.
 fn cut_zones() -> Cluster {

@@ -1,6 +1,9 @@
 //! The flags for the consistency level of one request.
 
+use dynamo_node::wire::status::Status;
+use dynamo_protocol::ids::Key;
 use dynamo_protocol::level::{Count, Level};
+use dynamo_protocol::ring::Ring;
 
 #[derive(clap::Args)]
 pub(super) struct ReadLevel {
@@ -27,6 +30,30 @@ pub(super) struct WriteLevel {
 }
 
 impl WriteLevel {
+    /// Returns a warning if `local-quorum` is one replica of `key`, and the cluster's W is more.
+    /// `status` fetches the layout from the node that took the write.
+    pub(super) fn warning(
+        &self,
+        key: &Key,
+        status: impl FnOnce() -> Option<Status>,
+    ) -> Option<String> {
+        let status = (self.w == Some(Count::LocalQuorum)).then(status)??;
+        let members = status.members.as_ref()?;
+        let layout = members.membership.current();
+        let (ring, w) = (Ring::new(layout), status.replication(layout)?.w);
+        let zone = |node| layout.members().iter().find(|it| it.id == node)?.zone.as_ref();
+        let demands =
+            Level::from(self).demands(ring.preference_list(key).primaries(), members.me.id, zone);
+        let is_one = demands.iter().all(|it| {
+            it.need == 1 && it.owners.iter().any(|owner| zone(*owner) == zone(members.me.id))
+        });
+        (is_one && w > 1).then(|| format!(
+            "warning: local-quorum is 1 replica of this key in the zone of {}, but W is {w}. One \
+             lost disk can lose this write; if your zones are racks, use --w quorum",
+            members.me.name
+        ))
+    }
+
     /// Returns the consistency level of the read that `--replace` makes before the write. A
     /// `local-quorum` write also reads with `local-quorum`, so that it succeeds while other zones
     /// are unreachable. Any other write reads with the cluster's R.

@@ -3,7 +3,7 @@
 use super::connect::ConnectArgs;
 use super::levels::WriteLevel;
 use super::{replicas, say, tell};
-use crate::contexts::{Contexts, Loaded};
+use crate::contexts::Loaded;
 use anyhow::{Context, Result, bail};
 use dynamo_node::client::{self, Client, PutError};
 use dynamo_protocol::ids::{Key, Value};
@@ -23,7 +23,8 @@ use std::process::ExitCode;
 /// The value is stored byte for byte. A put replaces the values that were read before it, and no
 /// others. That read is done by --replace, or by an earlier `dynamo get` in this shell or script. A
 /// concurrent write stays as a sibling. Without a read the put is blind: it replaces nothing, and
-/// its value becomes a sibling of the current ones.
+/// its value becomes a sibling of the current ones. With `vector-clock` or `last-writer-wins`, any
+/// put can replace a value that was not read.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
@@ -93,14 +94,25 @@ fn write(
     replace: bool,
 ) -> Result<ExitCode> {
     let contexts = connect.contexts(key);
-    let loaded = if replace { None } else { load(connect, &contexts, key)? };
+    let loaded = if replace { None } else { contexts.load()? };
+    let is_foreign = loaded.as_ref().is_some_and(|it| is_of_another_cluster(connect, it, key));
+    let loaded = loaded.filter(|_| !is_foreign);
     let (mut client, name) = (connect.client()?, Key::from(key));
     client.set_write_level(level);
     client.set_read_level(level.of_replace());
-    let context = match replace.then(|| read_context(&mut client, &name)).transpose() {
-        Ok(read) => read.or_else(|| loaded.as_ref().map(|loaded| loaded.context.clone())),
+    let context = if replace {
+        read_context(&mut client, &name)
+            .map(|(context, _)| Some(context))
+            .context("--replace cannot read the key")
+    } else if is_foreign {
+        check_blind_write(&mut client, &name).map(|()| None)
+    } else {
+        Ok(loaded.as_ref().map(|loaded| loaded.context.clone()))
+    };
+    let context = match context {
+        Ok(context) => context,
         Err(why) => {
-            let why = format!("not applied: --replace cannot read the key: {why:#}");
+            let why = format!("not applied: {why:#}");
             match connect.json {
                 true => say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?,
                 false => tell(why),
@@ -126,31 +138,46 @@ fn write(
     } else {
         print(&written, connect.verbose, blind, is_delete);
     }
+    if written.is_ok()
+        && let Some(warning) = level.warning(&name, || connect.layout_at(client.node()))
+    {
+        tell(warning);
+    }
     Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Loads the context that an earlier get saved. A context from a different cluster is ignored, with
-/// a warning.
-fn load(connect: &ConnectArgs, contexts: &Contexts, key: &str) -> Result<Option<Loaded>> {
-    Ok(contexts.load()?.filter(|loaded| {
-        let read = loaded.origin();
-        // Use the saved context unless the nodes' answers show that it comes from a different
-        // cluster. If no node answers, the put will fail and report that.
-        let is_same =
-            !read.is_known() || !read.is_other(&connect.origin(|here| read.is_same(here)));
-        if !is_same {
-            eprintln!(
-                "what was read of {key:?} is of another cluster at these addresses, and is not used"
-            );
-        }
-        is_same
-    }))
+/// Whether the nodes' answers show that a saved context comes from a different cluster. If so,
+/// prints a warning. If no node answers, the put will fail and report that.
+fn is_of_another_cluster(connect: &ConnectArgs, loaded: &Loaded, key: &str) -> bool {
+    let read = loaded.origin();
+    let is_other = read.is_known() && read.is_other(&connect.origin(|here| read.is_same(here)));
+    if is_other {
+        eprintln!(
+            "what was read of {key:?} is of another cluster at these addresses, and is not used"
+        );
+    }
+    is_other
 }
 
-/// Reads the key, and returns a context with which a put replaces all current siblings.
-fn read_context(client: &mut Client, key: &Key) -> Result<versions::Context> {
+/// Fails if a blind write could replace a current value. Only dotted version vectors always keep
+/// that value as a sibling (museum bug A1).
+fn check_blind_write(client: &mut Client, key: &Key) -> Result<()> {
+    let (context, has_value) = read_context(client, key).context("cannot read the key")?;
+    if has_value && !matches!(context, versions::Context::Dotted(_)) {
+        bail!(
+            "the key has a value that you have not read, and with this cluster's versioning a \
+             blind write can replace it; get the key first, or use --replace"
+        );
+    }
+    Ok(())
+}
+
+/// Reads the key. Returns a context with which a put replaces all current siblings, and whether the
+/// key has a value.
+fn read_context(client: &mut Client, key: &Key) -> Result<(versions::Context, bool)> {
     match client.get(key)? {
-        client::Read::Found { context, .. } | client::Read::NotFound { context, .. } => Ok(context),
+        client::Read::Found { context, .. } => Ok((context, true)),
+        client::Read::NotFound { context, .. } => Ok((context, false)),
         client::Read::QuorumUnavailable { got, need } => {
             bail!("only {got} of {need} replicas answered")
         }

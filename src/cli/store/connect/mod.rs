@@ -170,6 +170,11 @@ impl ConnectArgs {
         origin
     }
 
+    /// Asks `node` for its layout. Returns `None` if it does not answer.
+    pub(super) fn layout_at(&self, node: SocketAddr) -> Option<Status> {
+        self.contact.sealing.examine(node, Digests::Layout, self.contact.timeout).ok()?
+    }
+
     pub(super) fn contexts(&self, key: &str) -> Contexts {
         Contexts::new(self.context.as_deref(), !self.no_context, &self.contact.nodes, key)
     }
