@@ -18,6 +18,12 @@ pub(super) struct Move {
     pub(super) share: f64,
 }
 
+impl Move {
+    fn add(&mut self, share: f64) {
+        (self.ranges, self.share) = (self.ranges + 1, self.share + share);
+    }
+}
+
 /// A member before and after the change: `None` before it joins and after it leaves.
 pub(super) type Changed<'a> = (Option<&'a Member>, Option<&'a Member>);
 
@@ -41,20 +47,56 @@ pub(super) struct Moved {
 impl Moved {
     /// Returns the fraction of the ring that this range covers.
     pub(super) fn share(&self) -> f64 {
-        // A length of 0 means that a single range covers the whole ring.
-        let length = self.end.0.wrapping_sub(self.start.0);
-        if length == 0 { 1.0 } else { share(length) }
+        share_between(self.start, self.end)
     }
 }
 
+fn share_between(start: Position, end: Position) -> f64 {
+    // A length of 0 means that a single range covers the whole ring.
+    let length = end.0.wrapping_sub(start.0);
+    if length == 0 { 1.0 } else { share(length) }
+}
+
+/// Cuts the ring at the boundaries of both rings. Returns the start and the end of each range.
+fn common_ranges(old: &Ring, new: &Ring) -> Vec<(Position, Position)> {
+    let starts = BTreeSet::from_iter(old.starts().chain(new.starts()));
+    starts.iter().copied().zip(starts.iter().copied().cycle().skip(1)).collect()
+}
+
+/// All work that a layout change causes.
+#[derive(Default)]
+pub(super) struct Traffic {
+    /// The ranges that the second node of each pair fetches from the first.
+    pub(super) fetches: BTreeMap<(NodeId, NodeId), Move>,
+    /// The ranges that each node stops storing.
+    pub(super) drops: BTreeMap<NodeId, Move>,
+}
+
+/// A new owner of a range fetches it from all old owners. If N, R or W changes (`is_resize`), the
+/// owners that stay do so too.
+pub(super) fn traffic(old: &Ring, new: &Ring, is_resize: bool) -> Traffic {
+    let mut traffic = Traffic::default();
+    for (start, end) in common_ranges(old, new) {
+        let [had, has] = [old, new].map(|ring| ring.preference_list_at(start).primaries());
+        let share = share_between(start, end);
+        for from in had {
+            for to in has.iter().filter(|to| *to != from && (is_resize || !had.contains(to))) {
+                traffic.fetches.entry((*from, *to)).or_default().add(share);
+            }
+            if !has.contains(from) {
+                traffic.drops.entry(*from).or_default().add(share);
+            }
+        }
+    }
+    traffic
+}
+
 pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
-    let starts = Vec::from_iter(BTreeSet::from_iter(old.starts().chain(new.starts())));
     let owners = |list: PreferenceList<'_>| -> BTreeSet<NodeId> {
         list.primaries().iter().copied().collect()
     };
     let mut moved = Vec::new();
-    for (index, &start) in starts.iter().enumerate() {
-        let end = starts[(index + 1) % starts.len()];
+    for (start, end) in common_ranges(old, new) {
         let before = old.preference_list_at(start);
         let first = before.primaries()[0];
         let (had, has) = (owners(before), owners(new.preference_list_at(start)));
@@ -72,8 +114,7 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
 pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId), Move> {
     let mut moves: BTreeMap<(NodeId, NodeId), Move> = BTreeMap::new();
     for range in moved_ranges(&Ring::new(before), &Ring::new(after)) {
-        let entry = moves.entry((range.from, range.to)).or_default();
-        (entry.ranges, entry.share) = (entry.ranges + 1, entry.share + range.share());
+        moves.entry((range.from, range.to)).or_default().add(range.share());
     }
     moves
 }
@@ -126,6 +167,19 @@ mod tests {
             [2, 3].map(|n| Layout::new(strategy, n, (0..4).map(member).collect()).unwrap());
         assert_eq!(moves(&two, &three).values().map(|it| it.share).sum::<f64>(), 1.0);
         assert_eq!(moves(&three, &two), BTreeMap::new());
+    }
+
+    #[test]
+    fn a_change_of_n_lists_every_fetch_and_every_dropped_copy() {
+        let strategy = Strategy::EqualPartitions { partitions: 64 };
+        let ring = |n| Ring::new(&Layout::new(strategy, n, (0..6).map(member).collect()).unwrap());
+        for (old, new, fetched, dropped) in [(3, 5, 12.0, 0.0), (3, 2, 4.0, 1.0), (3, 3, 6.0, 0.0)]
+        {
+            let Traffic { fetches, drops } = traffic(&ring(old), &ring(new), true);
+            assert_eq!(fetches.values().map(|it| it.share).sum::<f64>(), fetched);
+            assert_eq!(drops.values().map(|it| it.share).sum::<f64>(), dropped);
+        }
+        assert!(traffic(&ring(3), &ring(3), false).fetches.is_empty());
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use super::Admin;
 use super::change::planned_layout;
 use crate::hex;
-use crate::store::motion::{Changed, Move, changes, moves, ownership, share};
+use crate::store::motion::{Changed, Move, changes, moves, ownership, share, traffic};
 use crate::store::percent;
 use crate::{table, tell};
 use anyhow::{Result, bail};
@@ -257,17 +257,32 @@ fn as_json(plan: &Plan, estimate: Option<(u64, u64)>) -> Value {
         let name = before.or(after).map(|member| &member.name);
         json!({ "node": name, "before": before, "after": after })
     });
-    let moves = plan.moves.iter().map(|((from, to), what)| {
-        json!({ "from": plan.name(*from), "to": plan.name(*to), "ranges": what.ranges, "share": what.share })
-    });
+    let pair = |((from, to), what): (&(NodeId, NodeId), &Move)| {
+        let (from, to) = (plan.name(*from), plan.name(*to));
+        json!({ "from": from, "to": to, "ranges": what.ranges, "share": what.share })
+    };
     let balance = balances(plan).into_iter().map(
         |(name, before, after)| json!({ "node": name, "before": of(before), "after": of(after) }),
     );
+    let rings = [&plan.before, &plan.after].map(Ring::new);
+    let traffic = traffic(&rings[0], &rings[1], plan.resize.is_some());
+    let drops = traffic.drops.iter().map(|(node, what)| {
+        json!({ "node": plan.name(*node), "ranges": what.ranges, "share": what.share })
+    });
+    let loads = rings.each_ref().map(Ring::load);
+    let stores =
+        BTreeSet::from_iter(loads.iter().flat_map(BTreeMap::keys)).into_iter().map(|node| {
+            let [before, after] = loads.each_ref().map(|all| all.get(node).copied().map(share));
+            json!({ "node": plan.name(*node), "before": before, "after": after })
+        });
     json!({
         "plan": hex(&plan.hash.0),
         "changes": changes.collect::<Vec<_>>(),
         "replication": plan.resize.map(|[before, after]| json!({ "before": before, "after": after })),
-        "moves": moves.collect::<Vec<_>>(),
+        "moves": plan.moves.iter().map(pair).collect::<Vec<_>>(),
+        "fetches": traffic.fetches.iter().map(pair).collect::<Vec<_>>(),
+        "drops": drops.collect::<Vec<_>>(),
+        "stores": stores.collect::<Vec<_>>(),
         "share": plan.share(),
         "objects": estimate.map(|(objects, _)| objects),
         "bytes": estimate.map(|(_, bytes)| bytes),
