@@ -144,7 +144,8 @@ fn a_saved_table_gives_the_same_result_as_its_samples_alone() {
     fs::write(folder.path().join("own.toml"), legs.concat()).unwrap();
     let found = |measured: &str| {
         fs::write(folder.path().join("m.csv"), measured).unwrap();
-        text_in(folder.path(), "--distribution own.toml --samples 2000")
+        let text = text_in(folder.path(), "--distribution own.toml --samples 2000");
+        text.split_once('\n').expect("the first line says what was read").1.to_string()
     };
     let plain = found("4\n0.5\n30\n");
     assert_ne!(found("4\n0.5\n30\n34.5\n"), plain, "one more sample shows");
@@ -257,4 +258,59 @@ fn ctrl_c_stops_it_without_results() {
     child.stdout.take().unwrap().read_to_string(&mut out).unwrap();
     child.stderr.take().unwrap().read_to_string(&mut errors).unwrap();
     assert_eq!((out.as_str(), errors.as_str()), ("", "interrupted: there is no result\n"));
+}
+
+/// The JSON output for a distribution whose four legs are `table`.
+fn measured(table: &str, column: &str) -> Value {
+    let folder = tempfile::tempdir().unwrap();
+    let legs = ["w", "a", "r", "s"].map(|leg| format!("{leg} = {{ empirical = \"m{column}\" }}\n"));
+    fs::write(folder.path().join("own.toml"), legs.concat()).unwrap();
+    fs::write(folder.path().join("m"), table).unwrap();
+    let output = pbs_in(folder.path(), "--distribution own.toml --samples 100 --json");
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[test]
+fn the_output_names_the_samples_their_column_and_their_unit() {
+    let section =
+        |(op, us)| format!("{op} latency raw data: op, timestamp(ms), latency(us)\n{op},7,{us}\n");
+    let ycsb = [("CLEANUP", 9), ("READ", 2000), ("UPDATE", 2000)].map(section).concat();
+    for (table, about) in [
+        ("2\n2\n", "2 samples from a list, in ms (assumed)"),
+        ("delays\n2\n", "in ms (assumed)"),
+        ("op,latency_usec\nget,2000\n", "1 sample from the column \"latency_usec\", in us"),
+        ("LatencyNanos\n2000000\n", "in ns"),
+        ("latencySeconds\n0.002\n", "in s"),
+        ("latency (uSec)\n2000\n", "in us"),
+        ("delay_us_read\n2000\n", "in us"),
+        ("delay,unit\n2000,us\n2,ms\n", "the unit of each row"),
+        ("n,delay,retry_count\n1,2,0\n2,2,5\n", "2 samples"),
+        (&ycsb, "in us; sections: CLEANUP (left out), READ, UPDATE"),
+    ] {
+        let said = measured(table, "");
+        assert!(said["measured"][0].as_str().is_some_and(|it| it.contains(about)), "{table}{said}");
+        assert!((said["read-p999-ms"].as_f64().unwrap() - 4.0).abs() < 0.05, "{table}{said}");
+    }
+}
+
+#[test]
+fn a_table_whose_rows_are_not_samples_is_refused() {
+    let clock = "elapsed,rtt\n10,3\n20,1\n30,2\n";
+    for (table, column, cause) in [
+        ("quantile,latency\n0.5,1\n0.99,9\n", "", "percentiles"),
+        ("Value,Percentile,TotalCount\n1,0.5,50\n9,1,100\n", "#Value", "percentiles"),
+        ("what,latency\np25,1\np50,2\np99,9\n", "", "percentiles"),
+        ("what,latency\n50%,1\n99.9%,9\n", "", "percentiles"),
+        ("latency;Number of requests\n1;90\n9;10\n", "", "histogram"),
+        ("ms,count\n1,90\n9,10\n", "#ms", "histogram"),
+        ("second,avgLatency\n1,2\n2,2\n", "", "summarises"),
+        ("duration,mean,p99\n10,1,5\n10,1,6\n", "", "clock"),
+        (clock, "", "columns elapsed, rtt, and elapsed looks like the benchmark's clock"),
+        ("latency (cycles)\n900\n", "", "unit"),
+        ("a,delay_us\nx,1\nb,delay_ms\nx,1\n", "", "line 3"),
+    ] {
+        let said = measured(table, column);
+        assert!(said["error"].as_str().is_some_and(|it| it.contains(cause)), "{table}{said}");
+    }
+    assert!(measured(clock, "#elapsed")["error"].is_null());
 }

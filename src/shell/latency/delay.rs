@@ -53,6 +53,9 @@ pub struct Measured {
     file: PathBuf,
     #[serde(skip)]
     values: Arc<[f64]>,
+    /// What was read: the number of samples, their column and their unit.
+    #[serde(skip)]
+    about: String,
 }
 
 impl Delay {
@@ -71,17 +74,28 @@ impl Delay {
             Delay::Shifted { of, .. } => of.load(folder),
             Delay::Empirical(measured) => {
                 let path = folder.join(&measured.file);
-                let values = measured::read(&path)?;
+                let (values, about) = measured::read(&path)?;
                 ensure!(
                     (1..=MAX_VALUES).contains(&values.len()),
                     "{} has {} delays; use 1 to {MAX_VALUES}",
                     path.display(),
                     values.len()
                 );
-                measured.values = values.into();
+                (measured.values, measured.about) = (values.into(), about);
                 Ok(())
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Describes what was read from each file of measured delays.
+    #[doc(hidden)]
+    pub fn sources(&self) -> Vec<String> {
+        match self {
+            Delay::Mixture(parts) => parts.iter().flat_map(|part| part.of.sources()).collect(),
+            Delay::Shifted { of, .. } => of.sources(),
+            Delay::Empirical(it) => vec![format!("{}: {}", it.file.display(), it.about)],
+            _ => Vec::new(),
         }
     }
 
@@ -257,7 +271,7 @@ mod tests {
     }
 
     fn measured(values: Arc<[f64]>) -> Delay {
-        Delay::Empirical(Measured { file: PathBuf::new(), values })
+        Delay::Empirical(Measured { file: PathBuf::new(), values, about: String::new() })
     }
 
     #[test]

@@ -22,8 +22,8 @@ pub(super) struct Layout<'a> {
     pub(super) heading: Vec<&'a str>,
     pub(super) column: usize,
     /// The column's default unit, for numbers that are written without a unit. The value is the
-    /// unit's length in milliseconds, so 1000 means seconds.
-    pub(super) unit: f64,
+    /// unit's length in milliseconds, so 1000 means seconds. `None` if the file names no unit.
+    pub(super) unit: Option<f64>,
     /// The line number of the heading, or of the row of units below it. The data starts after this
     /// line.
     pub(super) end: usize,
@@ -51,7 +51,7 @@ impl<'a> Layout<'a> {
             if let Some(name) = name.filter(|_| !first.is_empty()) {
                 bail!(" has no heading, so no column is named {name}; leave out \"#{name}\"");
             }
-            return Ok(Layout { separator, heading: vec![], column: 0, unit: 1.0, end: 0 });
+            return Ok(Layout { separator, heading: vec![], column: 0, unit: None, end: 0 });
         };
         let column = choose(&heading.cells, name)?;
         let mut above = first.iter().take_while(|row| row.line < heading.line);
@@ -64,9 +64,20 @@ impl<'a> Layout<'a> {
         }
         let below = first.iter().find(|row| row.line > heading.line && !row.is_comment);
         let units = below.filter(|row| is_units(row, column));
-        let unit = units.into_iter().chain([heading]).find_map(|row| unit_of(row.cell(column)));
-        let (unit, end) = (unit.unwrap_or(1.0), units.unwrap_or(heading).line);
+        let unit = match unit_of(units.map_or("", |row| row.cell(column)))? {
+            None => unit_of(heading.cell(column))?,
+            unit => unit,
+        };
+        let end = units.unwrap_or(heading).line;
         Ok(Layout { separator, heading: heading.cells.clone(), column, unit, end })
+    }
+
+    /// Whether `row` repeats the heading of the delays. Other cells may differ: YCSB names each
+    /// section there.
+    pub(super) fn is_heading(&self, row: &Row<'_>) -> bool {
+        self.heading
+            .get(self.column)
+            .is_some_and(|it| !it.is_empty() && it.eq_ignore_ascii_case(row.cell(self.column)))
     }
 }
 
@@ -159,8 +170,13 @@ fn is_named(heading: &str, name: Option<&str>) -> bool {
 /// only column that has a usual name for delays.
 fn choose(heading: &[&str], name: Option<&str>) -> Result<usize> {
     let fits = |at: &usize| is_named(heading[*at], name) || (name.is_none() && heading.len() == 1);
+    // Only the title before the colon speaks of delays, as in YCSB's `READ latency raw data: op`.
+    let is_title =
+        |at: usize| [": op", ": kind"].iter().any(|it| heading[at].to_lowercase().ends_with(it));
     match (0..heading.len()).filter(fits).collect::<Vec<_>>()[..] {
         [column] => Ok(column),
+        [title, column] if is_title(title) => Ok(column),
+        [column, title] if is_title(title) => Ok(column),
         _ => bail!(
             " has the columns {}; name the one with delays, as in \"FILE#{}\"",
             heading.join(", "),
@@ -169,8 +185,42 @@ fn choose(heading: &[&str], name: Option<&str>) -> Result<usize> {
     }
 }
 
-/// The unit at the end of a heading such as `latency (s)` or `delay_us`.
-fn unit_of(heading: &str) -> Option<f64> {
-    let mut words = heading.split(|c: char| !c.is_alphabetic());
-    unit(&words.rfind(|word| !word.is_empty())?.to_lowercase())
+/// Splits a heading such as `latency_us` or `p99LatencyMs` into lower-case words.
+pub(super) fn words(heading: &str) -> Vec<String> {
+    let (mut spaced, mut last) = (String::new(), ' ');
+    for char in heading.replace("Sec", "sec").chars() {
+        if char.is_uppercase() && char != 'S' && (last.is_lowercase() || last.is_numeric()) {
+            spaced.push(' ');
+        }
+        spaced.extend(char.to_lowercase());
+        last = char;
+    }
+    let spaced = NAMES.iter().chain(&["time"]).fold(spaced, |text, name| {
+        match text.contains(&format!("{name}s")) && !text.contains(&format!("{name}sec")) {
+            // A plural, not seconds.
+            true => text,
+            false => text.replace(name, &format!(" {name} ")),
+        }
+    });
+    spaced
+        .split(|c: char| !c.is_alphanumeric())
+        .filter(|it| !it.is_empty())
+        .map(Into::into)
+        .collect()
+}
+
+/// The unit in a heading such as `latency (s)`, `delay_us_read` or `latencyMicros`.
+fn unit_of(heading: &str) -> Result<Option<f64>> {
+    const OTHERS: [&str; 6] = ["minutes", "mins", "hours", "ticks", "cycles", "ps"];
+    let words = words(&heading.replace("'s", ""));
+    let mut units: Vec<f64> = words.iter().filter_map(|word| unit(word)).collect();
+    units.dedup();
+    let is_other =
+        heading.ends_with("(min)") || words.iter().any(|word| OTHERS.contains(&word.as_str()));
+    if units.len() > 1 || (units.is_empty() && is_other) {
+        bail!(
+            ": the unit of {heading:?} is unclear; use one of ns, us, ms and s, as in \"latency (us)\""
+        );
+    }
+    Ok(units.pop())
 }

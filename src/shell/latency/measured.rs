@@ -1,9 +1,10 @@
 //! Reads measured delays from files that programs and spreadsheets save: one value per line, or one
 //! column of a table.
 
+use super::aggregates;
 use super::heading::Layout;
-use super::number::{Marks, Number};
-use super::rows::{Row, rows};
+use super::number::{Marks, Number, symbol, unit};
+use super::rows::rows;
 use crate::text;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use std::collections::BTreeSet;
@@ -16,17 +17,18 @@ const MAX_BYTES: u64 = 256 << 20;
 const SUMMARIES: &str = "total totals subtotal sum summe gesamt overall average avg mean median min minimum max \
                          maximum count stdev stddev p50 p75 p90 p95 p99 p99.9 p999";
 
-/// The delays in a file, in milliseconds. `FILE#COLUMN` names the column of a table.
+/// The delays in a file, in milliseconds. `FILE#COLUMN` names the column of a table. Also returns
+/// a description of what was read.
 ///
 /// # Errors
 /// The file has no delays, or it is unclear which column has them or what a number means.
-pub(super) fn read(path: &Path) -> Result<Vec<f64>> {
+pub(super) fn read(path: &Path) -> Result<(Vec<f64>, String)> {
     let name = path.to_string_lossy();
     let (file, column) = match name.rsplit_once('#') {
         Some((file, column)) if !path.exists() => (Path::new(file), Some(column)),
         _ => (path, None),
     };
-    parse(&text::read(file, MAX_BYTES)?, column)
+    described(&text::read(file, MAX_BYTES)?, column)
         .map_err(|error| anyhow!("{}{error}", file.display()))
 }
 
@@ -43,16 +45,50 @@ struct Sample<'a> {
 }
 
 /// Parses the delays in `text`. Error messages are worded to be appended to the file name.
-fn parse(text: &str, column: Option<&str>) -> Result<Vec<f64>> {
+fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
-    let mut samples = samples(&text, &Layout::of(&text, column)?)?;
+    let layout = Layout::of(&text, column)?;
+    aggregates::refuse(&text, &layout, column.is_some())?;
+    let (mut samples, sections) = samples(&text, &layout)?;
+    let rows = samples.len();
     drop_summaries(&mut samples);
     ensure!(!samples.is_empty(), " has 0 delays");
     let mut marks = Marks::default();
     for sample in &samples {
         sample.number.into_iter().for_each(|number| marks.learn(sample.cell, number));
     }
-    samples.iter().map(|sample| delay(sample, &marks)).collect()
+    let delays = samples.iter().map(|sample| delay(sample, &marks)).collect::<Result<_>>()?;
+    let mut about = description(&samples, &layout);
+    if sections.len() > 1 {
+        about += &format!("; sections: {}", Vec::from_iter(sections).join(", "));
+    }
+    if rows > samples.len() {
+        about += &format!("; summary rows left out: {}", rows - samples.len());
+    }
+    Ok((delays, about))
+}
+
+/// Names the number of samples, their column and their unit.
+fn description(samples: &[Sample<'_>], layout: &Layout<'_>) -> String {
+    let place = match layout.heading.get(layout.column) {
+        Some(name) => format!("the column {name:?}"),
+        None => "a list".into(),
+    };
+    let has_unit = |it: &Sample<'_>| it.cell.ends_with(char::is_alphabetic);
+    let unit = match layout.unit {
+        _ if column_of_units(layout).is_some() || samples.iter().all(has_unit) => {
+            "the unit of each row"
+        }
+        Some(unit) => symbol(unit),
+        None => "ms (assumed)",
+    };
+    let plural = if samples.len() == 1 { "" } else { "s" };
+    format!("{} sample{plural} from {place}, in {unit}", samples.len())
+}
+
+fn column_of_units(layout: &Layout<'_>) -> Option<usize> {
+    let is_units = |name: &&str| matches!(name.to_lowercase().as_str(), "unit" | "units");
+    layout.heading.iter().position(is_units).filter(|_| layout.unit.is_none())
 }
 
 fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, marks: &Marks) -> Result<f64> {
@@ -71,25 +107,49 @@ fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, marks: &Marks) -> Resu
     })
 }
 
-/// Returns the cells of the column of delays. Skips comments and repeated headings.
-fn samples<'a>(text: &'a str, layout: &Layout<'_>) -> Result<Vec<Sample<'a>>> {
-    let is_data =
-        |row: &Row<'_>| row.line > layout.end && !row.is_comment && row.cells != layout.heading;
-    let (mut samples, mut filled) = (Vec::new(), 0);
-    for row in rows(text, layout.separator).filter(is_data) {
+/// Returns the cells of the column of delays, and the names of the table's sections. Skips comments
+/// and repeated headings.
+fn samples<'a>(text: &'a str, layout: &Layout<'a>) -> Result<(Vec<Sample<'a>>, BTreeSet<&'a str>)> {
+    /// YCSB reports the time to close each client as if it were a request.
+    const CLEANUP: &str = "CLEANUP (left out)";
+    let name = |title: &'a str| match title.split_once(' ') {
+        Some(("CLEANUP", _)) => CLEANUP,
+        words => words.map_or(title, |(first, _)| first),
+    };
+    let mut section = name(layout.heading.first().unwrap_or(&""));
+    let (mut samples, mut sections, mut filled) = (Vec::new(), BTreeSet::from([section]), 0);
+    let units = column_of_units(layout);
+    for row in rows(text, layout.separator).filter(|row| row.line > layout.end && !row.is_comment) {
+        if layout.is_heading(&row) {
+            section = name(row.cell(0));
+            sections.insert(section);
+            continue;
+        }
+        if section == CLEANUP {
+            continue;
+        }
         let (line, cell) = (row.line, row.cell(layout.column));
         ensure!(
             row.cells.len() <= layout.heading.len().max(1),
             ", line {line}: there are more cells than headings; put quotes around a cell with a comma"
         );
         let label = row.cells.iter().find_map(|cell| label(cell));
-        let (number, is_sparse) = (Number::of(cell, layout.unit), row.filled() < filled);
+        let usual = match units
+            .map(|column| row.cell(column))
+            .filter(|it| !it.is_empty() || label.is_none())
+        {
+            Some(name) => unit(&name.to_lowercase()).with_context(|| {
+                format!(", line {line}: {name:?} is not a unit; use ns, us, ms or s")
+            })?,
+            None => layout.unit.unwrap_or(1.0),
+        };
+        let (number, is_sparse) = (Number::of(cell, usual), row.filled() < filled);
         if label.is_none() {
             filled = row.filled();
         }
         samples.push(Sample { line, cell, number, label, is_sparse });
     }
-    Ok(samples)
+    Ok((samples, sections))
 }
 
 /// Returns the summary word in a cell such as `Total`, `Grand total:` or `Mean: 2.5`. A host name
@@ -139,6 +199,10 @@ fn drop_summaries(samples: &mut Vec<Sample<'_>>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(text: &str, column: Option<&str>) -> Result<Vec<f64>> {
+        Ok(described(text, column)?.0)
+    }
 
     #[test]
     fn tables_and_units_are_read() {

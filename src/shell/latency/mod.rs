@@ -1,6 +1,7 @@
 //! Distributions of network latency. A user selects one by a known name, by two rates, or by a TOML
 //! file. They are used by `dynamo pbs`, `dynamo simulate` and a node's `[faults]` table.
 
+mod aggregates;
 mod delay;
 mod heading;
 pub mod math;

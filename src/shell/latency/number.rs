@@ -2,9 +2,25 @@
 
 /// Each time unit, as its accepted names and its length in milliseconds.
 const UNITS: [(&[&str], f64); 4] = [
-    (&["ns", "nanos", "nanosecond", "nanoseconds"], 1e-6),
-    (&["us", "µs", "μs", "micros", "microsecond", "microseconds"], 1e-3),
-    (&["ms", "msec", "millis", "millisecond", "milliseconds"], 1.0),
+    (&["ns", "nsec", "nsecs", "nano", "nanosec", "nanos", "nanosecond", "nanoseconds"], 1e-6),
+    (
+        &[
+            "us",
+            "µs",
+            "μs",
+            "usec",
+            "usecs",
+            "µsec",
+            "μsec",
+            "micro",
+            "microsec",
+            "micros",
+            "microsecond",
+            "microseconds",
+        ],
+        1e-3,
+    ),
+    (&["ms", "msec", "msecs", "milli", "millisec", "millis", "millisecond", "milliseconds"], 1.0),
     (&["s", "sec", "secs", "second", "seconds"], 1e3),
 ];
 
@@ -14,6 +30,11 @@ const SPACES: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '’'];
 /// Returns the length of the unit `name` in milliseconds.
 pub(super) fn unit(name: &str) -> Option<f64> {
     UNITS.iter().find(|(names, _)| names.contains(&name)).map(|(_, unit)| *unit)
+}
+
+/// Returns the symbol of the unit that is `length` milliseconds long.
+pub(super) fn symbol(length: f64) -> &'static str {
+    UNITS.iter().find(|(_, unit)| *unit == length).map_or("ms", |(names, _)| names[0])
 }
 
 /// The two possible values of a cell, in milliseconds: read with a decimal point, and read with a

@@ -12,6 +12,7 @@ use dynamo_shell::latency;
 use dynamo_sim::pbs::{CONFIDENCE, Outcome, Quantile, Quorum, Study, closed};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -102,6 +103,8 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
     };
     let quorum = Quorum::new(args.n, args.r, args.w)?;
     let legs = latency::legs(name)?;
+    let sources: BTreeSet<_> =
+        [&legs.w, &legs.a, &legs.r, &legs.s].iter().flat_map(|it| it.sources()).collect();
     let (legs, name) = match args.local {
         true => (legs.with_local_coordinators(), format!("{name} (local coordinators)")),
         false => (legs, name.clone()),
@@ -123,9 +126,14 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
             .with_context(|| format!("cannot write the plot to {}", file.display()))?;
     }
     let text = if args.json {
-        format!("{:#}", json_of(&args, &name, quorum, &outcome))
+        let mut object = json_of(&args, &name, quorum, &outcome);
+        if !sources.is_empty() {
+            object["measured"] = json!(sources);
+        }
+        format!("{object:#}")
     } else {
-        text(&args, &name, quorum, &outcome)
+        let read: String = sources.iter().map(|source| format!("Read {source}\n")).collect();
+        read + &text(&args, &name, quorum, &outcome)
     };
     say(format_args!("{text}\n"))?;
     Ok(ExitCode::SUCCESS)
