@@ -11,17 +11,18 @@ use dynamo_models::promises::{Promise, known};
 use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::{context_name, value_name};
 use dynamo_protocol::door::{Effect, Input, Start};
-use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
 use indicatif::HumanCount;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The history of all clients, built step by step from the merged journals.
 ///
 /// Checking stops at the first gap in the journals, such as a node without a journal or a journal
-/// that starts late. After a gap, a get may return the value of an unrecorded write.
+/// that starts late. After a gap, a get may return the value of an unrecorded write. If a gap
+/// concerns one put, checking stops only for the key of that put.
 pub(super) struct Clients {
     judge: Judge,
     latest: BTreeMap<ClientId, Latest>,
@@ -36,9 +37,16 @@ pub(super) struct Clients {
     /// The reason why checking stopped early, such as a gap in a journal; `None` while it
     /// continues.
     end: Option<String>,
+    /// The puts that the history checker was given.
+    puts: BTreeSet<RequestId>,
+    /// The keys with a put that the history checker was not given, and the step that showed it.
+    gaps: BTreeMap<Key, u64>,
+    /// Whether nodes remove tombstones. An unrecorded delete may then leave no trace in an answer.
+    reaps: bool,
 }
 
 struct Latest {
+    key: Key,
     sequence: u64,
     is_get: bool,
     is_open: bool,
@@ -110,7 +118,7 @@ impl ClientVerdicts {
 }
 
 impl Clients {
-    pub(super) fn new(nodes: &[NodeId]) -> Clients {
+    pub(super) fn new(nodes: &[NodeId], reaps: bool) -> Clients {
         Clients {
             judge: Judge::new(Store::Siblings),
             latest: BTreeMap::new(),
@@ -119,6 +127,9 @@ impl Clients {
             restarts: 0,
             losses: 0,
             end: None,
+            puts: BTreeSet::new(),
+            gaps: BTreeMap::new(),
+            reaps,
         }
     }
 
@@ -127,16 +138,15 @@ impl Clients {
         if self.end.is_none() {
             self.end = match event {
                 RunEvent::Step(step) => self.step((node, name), step).err(),
-                RunEvent::Skipped(Skipped { why, .. }) => {
-                    why.is_loss().then(|| format!("a part of the journal of {name} is missing"))
-                }
+                RunEvent::Skipped(Skipped { why, .. }) => (why.is_loss() || self.reaps)
+                    .then(|| format!("a part of the journal of {name} is missing")),
                 RunEvent::Differs(_) => Some(format!("{name} did something else than the core")),
             };
         }
     }
 
     pub(super) fn verdicts(self, cluster: (u32, Settings)) -> ClientVerdicts {
-        let Clients { judge, restarts, losses, end, .. } = self;
+        let Clients { judge, restarts, losses, end, gaps, .. } = self;
         // Journals do not record network faults, so assume that they may have happened.
         let faults = vec![
             (Fault::Crash, restarts),
@@ -149,6 +159,15 @@ impl Clients {
         // Drop the properties without a verdict. A check for lost writes needs a converged cluster,
         // and journals do not show whether the cluster has converged.
         findings.retain(|finding| finding.verdict != Verdict::NotJudged);
+        if let Some((key, step)) = gaps.iter().min_by_key(|(_, step)| **step) {
+            let why = format!(
+                "A put of {key} is missing from the journals or out of order, so that key is not checked from line {step} on. Keys with such a gap: {}.",
+                gaps.len()
+            );
+            for finding in findings.iter_mut().filter(|it| it.verdict == Verdict::Holds) {
+                (finding.verdict, finding.why) = (Verdict::NotJudged, Some(why.clone()));
+            }
+        }
         ClientVerdicts { operations, end, findings, cluster, faults }
     }
 
@@ -188,7 +207,12 @@ impl Clients {
     /// Passes a request to the history checker, unless it is outdated or a duplicate.
     fn call(&mut self, request: &Request) -> Result<(), String> {
         let RequestId { client, sequence } = request.id;
+        let is_get = matches!(request.operation, Asked::Get);
         if self.latest.get(&client).is_some_and(|before| before.sequence >= sequence) {
+            // This put may take effect, but its place in the client's session has passed.
+            if !is_get && !self.puts.contains(&request.id) {
+                self.gaps.entry(request.key.clone()).or_insert(self.steps);
+            }
             return Ok(());
         }
         let id = request.id.to_string();
@@ -204,13 +228,19 @@ impl Clients {
                 }
             }
         };
-        let is_get = matches!(request.operation, Asked::Get);
-        let before = self.latest.insert(client, Latest { sequence, is_get, is_open: true });
+        if !is_get {
+            self.puts.insert(request.id);
+        }
+        let (key, is_open) = (request.key.clone(), !self.gaps.contains_key(&request.key));
+        let before = self.latest.insert(client, Latest { key, sequence, is_get, is_open });
         // If the client's previous get is unanswered, report it as refused, so that the session can
         // continue. Do not do this for a put, because it may still be applied. After an unanswered
         // put, the history checker ends the session at the client's next call.
         if before.is_some_and(|before| before.is_open && before.is_get) {
             self.tell(client, EventKind::Refused)?;
+        }
+        if !is_open {
+            return Ok(());
         }
         self.tell(client, EventKind::Call(request.key.to_string().into(), operation))
     }
@@ -233,10 +263,21 @@ impl Clients {
             _ => return Ok(()),
         };
         let latest = self.latest.get_mut(&id.client);
-        match latest.filter(|latest| latest.is_open && latest.sequence == id.sequence) {
-            Some(latest) => latest.is_open = false,
-            None => return Ok(()),
+        let Some(latest) = latest.filter(|it| it.is_open && it.sequence == id.sequence) else {
+            return Ok(());
+        };
+        let is_recorded = match answer {
+            Answer::Found { siblings, .. } => siblings.iter().all(|it| self.puts.contains(&it.by)),
+            Answer::NotFound { deletes, .. } => deletes.iter().all(|it| self.puts.contains(it)),
+            _ => true,
+        };
+        if !is_recorded {
+            self.gaps.entry(latest.key.clone()).or_insert(self.steps);
         }
+        if latest.is_get && self.gaps.contains_key(&latest.key) {
+            return Ok(());
+        }
+        latest.is_open = false;
         self.tell(id.client, what)
     }
 
@@ -247,4 +288,52 @@ impl Clients {
 
 fn is_refusal_of_non_member(effect: &Effect) -> bool {
     matches!(effect, Effect::Reply { answer: Answer::Refused(Refusal::NotAMember), .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::message::Replicas;
+    use dynamo_protocol::versions::{Context, Written};
+
+    fn id(client: u64, sequence: u64) -> RequestId {
+        RequestId { client: ClientId(client), sequence }
+    }
+
+    /// The verdict on `regular` after these puts of one client, and gets of another. Each is a key
+    /// and the sequence number of a put.
+    fn regular(puts: &[(&str, u64)], gets: &[(&str, u64)]) -> Verdict {
+        let mut clients = Clients::new(&[], false);
+        let mut ask = |id, key: &str, operation, answer| {
+            clients.call(&Request { id, key: key.into(), operation, quorum: None }).unwrap();
+            clients.end(id, &answer).unwrap();
+        };
+        for (key, put) in puts {
+            let operation = Asked::Put { value: Some("v".into()), context: None };
+            ask(id(1, *put), key, operation, Answer::Stored { replicas: Replicas::default() });
+        }
+        for (get, (key, put)) in (1..).zip(gets) {
+            let siblings = vec![Written { by: id(1, *put), value: Some("v".into()) }];
+            let (context, replicas) = (Context::Dotted(Default::default()), Replicas::default());
+            ask(id(2, get), key, Asked::Get, Answer::Found { siblings, context, replicas });
+        }
+        let findings = clients.verdicts((1, Settings::new(1, 1, 1))).findings;
+        findings.iter().find(|it| it.property == Property::Regular).unwrap().verdict
+    }
+
+    #[test]
+    fn a_put_that_is_missing_or_out_of_order_refutes_nothing() {
+        assert_eq!(regular(&[], &[("a", 1)]), Verdict::NotJudged);
+        assert_eq!(regular(&[("b", 2), ("a", 1)], &[("a", 1)]), Verdict::NotJudged);
+    }
+
+    #[test]
+    fn a_late_duplicate_is_not_a_gap() {
+        assert_eq!(regular(&[("a", 1), ("b", 2), ("a", 1)], &[("a", 1)]), Verdict::Holds);
+    }
+
+    #[test]
+    fn a_gap_does_not_hide_a_stale_read_of_another_key() {
+        assert_eq!(regular(&[("b", 2), ("b", 3)], &[("a", 1), ("b", 2)]), Verdict::Refuted);
+    }
 }

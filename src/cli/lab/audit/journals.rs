@@ -190,7 +190,7 @@ fn judge(
     mut coverage: Option<Coverage>,
 ) -> Result<Audit> {
     let nodes: Vec<NodeId> = journals.iter().map(|journal| journal.header.node).collect();
-    let mut clients = Clients::new(&nodes);
+    let mut clients = Clients::new(&nodes, journals[0].header.settings.reap);
     let mut verdicts: Vec<Verdict> = journals
         .iter()
         .map(|journal| Verdict { name: journal.header.name.clone(), ..Verdict::default() })
