@@ -188,7 +188,8 @@ fn a_counter_ends_too_low_too_high_or_right() {
 
     refutes("0 do add -2; 1 final read 0", "no-lost-write regular linearizable", "2 too high");
     refutes("0 invoke add 1; 1 do read 0; 0 ok add 1; 1 final read 1", "", "a counter");
-    refutes("1 do read 7; 0 do inc nil; 0 do decrement 3; 1 final read 5", "", r#""initial":"7""#);
+    let from_7 = events("1 do read 7; 0 do inc nil; 0 do decrement 3; 1 final read 5");
+    assert_eq!(judged(from_7, "--initial 7").1, []);
 }
 
 #[test]
@@ -240,7 +241,7 @@ fn what_the_verdicts_do_not_cover_is_counted_in_text_and_json() {
     let no_value = events("0 invoke read nil") + "{:process 0 :type :ok :f :read :result 1}";
     let two_keys = "0 do write [:a 1]; 0 do write [:b 1]; 0 do read [:a 1]";
     for (history, what, count, line) in [
-        (events("0 do read 1; :nemesis info kill nil; :nemesis info heal nil"), "nemesis", 2, 3),
+        (events("0 do read 0; :nemesis info kill nil; :nemesis info heal nil"), "nemesis", 2, 3),
         (events("0 invoke write 1; 0 do read 1; 1 invoke read nil"), "unanswered", 2, 1),
         (no_value, "read-without-value", 1, 2),
         (events("0 do add 1; 0 invoke add 1; 0 ok add 2; 0 do read 2"), "answer-of-add", 1, 4),
@@ -292,4 +293,94 @@ fn what_is_no_history_is_refused_with_the_cause() {
     }
     // An empty history is inconclusive, not a pass.
     assert_eq!(audit("", "").0, Some(2));
+}
+
+#[test]
+fn values_of_different_types_differ() {
+    let both = "regular linearizable";
+    refutes("0 do write 7; 1 do read \"7\"", both, "differ only in type");
+    refutes("0 do write [1 :a]; 1 do read [1 \"a\"]", both, "differ only in type");
+    refutes("0 do add 7; 1 do read [\"7\"]", both, "nobody had added");
+    refutes("0 do write 7; 0 do write \"7\"; 1 do read \"7\"", "", "a register");
+    refutes("0 do append 7; 1 do read \"7\"", "", "a register");
+    is_refused(&events("0 do add 1; 0 do add 2; 1 do read \"3\""), "mix a number and a string");
+    is_refused(&events("0 do write [1 2]; 1 do read [\"1\" 2]"), "key 1 has different types");
+}
+
+#[test]
+fn a_guessed_initial_value_does_not_pass_a_history() {
+    for (short, initial) in [
+        ("0 do read 3; 0 do write 1", 3),
+        ("0 do write [:a 0]; 0 do read [:b 0]", 0),
+        ("0 do read -7; 0 do add 1", -7),
+    ] {
+        let codes = ["", "--initial nil", &format!("--initial {initial}")]
+            .map(|flags| audit(events(short), flags).0);
+        assert_eq!(codes, [2, 1, 0].map(Some), "{short}");
+    }
+}
+
+#[test]
+fn a_reason_names_the_delete_or_the_failed_write() {
+    let both = "regular linearizable";
+    refutes("0 do write 1; 0 do delete nil; 1 do read 1", both, "1 was deleted in line 3");
+    refutes("0 do write 1; 1 do read nil", both, "1 was written before");
+    refutes("0 invoke add 1; 0 fail add 1; 1 do read [1]", both, "add failed in lines 1 and 2");
+    for (count, why) in [(64, "write failed in lines 1 and 2"), (65, "no recent successful")] {
+        let failed = (0..count).map(|it| format!("0 invoke write {it}; 0 fail write {it};"));
+        refutes(&(String::from_iter(failed) + "1 do read 0"), both, why);
+    }
+}
+
+#[test]
+fn the_forms_of_jepsen_and_maelstrom_are_read() {
+    refutes("0 do broadcast 1; 1 final read [1]", "", "a set");
+    refutes("0 do broadcast 1; 1 final read []", "no-lost-write regular linearizable", "is lost");
+    refutes("0 do write [:k 1]; 0 do cas [:k 1 2]; 1 do read [:k 2]", "", "a register");
+    let text = ":nemesis\t:info\t:start\tCut off {\n0\t:invoke\t:write\t[1 \"a b\"]\n\
+                0\t:info\t:write\t[1 \"a b\"]\ttimed out :(\n1\t:invoke\t:read\t[1 nil]\n\
+                1\t:ok\t:read\t[1 \"a b\"]\n";
+    let logged = text.lines().map(|line| format!("INFO  jepsen.util - {line}\r\n")).collect();
+    for text in [text.into(), text.replace('\t', "  "), logged] {
+        assert_eq!(audit(&text, "").0, Some(0), "{text}");
+        assert_eq!(audit(text.replacen("a b", "c", 2), "").0, Some(1), "{text}");
+        is_refused(&(text + "1 :invoke :write [1\n"), "line 6: an event has");
+    }
+}
+
+#[test]
+fn the_order_of_joined_logs_does_not_decide_a_verdict() {
+    let log = |process: u8, f: &str, operations: &[(&str, u8, u8)]| {
+        let event = |kind, value, time| {
+            format!("{{:process {process} :type :{kind} :f :{f} :value {value} :time {time}}}\n")
+        };
+        String::from_iter(
+            operations
+                .iter()
+                .map(|(value, from, to)| event("invoke", value, from) + &event("ok", value, to)),
+        )
+    };
+    let two = [("1", 1, 5), ("2", 5, 9)];
+    for (writes, reads, code) in [
+        (&two[..1], &[("nil", 5, 6)][..], 0),
+        (&two[..1], &[("nil", 6, 7)], 1),
+        (&two, &[("nil", 2, 5), ("nil", 5, 6)], 0),
+        (&two, &[("2", 2, 5), ("2", 5, 6)], 0),
+        (&two, &[("nil", 2, 5), ("1", 5, 6), ("1", 10, 11)], 1),
+        (&two, &[("2", 2, 5), ("nil", 5, 6)], 2),
+    ] {
+        for writer in [0, 1] {
+            let (one, other) = (log(writer, "write", writes), log(1 - writer, "read", reads));
+            for history in [format!("{one}{other}"), format!("{other}{one}")] {
+                let (found, said, _) = audit(&history, "");
+                assert_eq!(found, Some(code), "{history}{said}");
+            }
+        }
+    }
+}
+
+#[test]
+fn times_that_are_not_used_are_reported() {
+    let text = run(EVENTS.join("\n").replace("1200", "\"noon\""), "").1;
+    assert!(text.contains("the order of the file is used"), "{text}");
 }

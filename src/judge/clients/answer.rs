@@ -2,7 +2,7 @@
 
 use super::findings::Findings;
 use super::key::{Answer, Key};
-use super::writes::{Begun, Found, Past, Returned};
+use super::writes::{Begun, Found, Past, Returned, Successor};
 use super::{Name, Store};
 use crate::Property;
 use alloc::{
@@ -53,13 +53,22 @@ impl ReadAnswer<'_> {
     fn is_outdated(&self, begun: &Begun, findings: &mut Findings) -> bool {
         let writes = &self.key.writes;
         if let Some((past, newer)) = writes.stale(begun, self.returned) {
-            findings.violated(Property::Regular, || {
-                self.say(format_args!("{newer} had replaced {} before", past.name))
+            findings.violated(Property::Regular, || match newer {
+                Successor::Delete { line } => self.say(format_args!(
+                    "{} was deleted in line {line}, before the read began",
+                    past.name
+                )),
+                Successor::Value(newer) if past.is_delete => {
+                    self.say(format_args!("{newer} was written before the read began"))
+                }
+                Successor::Value(newer) => {
+                    self.say(format_args!("{newer} had replaced {} before", past.name))
+                }
             });
             return true;
         }
         if let Some(value) = &self.returned.unknown {
-            match writes.against_unknown(begun) {
+            match writes.against_unknown(begun, value) {
                 Some(why) => {
                     findings.violated(Property::Regular, || {
                         self.say(format_args!("it returns {value}, {why}"))
@@ -100,7 +109,8 @@ impl ReadAnswer<'_> {
         match missed {
             Found::Nothing => {}
             Found::It(past) => findings.violated(property, || {
-                self.say(format_args!("it misses {} of line {}, {which}", past.name, past.line))
+                let name: &dyn Display = if past.is_delete { &"the delete" } else { &past.name };
+                self.say(format_args!("it misses {name} of line {}, {which}", past.line))
             }),
             Found::Unsure => findings.unsure(property, || {
                 self.say(format_args!("it depends on writes long ago whether this is right"))

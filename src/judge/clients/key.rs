@@ -266,7 +266,7 @@ impl Key {
                 (Outcome::Done, Some(values))
             }
             (EventKind::Refused, Kind::Write(write)) => {
-                self.writes.refuse(write);
+                self.writes.refuse(write, answer.line);
                 (Outcome::Never, None)
             }
             (EventKind::Unknown, Kind::Write(write)) => {
@@ -293,7 +293,7 @@ impl Key {
                 set.acknowledge(called, self.now, answer.client)
             }
             (EventKind::Stored, Content::Counter(counter)) => counter.acknowledge(called, self.now),
-            (EventKind::Refused, Content::Set(set)) => set.refuse(called),
+            (EventKind::Refused, Content::Set(set)) => set.refuse(called, answer.line),
             (EventKind::Refused, Content::Counter(counter)) => counter.refuse(called),
             _ => return Outcome::Maybe,
         }

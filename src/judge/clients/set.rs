@@ -27,6 +27,8 @@ pub(super) struct Set {
 struct Element {
     adds: Writes,
     removes: Writes,
+    /// The lines of the call and the answer of the latest failed add.
+    failed: Option<(u64, u64)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,7 +89,7 @@ impl Element {
     fn new() -> Element {
         let mut removes = Writes::default();
         removes.acknowledge(Write::default());
-        Element { adds: Writes::default(), removes }
+        Element { adds: Writes::default(), removes, failed: None }
     }
 
     fn writes(&mut self, is_add: bool) -> &mut Writes {
@@ -120,8 +122,12 @@ impl Set {
         session.entry(name).or_default().own = Some((write, is_add));
     }
 
-    pub(super) fn refuse(&mut self, called: u64) {
-        self.close(called);
+    pub(super) fn refuse(&mut self, called: u64, line: u64) {
+        if let Some((name, true, call)) = self.close(called)
+            && let Some(element) = self.elements.get_mut(&name)
+        {
+            element.failed = Some((call, line));
+        }
     }
 
     fn close(&mut self, called: u64) -> Option<(Name, bool, u64)> {
@@ -142,10 +148,13 @@ impl Set {
                 wrong.push((Property::NoFalseConcurrency, format!("{value} is there twice")));
             }
             if self.elements.get(value).is_none_or(|it| it.adds.surviving(0).is_none()) {
-                wrong.push((
-                    Property::Regular,
-                    format!("it returns {value}, which nobody had added"),
-                ));
+                let why = match self.elements.get(value).and_then(|it| it.failed) {
+                    Some((call, answer)) => {
+                        format!("whose add failed in lines {call} and {answer}")
+                    }
+                    None => "which nobody had added".into(),
+                };
+                wrong.push((Property::Regular, format!("it returns {value}, {why}")));
                 present.remove(value);
             }
         }

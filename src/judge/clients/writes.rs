@@ -6,7 +6,7 @@
 //! write is at most as new as the newest forgotten write.
 
 use super::Name;
-use alloc::{collections::VecDeque, vec, vec::Vec};
+use alloc::{collections::VecDeque, format, string::String, vec, vec::Vec};
 
 /// The number of a write of one key, in call order.
 pub(super) type Number = u32;
@@ -21,11 +21,14 @@ const LATEST: usize = 8;
 /// pending read could still return them.
 const MOST: usize = 4096;
 
+/// The checker remembers this many of a key's latest failed writes, to name them in a violation.
+const FAILED: usize = 64;
+
 #[derive(Debug)]
 pub(super) struct Past {
     number: Number,
     pub(super) name: Name,
-    is_delete: bool,
+    pub(super) is_delete: bool,
     pub(super) line: u64,
     /// The numbers of the writes that this write replaces, directly or transitively, in ascending
     /// order.
@@ -33,7 +36,14 @@ pub(super) struct Past {
     /// Whether this write was replaced by a delete that the checker has since forgotten.
     is_deleted: bool,
     /// When this write was replaced, and by which acknowledged write.
-    replaced: Option<(u64, Name)>,
+    replaced: Option<(u64, Successor)>,
+}
+
+/// A write that has replaced another.
+#[derive(Clone, Debug)]
+pub(super) enum Successor {
+    Value(Name),
+    Delete { line: u64 },
 }
 
 #[derive(Debug, Default)]
@@ -50,6 +60,8 @@ pub(super) struct Writes {
     forgotten: Option<(Number, u64)>,
     /// The next cleanup of replaced writes happens when `kept` grows beyond this length.
     room: usize,
+    /// The latest failed writes, each with the lines of its call and its answer.
+    failed: VecDeque<(Name, u64, u64)>,
 }
 
 /// A snapshot of the acknowledged writes, taken when a read begins.
@@ -118,11 +130,14 @@ impl Writes {
         self.moment += 1;
         let moment = self.moment;
         let Some(past) = self.get(write) else { return };
-        let (covers, name, is_replaced) =
-            (past.covers.clone(), past.name.clone(), past.replaced.is_some());
+        let (covers, is_replaced) = (past.covers.clone(), past.replaced.is_some());
+        let successor = match past.is_delete {
+            true => Successor::Delete { line: past.line },
+            false => Successor::Value(past.name.clone()),
+        };
         for older in covers {
             if let Some(past) = self.get_mut(older).filter(|past| past.replaced.is_none()) {
-                past.replaced = Some((moment, name.clone()));
+                past.replaced = Some((moment, successor.clone()));
                 self.frontier.retain(|other| *other != older);
             }
         }
@@ -138,15 +153,16 @@ impl Writes {
         let (moment, is_register) = (self.moment, self.is_register);
         let delete = self.get_mut(write).filter(|past| past.is_delete && !is_register);
         if let Some(past) = delete {
-            past.replaced = Some((moment, past.name.clone()));
+            past.replaced = Some((moment, Successor::Delete { line: past.line }));
             self.frontier.retain(|other| *other != write);
         }
     }
 
     /// Records that a write was refused: no read may return it.
-    pub(super) fn refuse(&mut self, write: Number) {
-        if let Ok(place) = self.place(write) {
-            self.kept.remove(place);
+    pub(super) fn refuse(&mut self, write: Number, line: u64) {
+        if let Some(past) = self.place(write).ok().and_then(|place| self.kept.remove(place)) {
+            self.failed.truncate(FAILED - 1);
+            self.failed.push_front((past.name, past.line, line));
         }
     }
 
@@ -178,8 +194,8 @@ impl Writes {
     }
 
     /// Finds a stale value in a read's result: a write that was replaced before the read began.
-    /// Returns that write, and the name of the write that replaced it.
-    pub(super) fn stale(&self, begun: &Begun, returned: &Returned) -> Option<(&Past, &Name)> {
+    /// Returns that write, and the write that replaced it.
+    pub(super) fn stale(&self, begun: &Begun, returned: &Returned) -> Option<(&Past, &Successor)> {
         let known = returned.known.iter().filter_map(|write| self.get(*write));
         let replaced = known.filter_map(|past| Some((past, past.replaced.as_ref()?)));
         let old: Vec<_> = replaced.filter(|(_, (moment, _))| *moment < begun.moment).collect();
@@ -192,14 +208,17 @@ impl Writes {
     /// Checks a read that returned a value unknown to the checker, and returns the reason why that
     /// is a violation. Returns `None` if the value may be legal: its write may have been replaced
     /// and forgotten while the read was pending.
-    pub(super) fn against_unknown(&self, begun: &Begun) -> Option<&'static str> {
-        match self.forgotten {
-            None => Some("which nobody had written"),
-            Some((_, moment)) if moment < begun.moment => {
-                Some("which was replaced long before, or which nobody had written")
+    pub(super) fn against_unknown(&self, begun: &Begun, value: &Name) -> Option<String> {
+        let failed = self.failed.iter().find(|(name, ..)| name == value);
+        Some(match (self.forgotten, failed) {
+            (Some((_, moment)), _) if moment >= begun.moment => return None,
+            (_, Some((_, call, answer))) => {
+                format!("whose write failed in lines {call} and {answer}")
             }
-            Some(_) => None,
-        }
+            _ if self.failed.len() == FAILED => "which no recent successful write explains".into(),
+            (None, None) => "which nobody had written".into(),
+            (Some(_), None) => "which was replaced long before, or which nobody had written".into(),
+        })
     }
 
     /// Returns the first write in `wanted` that the read missed. A write is not missed if the read

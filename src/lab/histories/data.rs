@@ -8,10 +8,19 @@ pub(super) enum Data {
     /// `null` or `nil`.
     Nothing,
     /// Any scalar, as text. An EDN keyword loses its colon.
-    Text(String),
+    Text(String, Scalar),
     List(Vec<Data>),
     Set(Vec<Data>),
     Map(Vec<(String, Data)>),
+}
+
+/// The type of a scalar.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Scalar {
+    String,
+    Keyword,
+    /// A number, a truth value or a symbol.
+    Bare,
 }
 
 impl Data {
@@ -34,7 +43,7 @@ impl Data {
         let all = |parts: &[Data]| parts.iter().map(Data::text).collect::<Vec<_>>().join(" ");
         match self {
             Data::Nothing => "nothing".into(),
-            Data::Text(text) => text.clone(),
+            Data::Text(text, _) => text.clone(),
             Data::List(parts) => format!("[{}]", all(parts)),
             Data::Set(parts) => format!("#{{{}}}", all(parts)),
             Data::Map(entries) => {
@@ -49,9 +58,9 @@ impl From<Value> for Data {
     fn from(value: Value) -> Data {
         match value {
             Value::Null => Data::Nothing,
-            Value::Bool(value) => Data::Text(value.to_string()),
-            Value::Number(value) => Data::Text(value.to_string()),
-            Value::String(value) => Data::Text(value),
+            Value::Bool(value) => Data::Text(value.to_string(), Scalar::Bare),
+            Value::Number(value) => Data::Text(value.to_string(), Scalar::Bare),
+            Value::String(value) => Data::Text(value, Scalar::String),
             Value::Array(parts) => Data::List(parts.into_iter().map(Data::from).collect()),
             Value::Object(map) => {
                 Data::Map(map.into_iter().map(|(key, value)| (key, value.into())).collect())
@@ -64,7 +73,9 @@ impl From<&Edn<'_>> for Data {
     fn from(value: &Edn<'_>) -> Data {
         match value {
             Edn::Nil => Data::Nothing,
-            Edn::Key(text) | Edn::Symbol(text) | Edn::Str(text) => Data::Text(text.to_string()),
+            Edn::Key(text) => Data::Text(text.to_string(), Scalar::Keyword),
+            Edn::Symbol(text) => Data::Text(text.to_string(), Scalar::Bare),
+            Edn::Str(text) => Data::Text(text.to_string(), Scalar::String),
             Edn::Vector(parts) | Edn::List(parts) => {
                 Data::List(parts.iter().map(Data::from).collect())
             }
@@ -74,7 +85,7 @@ impl From<&Edn<'_>> for Data {
             ),
             // Ignore the tag of a tagged value, such as `#jepsen.history.Op{...}`.
             Edn::Tagged(_, value) => Data::from(&**value),
-            other => Data::Text(other.to_string()),
+            other => Data::Text(other.to_string(), Scalar::Bare),
         }
     }
 }

@@ -29,11 +29,11 @@ impl Function {
             "remove" => Function::Remove,
             "cas" => Function::Cas,
             "append" => Function::Append,
-            "add" => Function::Add,
+            "add" | "broadcast" => Function::Add,
             "inc" | "incr" | "increment" => Function::Increment,
             "dec" | "decr" | "decrement" => Function::Decrement,
             _ => bail!(
-                "`f` is {name}; use get, put, delete, read, write, cas, append, add, remove, increment or decrement"
+                "`f` is {name}; use get, put, delete, read, write, cas, append, add, broadcast, remove, increment or decrement"
             ),
         })
     }
@@ -62,6 +62,8 @@ pub(super) struct Entry {
     pub(super) f_name: String,
     pub(super) is_final: bool,
     pub(super) time: Option<f64>,
+    /// Whether the record has a `time`, even one that is not a number.
+    pub(super) has_time: bool,
     pub(super) key: Option<Data>,
     /// The record's field `value`. A missing field is `None`, while `nil` is `Some(Data::Nothing)`.
     pub(super) value: Option<Data>,
@@ -96,6 +98,16 @@ impl Entry {
             None | Some("false") => f_name == "final-read",
             Some(other) => bail!("`final` is {other}; use true or false"),
         };
+        let mut value = record.get("value").cloned();
+        // `[key old new]` means `[key [old new]]`.
+        if let Some(Data::List(parts)) = &mut value
+            && f_name == "cas"
+            && parts.len() == 3
+            && record.given("key").is_none()
+        {
+            let both = parts.split_off(1);
+            parts.push(Data::List(both));
+        }
         Ok(Some(Entry {
             line,
             number,
@@ -105,8 +117,9 @@ impl Entry {
             f_name,
             is_final,
             time: text("time").and_then(|it| it.parse().ok()).filter(|it: &f64| it.is_finite()),
+            has_time: record.given("time").is_some(),
             key: record.given("key").cloned(),
-            value: record.get("value").cloned(),
+            value,
             values: record.get("values").cloned(),
             request: text("request"),
             context: text("context"),

@@ -111,7 +111,7 @@ fn returned(entry: &Entry, kind: &Kind) -> Result<Vec<Name>> {
         (None, Data::Nothing) => return Ok(vec![]),
         // If writes append to a string, each key starts as the empty string. No client wrote that
         // string, so treat the read as having found no value.
-        (None, Data::Text(text)) if text.is_empty() && kind.appends => return Ok(vec![]),
+        (None, Data::Text(text, _)) if text.is_empty() && kind.appends => return Ok(vec![]),
         (None, Data::Set(values) | Data::List(values)) if kind.store == Store::Siblings => values,
         (None, value) if kind.is_set => {
             bail!("a read of a set returns {}; use a list or a set of its elements", value.text())

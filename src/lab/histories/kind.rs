@@ -38,6 +38,7 @@ impl Kind {
         }
         let store = match assumed.store {
             Some(store) => store,
+            None if entries.iter().any(|it| it.f_name == "broadcast") => Store::Siblings,
             None if replaces.is_some() => register(entries)?,
             None => by_answers(entries, adds.is_some()),
         };
@@ -45,6 +46,12 @@ impl Kind {
         let shows_set = store == Store::Siblings && !has_contexts && (adds.is_some() || removes);
         let appends = first(&[Function::Append]).is_some();
         let initial = match &assumed.initial {
+            Some(word)
+                if matches!(word.as_str(), "nil" | "null")
+                    && first_answer(entries, appends).as_ref() != Some(word) =>
+            {
+                None
+            }
             Some(initial) => {
                 ensure!(
                     store != Store::Siblings,
@@ -88,7 +95,7 @@ fn register(entries: &[Entry]) -> Result<Store> {
 fn by_answers(entries: &[Entry], has_adds: bool) -> Store {
     let answers = || entries.iter().filter_map(Entry::returned);
     let is_one =
-        answers().any(|it| matches!(it, Data::Text(_))) && !answers().any(Data::is_collection);
+        answers().any(|it| matches!(it, Data::Text(..))) && !answers().any(Data::is_collection);
     let counts = entries.iter().any(|it| matches!(it.f, Function::Increment | Function::Decrement));
     match is_one {
         _ if counts => Store::Counter,
@@ -108,7 +115,7 @@ fn first_answer(entries: &[Entry], appends: bool) -> Option<String> {
             written.insert(key);
         } else if let Some(answer) = entry.returned().filter(|_| !written.contains(&key)) {
             initial.insert(match answer {
-                Data::Text(value) if !(value.is_empty() && appends) => Some(value.clone()),
+                Data::Text(value, _) if !(value.is_empty() && appends) => Some(value.clone()),
                 _ => None,
             });
         }

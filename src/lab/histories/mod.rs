@@ -1,6 +1,6 @@
-//! Reads histories of clients, for `dynamo audit --history`: JSON, or EDN as Jepsen writes it.
+//! Reads histories of clients, for `dynamo audit --history`: JSON, or Jepsen's EDN or text.
 //!
-//! Both formats have the same fields and operations (see `docs/formats.md`), so both are first
+//! All formats have the same fields and operations (see `docs/formats.md`), so all are first
 //! parsed into `Data`. No record is dropped silently. Each record either becomes an event, is
 //! counted in a warning (a `Caveat`), or causes the file to be rejected.
 
@@ -9,8 +9,11 @@ mod data;
 mod entry;
 mod events;
 mod kind;
+mod logs;
 mod pairs;
 mod records;
+mod scalars;
+mod verdicts;
 
 #[doc(hidden)]
 pub use caveats::Caveat;
@@ -24,6 +27,7 @@ use entry::Entry;
 use kind::Kind;
 use records::Records;
 use std::io::BufRead;
+use std::ops::Range;
 
 /// Facts about the tested store that the user supplies, because they cannot always be inferred from
 /// the history.
@@ -40,6 +44,10 @@ pub struct History {
     events: std::vec::IntoIter<Event>,
     notes: Vec<&'static str>,
     caveats: Caveats,
+    format: &'static str,
+    /// The runs of `events` whose order the times do not decide.
+    ties: Vec<Range<usize>>,
+    is_initial_inferred: bool,
 }
 
 impl History {
@@ -66,16 +74,33 @@ impl History {
         if records.is_cut_off {
             notes.push("The last record is cut off, and was left out.");
         }
+        let format = records.format();
         drop(records);
-        if has_several_logs(&entries) {
-            entries
-                .sort_by(|one, other| one.time.partial_cmp(&other.time).expect("no time is NaN"));
+        scalars::check_keys(&entries)?;
+        if scalars::distinguish(&mut entries) {
+            notes.push("Some values differ only in type, like 4 and \"4\". They are not equal.");
+        }
+        if entries.iter().any(|it| it.has_time) && entries.iter().any(|it| it.time.is_none()) {
             notes.push(
-                "The file has several logs one after another: their events were sorted by `time`.",
+                "Not every event has a number as its `time`, so the order of the file is used.",
+            );
+        }
+        let mut ties = Vec::new();
+        if logs::are_joined(&entries) {
+            ties = logs::merge(&mut entries);
+            notes.push(
+                "The file has several logs one after another: their events were sorted by `time`. Equal times are concurrent.",
             );
         }
         let pairs = pairs::join(&mut entries, &mut caveats)?;
         let kind = Kind::of(&entries, assumed, is_set)?;
+        if kind.store == Store::Counter {
+            scalars::check_counter(&entries)?;
+        }
+        let is_initial_inferred = assumed.initial.is_none() && kind.initial.is_some();
+        if is_initial_inferred && kind.store == Store::Register {
+            notes.push("The value at the start is inferred from the first reads. If the store was empty, add --initial nil.");
+        }
         pairs::compare_values(&entries, &pairs, kind.store, &mut caveats)?;
         pairs::count_unread(&entries, &pairs, &mut caveats);
         let event = |entry: Entry| {
@@ -83,7 +108,21 @@ impl History {
                 .with_context(|| format!("line {}", entry.line))
         };
         let events: Vec<Event> = entries.into_iter().map(event).collect::<Result<_>>()?;
-        Ok(History { kind, events: events.into_iter(), notes, caveats })
+        Ok(History {
+            kind,
+            events: events.into_iter(),
+            notes,
+            caveats,
+            format,
+            ties,
+            is_initial_inferred,
+        })
+    }
+
+    /// Names the format of the file.
+    #[doc(hidden)]
+    pub fn format(&self) -> &'static str {
+        self.format
     }
 
     pub fn store(&self) -> Store {
@@ -131,14 +170,4 @@ fn entries(records: &mut Records, caveats: &mut Caveats) -> Result<Vec<Entry>> {
         entries.iter_mut().for_each(Entry::split_pair);
     }
     Ok(entries)
-}
-
-/// Whether timestamps jump back, which indicates concatenated logs. Small jumps are tolerated,
-/// because several threads may have written the events.
-fn has_several_logs(entries: &[Entry]) -> bool {
-    let times: Option<Vec<f64>> = entries.iter().map(|entry| entry.time).collect();
-    let Some(times) = times else { return false };
-    let least = times.iter().copied().fold(f64::INFINITY, f64::min);
-    let most = times.iter().copied().fold(f64::NEG_INFINITY, f64::max);
-    times.windows(2).any(|two| two[0] - two[1] > (most - least) / 100.0)
 }

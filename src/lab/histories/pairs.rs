@@ -93,7 +93,7 @@ pub(super) fn compare_values(
     for (call, answer) in pairs.iter().map(|(call, answer)| (&entries[*call], &entries[*answer])) {
         let (asked, told) = (call.value(), answer.value());
         let is_yes =
-            matches!(told, Data::Text(it) if it == "true" || it.eq_ignore_ascii_case("ok"));
+            matches!(told, Data::Text(it, _) if it == "true" || it.eq_ignore_ascii_case("ok"));
         let agrees = asked == told || *told == Data::Nothing || is_yes;
         if call.f == Function::Read || answer.r#type != Type::Ok || agrees {
             continue;

@@ -1,6 +1,7 @@
 //! Splits a history into records: JSON objects or EDN maps, one after another or in one list.
+//! In Jepsen's `history.txt`, each line is a record.
 
-use super::data::Data;
+use super::data::{Data, Scalar};
 use anyhow::{Result, anyhow, bail};
 use clojure_reader::edn;
 use clojure_reader::error::Code;
@@ -27,6 +28,7 @@ pub(super) struct Records {
 enum Format {
     Json,
     Edn,
+    Text,
 }
 
 /// Whether a character separates records: white space, and the commas and brackets of a list.
@@ -41,16 +43,27 @@ impl Records {
         let format = match first.strip_prefix('{').map(str::trim_start) {
             Some(inner) if inner.starts_with(['"', '}']) => Format::Json,
             Some(_) => Format::Edn,
+            None if text.lines().find(|line| !is_remark(line)).and_then(columns).is_some() => {
+                Format::Text
+            }
             None if first.is_empty() || first.starts_with(['#', ';']) => Format::Edn,
             None => {
                 let begin: String = first.chars().take(20).collect();
                 bail!(
-                    "a history has JSON objects or EDN maps, as in {{\"process\": 0, \"type\": \"invoke\", ...}}, but \
-                     this begins with {begin:?}"
+                    "a history has JSON objects or EDN maps, as in {{\"process\": 0, \"type\": \"invoke\", ...}}, or \
+                     lines such as `0 :invoke :read nil`, but this begins with {begin:?}"
                 )
             }
         };
         Ok(Records { text, read: 0, line: 1, format, is_cut_off: false })
+    }
+
+    pub(super) fn format(&self) -> &'static str {
+        match self.format {
+            Format::Json => "JSON",
+            Format::Edn => "EDN",
+            Format::Text => "Jepsen's text",
+        }
     }
 
     /// The next record, and the line on which it ends.
@@ -62,6 +75,7 @@ impl Records {
         let record = match self.format {
             Format::Json => self.next_json()?,
             Format::Edn => self.next_edn()?,
+            Format::Text => Some(self.next_line()?),
         };
         // An incomplete record is allowed only at the end of the file. If more records follow,
         // report an error: the unclosed record would otherwise hide them all.
@@ -102,20 +116,36 @@ impl Records {
     }
 
     fn next_edn(&mut self) -> Result<Option<Data>> {
-        let text = &self.text[self.read..];
-        let Some((end, marks)) = extent(text).map_err(|what| at(self.line, what))? else {
-            return Ok(None);
-        };
-        let mut plain = text.as_bytes()[..end].to_vec();
-        marks.into_iter().for_each(|mark| plain[mark] = b' ');
-        let plain = String::from_utf8(plain).expect("ASCII was replaced by ASCII");
-        let record = match edn::read(&plain) {
-            Ok((record, _)) => Data::from(&record),
-            Err(error) if error.code == Code::UnexpectedEOF => return Ok(None),
-            Err(error) => return Err(at(self.line, format_args!("no EDN: {:?}", error.code))),
-        };
+        let record = first_edn(&self.text[self.read..]).map_err(|what| at(self.line, what))?;
+        let Some((record, end)) = record else { return Ok(None) };
         self.go_on(end);
         Ok(Some(record))
+    }
+
+    fn next_line(&mut self) -> Result<Data> {
+        let line = self.text[self.read..].lines().next().unwrap_or_default();
+        let wrong = || {
+            at(
+                self.line,
+                "an event has a process, a type, an operation and one value, as in `0 :ok :read 7`; correct the line, or use history.edn",
+            )
+        };
+        let (words @ [process, r#type, _], rest) = columns(line).ok_or_else(wrong)?;
+        let word = |word: &str| Data::Text(word.into(), Scalar::Bare);
+        let names = ["process", "type", "f"].map(String::from);
+        let mut fields = Vec::from_iter(names.into_iter().zip(words.map(word)));
+        // The other events end in free text, such as an error, and no verdict needs their values.
+        if process != "nemesis" && matches!(r#type, "invoke" | "ok") {
+            let list = format!("[{}]", rest.split('\t').next().unwrap_or_default());
+            match first_edn(&list).map_err(|what| at(self.line, what))? {
+                Some((Data::List(mut values), end)) if values.len() == 1 && end == list.len() => {
+                    fields.push(("value".into(), values.remove(0)))
+                }
+                _ => return Err(wrong()),
+            }
+        }
+        self.go_on(line.len());
+        Ok(Data::Map(fields))
     }
 
     /// Skips the separators between records, and EDN's comments.
@@ -123,7 +153,8 @@ impl Records {
         loop {
             let left = self.text[self.read..].trim_start_matches(is_between);
             self.go_on(self.text.len() - self.read - left.len());
-            if !self.text[self.read..].starts_with(';') {
+            let signs: &[char] = if self.format == Format::Text { &[';', '#'] } else { &[';'] };
+            if !self.text[self.read..].starts_with(signs) {
                 return;
             }
             let left = &self.text[self.read..];
@@ -135,6 +166,38 @@ impl Records {
         let passed = &self.text.as_bytes()[self.read..self.read + bytes];
         self.line += passed.iter().filter(|byte| **byte == b'\n').count() as u64;
         self.read += bytes;
+    }
+}
+
+fn is_remark(line: &str) -> bool {
+    line.trim().is_empty() || line.starts_with([';', '#'])
+}
+
+/// Splits a line of `history.txt` into process, type and operation, and the rest. The line may
+/// begin with the prefix of Jepsen's logger.
+fn columns(line: &str) -> Option<([&str; 3], &str)> {
+    let logged = line.split_once("jepsen.util").filter(|(prefix, _)| prefix.contains("INFO"));
+    let mut rest = logged.map_or(line, |(_, rest)| rest.trim_start_matches([' ', '-', ':'])).trim();
+    let words = [(); 3].map(|()| {
+        let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+        rest = after.trim_start();
+        word.trim_start_matches(':')
+    });
+    let is_event =
+        matches!(words[1], "invoke" | "ok" | "fail" | "info") && !words[0].ends_with("type");
+    is_event.then_some((words, rest))
+}
+
+/// Parses the first EDN collection in `text`, and finds its end. `None` if it is not closed.
+fn first_edn(text: &str) -> Result<Option<(Data, usize)>, String> {
+    let Some((end, marks)) = extent(text)? else { return Ok(None) };
+    let mut plain = text.as_bytes()[..end].to_vec();
+    marks.into_iter().for_each(|mark| plain[mark] = b' ');
+    let plain = String::from_utf8(plain).expect("ASCII was replaced by ASCII");
+    match edn::read(&plain) {
+        Ok((record, _)) => Ok(Some((Data::from(&record), end))),
+        Err(error) if error.code == Code::UnexpectedEOF => Ok(None),
+        Err(error) => Err(format!("no EDN: {:?}", error.code)),
     }
 }
 

@@ -2,9 +2,9 @@
 
 use crate::lab::judged;
 use crate::{say, table};
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::ValueEnum;
-use dynamo_judge::clients::{Finding, Judge, Store, Verdict};
+use dynamo_judge::clients::{Finding, Store, Verdict};
 use dynamo_lab::histories::{Assumed, Caveat, History};
 use dynamo_models::numbers::counted;
 use serde_json::json;
@@ -47,19 +47,14 @@ pub(super) fn run(
             .and_then(|input| History::read(BufReader::new(input), &assumed, is_set)),
     };
     let name = || file.display().to_string();
-    let mut history = history.with_context(name)?;
-    let judge = judge(&mut history).with_context(name)?;
-    let (operations, keys) = (judge.operations(), judge.keys());
-    let has_reads = judge.has_reads();
-    let mut findings = judge.findings();
-    for finding in findings.iter_mut().filter(|it| !has_reads && it.verdict == Verdict::Holds) {
-        (finding.verdict, finding.why) = (Verdict::NotJudged, Some("No read was answered.".into()));
-    }
+    let history = history.with_context(name)?;
+    let (operations, keys, findings) = history.check().with_context(name)?;
     if json {
         let findings: Vec<_> = findings.iter().map(as_json).collect();
         let all = json!({
             "operations": operations,
             "keys": keys,
+            "format": history.format(),
             "judged-as": history.kind(),
             "initial": history.initial(),
             "notes": history.notes(),
@@ -70,9 +65,10 @@ pub(super) fn run(
     } else {
         let initial = history.initial().map(|value| format!(", {value} at the start"));
         let mut head = format!(
-            "{} on {}\nJudged as {}{}. To say otherwise: --store, --initial\n",
+            "{} on {}, read as {}\nJudged as {}{}. To say otherwise: --store, --initial\n",
             counted(operations as usize, "operation"),
             counted(keys, "key"),
+            history.format(),
             history.kind(),
             initial.unwrap_or_default()
         );
@@ -95,15 +91,6 @@ fn caveat_as_json(caveat: &Caveat) -> serde_json::Value {
         "first-line": caveat.first_line,
         "text": caveat.to_string(),
     })
-}
-
-fn judge(history: &mut History) -> Result<Judge> {
-    let initial = history.initial().map(Into::into);
-    let mut judge = Judge::beginning_with(history.store(), initial);
-    while let Some(event) = history.next_event()? {
-        judge.take(&event).map_err(|error| anyhow!("line {}: {error}", event.line))?;
-    }
-    Ok(judge)
 }
 
 /// Formats the verdicts as a table, followed by the first violation of each property.

@@ -21,7 +21,7 @@ use std::process::ExitCode;
 /// checks the answers to clients.
 ///
 /// --history reads the calls and answers of all clients, from `dynamo torture --history`, from
-/// Jepsen (EDN), or from your own program (JSON lines). The store is a black box: its clocks are
+/// Jepsen (EDN or text), or from your own program (JSON). The store is a black box: its clocks are
 /// not trusted. At the start, the store must be empty or each key must have the value given with
 /// --initial. The file must contain every write to the keys that appear in it. docs/formats.md
 /// explains the format.
@@ -72,8 +72,9 @@ pub(crate) struct AuditArgs {
     /// With --history: the kind of store [default: inferred from the answers]
     #[arg(long, value_name = "KIND", requires = "history")]
     store: Option<history::Kind>,
-    /// With --history: the value of each key at the start [default: inferred from the first reads]
-    #[arg(long, value_name = "VALUE", requires = "history")]
+    /// With --history: the value of each key at the start, or `nil` for an empty store [default:
+    /// inferred from the first reads]
+    #[arg(long, value_name = "VALUE", requires = "history", allow_negative_numbers = true)]
     initial: Option<String>,
     /// Print one JSON object
     #[arg(long)]

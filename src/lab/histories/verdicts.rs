@@ -1,0 +1,86 @@
+//! Checks a history. A verdict that depends on a guess of the reader becomes inconclusive.
+
+use super::{History, logs};
+use anyhow::{Result, anyhow};
+use dynamo_judge::clients::{Event, EventKind, Finding, Judge, Operation, Verdict};
+
+const TIED: &str = "The verdict depends on the order of events with equal times. Record `time` with a finer clock.";
+
+impl History {
+    /// Checks the history. Returns the numbers of operations and keys, and the verdicts.
+    /// Call it before [`History::next_event`].
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(u64, usize, Vec<Finding>)> {
+        let judge = self.judge(self.events.as_slice(), self.initial())?;
+        let (operations, keys, has_reads) = (judge.operations(), judge.keys(), judge.has_reads());
+        let mut findings = judge.findings();
+        self.doubt_ties(&mut findings)?;
+        self.doubt_initial(&mut findings)?;
+        for finding in findings.iter_mut().filter(|it| !has_reads && it.verdict == Verdict::Holds) {
+            (finding.verdict, finding.why) =
+                (Verdict::NotJudged, Some("No read was answered.".into()));
+        }
+        Ok((operations, keys, findings))
+    }
+
+    fn judge(&self, events: &[Event], initial: Option<&str>) -> Result<Judge> {
+        let mut judge = Judge::beginning_with(self.store(), initial.map(Into::into));
+        for event in events {
+            judge.take(event).map_err(|error| anyhow!("line {}: {error}", event.line))?;
+        }
+        Ok(judge)
+    }
+
+    /// Keeps a refutation only if no order of the events with equal times avoids it.
+    fn doubt_ties(&self, findings: &mut [Finding]) -> Result<()> {
+        if self.ties.is_empty() || findings.iter().all(|it| it.verdict != Verdict::Refuted) {
+            return Ok(());
+        }
+        let events = self.events.as_slice();
+        let reversed = self.judge(&logs::reversed(events, &self.ties), self.initial())?.findings();
+        let overlapping =
+            self.judge(&logs::overlapping(events, &self.ties), self.initial())?.findings();
+        for ((finding, reversed), overlapping) in findings.iter_mut().zip(reversed).zip(overlapping)
+        {
+            match (finding.verdict, reversed.verdict, overlapping.verdict) {
+                (Verdict::Refuted, Verdict::Holds, _) => *finding = reversed,
+                (Verdict::Refuted, _, Verdict::Refuted) => *finding = overlapping,
+                (Verdict::Refuted, ..) => doubt(finding, TIED.into()),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps a "holds" only if it does not need the inferred initial value. The exception is the
+    /// customary 0, if no client writes 0: then it cannot come from a write to another key.
+    fn doubt_initial(&self, findings: &mut [Finding]) -> Result<()> {
+        let Some(guess) = self.initial().filter(|_| self.is_initial_inferred) else {
+            return Ok(());
+        };
+        let events = self.events.as_slice();
+        let writes_it = |event: &Event| match &event.what {
+            EventKind::Call(
+                _,
+                Operation::Write { name, .. } | Operation::Swap { to: name, .. },
+            ) => name.to_string() == guess,
+            _ => false,
+        };
+        if guess == "0" && !events.iter().any(writes_it) {
+            return Ok(());
+        }
+        let why = format!(
+            "It holds only if each key is {guess} at the start. If so, add --initial {guess}; for an empty store, add --initial nil."
+        );
+        for (finding, empty) in findings.iter_mut().zip(self.judge(events, None)?.findings()) {
+            if finding.verdict == Verdict::Holds && empty.verdict != Verdict::Holds {
+                doubt(finding, why.clone());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn doubt(finding: &mut Finding, why: String) {
+    (finding.verdict, finding.violations, finding.why) = (Verdict::Inconclusive, 0, Some(why));
+}
