@@ -286,3 +286,34 @@ fn given_tokens_answer_a_textbook_exercise() {
         assert!(refusal(arguments).contains(said), "{arguments}");
     }
 }
+
+#[test]
+fn negative_tokens_are_those_of_cassandra() {
+    let ring = format!("--n 1 --token A={} B=-5 C={}", i64::MIN, i64::MAX);
+    for (position, owner) in [(i64::MIN, "A"), (-5, "B"), (-4, "C"), (i64::MAX, "C")] {
+        let answer = json(&format!("{ring} --position {position}"));
+        assert_eq!(strings(&answer["keys"][0]["owners"]), [owner]);
+        assert_eq!(answer["keys"][0]["position"], position.to_string());
+        assert_eq!(answer["ownership"][1]["share"], 0.5);
+    }
+    assert!(text(&format!("{ring} --join D=7")).contains("(-5, 7]"));
+    assert!(refusal(&format!("{ring} --key cart")).contains("--position"));
+    assert!(refusal(&format!("{ring} --size 9")).contains("no --size"));
+}
+
+#[test]
+fn a_zone_is_not_taken_for_a_part_of_a_name() {
+    for nodes in ["A:1:east=0", "A:2=0", "A=0 --join B::west=5"] {
+        assert!(refusal(&format!("--n 1 --token {nodes}")).contains("use --node"));
+    }
+    assert!(text("--n 1 --token db:7000=0").contains("db:7000"));
+}
+
+#[test]
+fn down_without_a_key_shows_the_owners_that_remain() {
+    let table = text("--token A=10 B=40 C=70 --n 2 --down A B");
+    assert!(
+        table.contains("1 of 2    ┆ 60.00 %") && table.contains("0 of 2    ┆ 40.00 %"),
+        "{table}"
+    );
+}

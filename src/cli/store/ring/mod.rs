@@ -39,7 +39,8 @@ pub(crate) struct RingArgs {
     nodes: Vec<Member>,
 
     /// Nodes with explicit tokens, as in a textbook exercise. A position belongs to the first token
-    /// that is strictly greater than it.
+    /// that is strictly greater than it. A negative token selects Cassandra's ring: signed 64-bit
+    /// positions, and each range includes its token.
     #[arg(long = "token", value_name = "NAME=POSITION,...", num_args = 1..,
         conflicts_with_all = ["nodes", "strategy", "tokens", "partitions", "placement"])]
     given: Vec<String>,
@@ -54,9 +55,10 @@ pub(crate) struct RingArgs {
         long = "position",
         value_name = "POSITION",
         requires = "given",
-        conflicts_with = "nodes"
+        conflicts_with = "nodes",
+        allow_negative_numbers = true
     )]
-    positions: Vec<u64>,
+    positions: Vec<i128>,
 
     /// Show what moves when this node joins. Use the same syntax as for --node or --token.
     #[arg(long, value_name = "NODE")]
@@ -85,7 +87,7 @@ pub(crate) struct RingArgs {
     #[arg(long = "n", value_name = "N", default_value_t = 3)]
     n: u8,
 
-    /// Nodes that are down.
+    /// Nodes that are down. Without --key or --position, shows how many owners the keys have left.
     #[arg(long, value_name = "NAME", num_args = 1..)]
     down: Vec<String>,
 
@@ -130,16 +132,27 @@ pub(crate) fn run(args: RingArgs) -> Result<ExitCode> {
             "keys": places,
             "ownership": shares::ownership_json(&ring),
         });
+        if !down.is_empty() {
+            object["owners-up"] = shares::owners_up_json(&ring, &down);
+        }
         if let Some(joined) = &joined {
             object["moves"] = shares::moves_json(&ring, joined);
         }
         format!("{object:#}")
     } else {
         let first = match places.is_empty() {
-            true => shares::ownership_table(&ring),
+            true => shares::ownership_table(&ring) + &shares::owners_up_table(&ring, &down),
             false => place_table(&places, !down.is_empty()),
         };
-        first + &joined.map(|joined| shares::moves_table(&ring, &joined)).unwrap_or_default()
+        let read = match ring.scale {
+            Some(Scale::Signed) => {
+                "Read as Cassandra's tokens: -2^63 to 2^63 - 1, and a range includes its token.\n"
+            }
+            _ => "",
+        };
+        read.to_string()
+            + &first
+            + &joined.map(|joined| shares::moves_table(&ring, &joined)).unwrap_or_default()
     };
     super::say(format_args!("{text}\n"))?;
     Ok(ExitCode::SUCCESS)

@@ -1,6 +1,6 @@
 //! The share of the keys that each node stores, and the shares that move when a node joins.
 
-use super::NamedRing;
+use super::{NamedRing, Scale};
 use crate::store::motion::{Moved, moved_ranges, share};
 use crate::store::{percent, table};
 use dynamo_protocol::ids::NodeId;
@@ -60,6 +60,33 @@ fn crowding(named: &NamedRing) -> String {
     }
 }
 
+/// The fraction of all keys for each number of owners that are up, highest number first.
+fn owners_up(named: &NamedRing, down: &[NodeId]) -> impl Iterator<Item = (usize, f64)> {
+    let mut shares: BTreeMap<usize, f64> = BTreeMap::new();
+    for (size, list) in named.ring.ranges() {
+        let up = list.primaries().iter().filter(|node| !down.contains(node)).count();
+        *shares.entry(up).or_default() += share(size);
+    }
+    shares.into_iter().rev()
+}
+
+pub(super) fn owners_up_json(named: &NamedRing, down: &[NodeId]) -> Value {
+    owners_up(named, down).map(|(up, keys)| json!({ "owners": up, "share": keys })).collect()
+}
+
+/// Formats how many owners the keys have left. Empty if no node is down.
+pub(super) fn owners_up_table(named: &NamedRing, down: &[NodeId]) -> String {
+    if down.is_empty() {
+        return String::new();
+    }
+    let mut table = table(["owners up", "keys"]);
+    for (up, keys) in owners_up(named, down) {
+        table.add_row([format!("{up} of {}", named.ring.n()), percent(keys)]);
+    }
+    let names = Vec::from_iter(down.iter().map(|node| named.name(*node)));
+    format!("\n\nWith {} down:\n{table}", names.join(", "))
+}
+
 /// Groups the moving ranges by their old owner and their new owner.
 fn moves(before: &NamedRing, after: &NamedRing) -> BTreeMap<(NodeId, NodeId), Vec<Moved>> {
     let mut moves: BTreeMap<_, Vec<Moved>> = BTreeMap::new();
@@ -87,7 +114,13 @@ pub(super) fn moves_json(before: &NamedRing, after: &NamedRing) -> Value {
 pub(super) fn moves_table(before: &NamedRing, after: &NamedRing) -> String {
     let mut table = table(["from", "to", "keys", "ranges"]);
     for ((from, to), ranges) in moves(before, after) {
-        let interval = |it: &Moved| format!("[{}, {})", after.show(it.start), after.show(it.end));
+        let interval = |it: &Moved| {
+            let (start, end) = (after.show(it.start), after.show(it.end));
+            match after.scale {
+                Some(Scale::Signed) => format!("({start}, {end}]"),
+                _ => format!("[{start}, {end})"),
+            }
+        };
         let listed = match after.scale {
             Some(_) => Vec::from_iter(ranges.iter().map(interval)).join(" "),
             None => ranges.len().to_string(),

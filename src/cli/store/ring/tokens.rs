@@ -1,53 +1,96 @@
-//! `dynamo ring --token`: a small ring with given tokens, as in a textbook exercise.
+//! `dynamo ring --token`: a ring with given tokens, from a textbook exercise or from Cassandra.
 
 use super::{NamedRing, RingArgs};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Member, Position, Ring};
+use std::net::IpAddr;
 
-/// Maps positions on a small example ring to positions on the real 128-bit ring. The field is the
-/// number of positions on the small ring.
-#[derive(Clone, Copy)]
-pub(super) struct Scale(u64);
+/// Maps the user's positions to positions on the real 128-bit ring.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scale {
+    /// This many positions, from 0. A range excludes its token.
+    Sized(u64),
+    /// The signed 64-bit tokens of Cassandra's `Murmur3Partitioner`. A range includes its token.
+    Signed,
+}
 
 impl Scale {
     pub(super) fn of(args: &RingArgs) -> Scale {
-        Scale(args.size.unwrap_or(100))
+        let lists = args.given.iter().chain(&args.join).filter_map(|it| it.split_once('='));
+        let is_signed = lists.flat_map(|(_, list)| list.split(',')).any(|it| it.starts_with('-'));
+        match args.size {
+            None if is_signed => Scale::Signed,
+            size => Scale::Sized(size.unwrap_or(100)),
+        }
     }
 
-    /// Returns the size of the real 128-bit ring divided by the size of the small example ring,
-    /// rounded up.
+    /// The first and the last position.
+    fn bounds(self) -> (i128, i128) {
+        match self {
+            Scale::Sized(size) => (0, i128::from(size) - 1),
+            Scale::Signed => (i64::MIN.into(), i64::MAX.into()),
+        }
+    }
+
+    /// Returns the size of the real 128-bit ring divided by the size of this ring, rounded up.
     fn unit(self) -> u128 {
-        u128::MAX / u128::from(self.0) + 1
+        let (first, last) = self.bounds();
+        u128::MAX / (last.abs_diff(first) + 1) + 1
     }
 
-    pub(super) fn position(self, number: u64) -> Result<Position> {
-        let last = self.0 - 1;
+    pub(super) fn position(self, number: i128) -> Result<Position> {
+        let (first, last) = self.bounds();
+        let remedy = match self {
+            Scale::Signed => "use signed numbers of 64 bits",
+            _ if number < 0 => "for Cassandra's ring, give a negative token and no --size",
+            _ => "raise --size",
+        };
         ensure!(
-            number <= last,
-            "the ring has the positions 0 to {last}, not {number}; raise --size"
+            (first..=last).contains(&number),
+            "the ring has the positions {first} to {last}, not {number}; {remedy}"
         );
-        Ok(Position(u128::from(number) * self.unit()))
+        Ok(Position(number.abs_diff(first) * self.unit()))
     }
 
-    pub(super) fn number(self, position: Position) -> u128 {
-        position.0 / self.unit()
+    /// The real ring's ranges exclude their ends, so a signed token lies just after its position.
+    fn token(self, number: i128) -> Result<Position> {
+        Ok(Position(self.position(number)?.0 + u128::from(self == Scale::Signed)))
     }
+
+    pub(super) fn number(self, position: Position) -> i128 {
+        (position.0 / self.unit()) as i128 + self.bounds().0
+    }
+}
+
+/// Whether `name` has the form `NAME:WEIGHT[:ZONE]` of `--node`. An address is only a name.
+fn has_weight_or_zone(name: &str) -> bool {
+    let is_port = |text: &str| text.len() > 3 && text.parse::<u16>().is_ok();
+    let is_address = name.starts_with('[') || name.parse::<IpAddr>().is_ok();
+    !is_address && name.split_once(':').is_some_and(|(_, rest)| !is_port(rest))
 }
 
 /// Builds a ring from the tokens given with `--token`, plus those of `joiner` if there is one.
 pub(super) fn ring(args: &RingArgs, joiner: Option<&str>) -> Result<NamedRing> {
     let scale = Scale::of(args);
+    ensure!(
+        scale != Scale::Signed || args.keys.is_empty(),
+        "--key hashes with MD5, but negative tokens come from Murmur3; give the result of Cassandra's token(KEY) to --position"
+    );
     let (mut members, mut tokens) = (Vec::<Member>::new(), Vec::new());
     for (id, given) in (0..).map(NodeId).zip(args.given.iter().map(String::as_str).chain(joiner)) {
         let form = || format!("{given:?} is not a node with tokens; write it as A=10 or A=10,60");
         let parts = given.split_once('=').filter(|(name, _)| !name.is_empty());
         let (name, numbers) = parts.with_context(form)?;
+        ensure!(
+            !has_weight_or_zone(name),
+            "--token takes no weight and no zone, but {name:?} has one; write NAME=POSITION, or use --node NAME:WEIGHT:ZONE for a ring with zones"
+        );
         let is_new = members.iter().all(|member| member.name != name);
         ensure!(is_new, "{name} is named twice; give all its tokens at once, as in {name}=10,60");
         let mut weight = 0;
         for number in numbers.split(',') {
-            let position = scale.position(number.parse().ok().with_context(form)?)?;
+            let position = scale.token(number.parse().ok().with_context(form)?)?;
             let is_free = tokens.iter().all(|(taken, _)| *taken != position);
             ensure!(is_free, "two tokens are at {number}; move one of them");
             tokens.push((position, id));
