@@ -15,9 +15,10 @@ mod lab;
 mod settings;
 mod signals;
 mod store;
+mod unused;
 
 use anyhow::Context as _;
-use clap::{Command, Parser, Subcommand};
+use clap::{Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use comfy_table::{ContentArrangement, Table, presets};
 use std::ffi::OsString;
 use std::fmt::{Display, Write as _};
@@ -147,10 +148,18 @@ fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
 /// The separator that [`words`] inserts after the last address of `--node`.
 const END_OF_NODES: &str = ";";
 
+/// Parses the command line, and warns of flags that have no effect.
+fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
+    let mut command = Cli::command();
+    let matches = command.try_get_matches_from_mut(words)?;
+    unused::warnings(&command, &matches).into_iter().for_each(tell);
+    Cli::from_arg_matches(&matches)
+}
+
 /// Runs the command `dynamo` with the arguments of this process, and returns its exit code.
 pub fn main() -> ExitCode {
     let json = std::env::args_os().take_while(|word| word != "--").any(|word| word == "--json");
-    let result = match Cli::try_parse_from(words(std::env::args_os())) {
+    let result = match parse(words(std::env::args_os())) {
         Ok(cli) => cli.verb.run(),
         Err(error) if json && error.use_stderr() => Err(anyhow::anyhow!(first_sentence(&error))),
         Err(error) => {
