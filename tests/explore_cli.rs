@@ -329,6 +329,17 @@ fn other_sites_get_nothing() {
 }
 
 #[test]
+fn a_forwarded_port_is_served_but_not_a_page_of_another_port() {
+    let page = Page::open(&file("forwarded.toml", STALE), "");
+    for (port, status) in [(8080, " 200 "), (8081, " 403 ")] {
+        let headers = format!("Host: localhost:8080\r\nOrigin: http://localhost:{port}");
+        let response = page.ask("/.status", &headers);
+        assert!(response.lines().next().is_some_and(|head| head.contains(status)), "{response}");
+    }
+    page.interrupt();
+}
+
+#[test]
 fn a_taken_port_is_reported_in_one_sentence() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = taken.local_addr().expect("an address").port();

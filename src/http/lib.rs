@@ -78,19 +78,24 @@ impl Request {
         found.map(|(_, value)| &value[..])
     }
 
-    /// Returns a 403 response if the request may come from another web site. `Host`, and `Origin`
-    /// if present, must be `127.0.0.1` or `localhost`, with `port`.
+    /// Returns a 403 response if the request may come from another web site. `Host` must name
+    /// `127.0.0.1`, `[::1]` or `localhost`. So must `Origin` if present, with the port of `Host`.
     ///
     /// A page from another site can make a browser send requests to this server, even under that
-    /// site's own host name (DNS rebinding).
-    pub fn refuse_other_sites(&self, port: u16) -> Option<Response> {
-        let is_own = |host: &str| {
-            let (name, named_port) = host.rsplit_once(':').unwrap_or((host, "80"));
-            ["127.0.0.1", "localhost"].contains(&name) && named_port.parse() == Ok(port)
+    /// site's own host name (DNS rebinding). The server's own port is ignored, because the browser
+    /// sees another one through a forwarded port (`ssh -L`).
+    pub fn refuse_other_sites(&self, _port: u16) -> Option<Response> {
+        let local_port = |host: &str| {
+            let names = ["127.0.0.1", "[::1]", "localhost"];
+            match names.iter().find_map(|name| host.strip_prefix(name))? {
+                "" => Some(80_u16),
+                rest => rest.strip_prefix(':')?.parse().ok(),
+            }
         };
+        let port = self.header("Host").and_then(local_port);
         let origin = self.header_bytes("Origin").map(String::from_utf8_lossy);
-        let is_allowed = self.header("Host").is_some_and(is_own)
-            && origin.is_none_or(|origin| origin.strip_prefix("http://").is_some_and(is_own));
+        let is_allowed = port.is_some()
+            && origin.is_none_or(|it| it.strip_prefix("http://").and_then(local_port) == port);
         (!is_allowed)
             .then(|| Response::plain(403, "This server answers only under its own address."))
     }
@@ -246,7 +251,12 @@ mod tests {
             ("Host: 127.0.0.1:7300\r\nOrigin: http://localhost:7300", true),
             ("Host: 127.0.0.1:7300\r\nOrigin: http://example.org", false),
             ("Host: example.org:7300", false),
-            ("Host: localhost", false),
+            ("Host: localhost", true),
+            ("Host: [::1]:8080", true),
+            ("Host: localhost:8080\r\nOrigin: http://localhost:8080", true),
+            ("Host: localhost:8080\r\nOrigin: http://localhost:7300", false),
+            ("Host: localhost:7300\r\nOrigin: null", false),
+            ("Host: localhost.example.org:7300", false),
             ("Accept: */*", false),
         ] {
             let text = format!("GET / HTTP/1.1\r\n{headers}\r\n\r\n");
