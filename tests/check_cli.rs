@@ -342,3 +342,17 @@ fn each_verdict_of_a_large_scenario_names_its_search() {
         printed.contains("Holds, in an abstraction") && printed.contains("a shorter run may exist")
     );
 }
+
+#[test]
+fn the_first_lines_give_the_command_that_checks_what_a_cluster_runs() {
+    for flags in ["", "--table", "--nodes 2", "--quorum sloppy", "--anti-entropy on"] {
+        let flags = format!("--n 2 --property regular {flags}");
+        let (_, stdout, _) = run(&Vec::from_iter(flags.split_whitespace()));
+        let lines = Vec::from_iter(stdout.lines());
+        assert!(lines[0].ends_with("To check what `dynamo cluster` runs:"), "{stdout}");
+        let (code, stdout, stderr) = run(&Vec::from_iter(lines[1].split_whitespace().skip(2)));
+        assert_eq!(code, Some(0), "{stderr}");
+        assert!(stdout.contains("sloppy quorum") && stdout.contains("anti-entropy on"), "{stdout}");
+        assert!(!stdout.contains("`dynamo cluster`"), "{stdout}");
+    }
+}

@@ -47,6 +47,9 @@ use std::time::{Duration, Instant};
 /// One client writes a key and reads it. The other reads the key twice, each time from a different
 /// node. A property either holds in every run within the printed bounds, or is refuted by a
 /// counterexample.
+///
+/// With --n, add --quorum sloppy --anti-entropy on to check what `dynamo cluster` runs. Without
+/// these flags, the check uses strict quorums and no anti-entropy.
 #[derive(Args, Default)]
 #[command(after_help = "\
 Exit codes: 0 every verdict is as expected, 1 one is not, 2 inconclusive (a limit or Ctrl-C came \
@@ -54,7 +57,7 @@ first), 64 bad usage or input.
 
 Examples:
   dynamo check
-  dynamo check --n 3 --r 2 --w 2 --faults crashes=1
+  dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
@@ -311,7 +314,8 @@ impl CheckArgs {
         elapsed: Duration,
         tried: Option<&Tried>,
     ) -> String {
-        let mut text = if self.table { table::text(reports) + "\n" } else { String::new() };
+        let mut text = self.question.assumption().unwrap_or_default();
+        text.extend(self.table.then(|| table::text(reports) + "\n"));
         text += &match reports {
             [checked] if asked == 1 => verdicts::text(self, checked, elapsed),
             _ => summary::text(self, reports, asked, elapsed, tried),

@@ -110,16 +110,24 @@ impl Question {
         }
     }
 
-    /// Returns a note that the check assumes strict quorums. The note is needed if the user gave
-    /// `--n`, but neither `--quorum` nor `--config`. Otherwise the result is empty.
-    pub(super) fn assumption(&self) -> &'static str {
+    /// Returns the first lines of the output if `dynamo cluster` would run other settings with the
+    /// same flags: the difference, and the command that checks those settings.
+    pub(super) fn assumption(&self) -> Option<String> {
         let is_given = |setting| self.settings.keys().any(|key| key == setting);
-        match self.config.is_none() && is_given("n") && !is_given("quorum") {
-            true => {
-                "\nThis assumes strict quorums. Nodes and `dynamo promises` assume --quorum sloppy."
-            }
-            false => "",
+        if self.config.is_some() || !is_given("n") {
+            return None;
         }
+        let (difference, flags) = match (is_given("quorum"), is_given("anti-entropy")) {
+            (false, false) => (
+                "This assumes strict quorums and no anti-entropy",
+                "--quorum sloppy --anti-entropy on",
+            ),
+            (false, true) => ("This assumes strict quorums", "--quorum sloppy"),
+            (true, false) => ("Anti-entropy is off in this check", "--anti-entropy on"),
+            (true, true) => return None,
+        };
+        let command = super::commands::this_and(flags);
+        Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n\n"))
     }
 
     /// Chooses which members of the `--config` file become the scenario's nodes. Returns `None` if

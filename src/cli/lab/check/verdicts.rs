@@ -18,8 +18,7 @@ use std::time::Duration;
 pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {
     let (named, report) = checked;
     let scenario = report.model.scenario();
-    let mut parts =
-        vec![format!("{}{}\n{}", scenario.title, args.question.assumption(), headline(report))];
+    let mut parts = vec![format!("{}\n{}", scenario.title, headline(report))];
     parts.extend(unreached(report));
     let refuted = match args.search.engine() {
         Engine::Dynamo => "Refuted, each after the shortest run that breaks it:",
