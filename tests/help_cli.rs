@@ -25,7 +25,7 @@ fn verbs(help: &str) -> Vec<String> {
 #[test]
 fn help_says_what_a_verb_is_for_and_ends_with_examples() {
     let all = help("");
-    assert!(all.contains("\nRun a cluster and use it:\n  cluster"), "{all}");
+    assert!(all.contains("\nRun a cluster and use it:\n"), "{all}");
     let verbs = verbs(&all);
     assert!(verbs.len() >= 8, "{all}");
     for verb in verbs {
@@ -54,4 +54,30 @@ fn errors_are_json_where_the_output_is() {
     }
     let value = dynamo("get -- --json --json");
     assert!(value.stdout.is_empty() && !value.stderr.is_empty(), "{value:?}");
+}
+
+#[test]
+#[cfg(feature = "lab")]
+fn help_leads_with_check_explore_and_launch_and_tells_similar_verbs_apart() {
+    let all = help("");
+    assert!(all.lines().next().is_some_and(|line| line.contains("Stateright")), "{all}");
+    assert_eq!(verbs(&all)[..3], ["check", "explore", "cluster"]);
+    for [one, other] in [["web", "explore"], ["prove", "theorems"], ["export", "backup"]] {
+        for text in [&all, &help(one), &help(other)] {
+            assert!([one, other].iter().all(|verb| text.contains(&format!("`{verb}`"))), "{text}");
+        }
+    }
+}
+
+#[test]
+#[cfg(feature = "lab")]
+fn short_help_fits_one_screen_and_long_help_has_headings() {
+    for verb in ["check", "explore", "promises", "cluster"] {
+        let short = String::from_utf8(dynamo(&format!("{verb} -h")).stdout).expect("text is UTF-8");
+        assert!(short.lines().count() <= 30, "give new options a heading in help.rs:\n{short}");
+        assert!(short.contains("--n <") && !short.contains("--tokens"), "{short}");
+        let long = help(verb);
+        let parts = ["--n <", "\nCluster:", "\nRing:", "--tokens <", "\nOutput:", "\nExit codes:"];
+        assert!(parts.map(|part| long.find(part).expect(part)).is_sorted(), "{long}");
+    }
 }

@@ -1,9 +1,9 @@
 //! `dynamo completions`: completions for shells, and man pages. Both are generated from the clap
 //! definitions of the subcommands.
 
-use super::{Cli, say};
+use super::{help, say};
 use anyhow::Context as _;
-use clap::{CommandFactory as _, ValueEnum};
+use clap::ValueEnum;
 use clap_complete::Shell;
 use std::fs;
 use std::path::PathBuf;
@@ -35,7 +35,7 @@ enum Kind {
 }
 
 pub(super) fn run(args: CompletionsArgs) -> anyhow::Result<ExitCode> {
-    let mut command = Cli::command();
+    let mut command = help::command();
     let shell = match args.kind {
         Kind::Bash => Shell::Bash,
         Kind::Zsh => Shell::Zsh,

@@ -10,6 +10,7 @@ mod completions;
 pub mod contexts;
 #[doc(hidden)]
 pub mod export;
+mod help;
 #[cfg(feature = "lab")]
 mod lab;
 mod settings;
@@ -18,26 +19,26 @@ mod store;
 mod unused;
 
 use anyhow::Context as _;
-use clap::{Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{FromArgMatches as _, Parser, Subcommand};
 use comfy_table::{ContentArrangement, Table, presets};
 use std::ffi::OsString;
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
 use std::fs;
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// A Dynamo store whose code is model-checked exhaustively, simulated, and run over UDP.
+/// Amazon's Dynamo as a Stateright model and a store: model-checked, simulated and run over UDP.
 #[derive(Parser)]
-#[command(name = "dynamo", version, max_term_width = 100, help_template = help_template())]
+#[command(name = "dynamo", version, max_term_width = 100)]
 #[command(subcommand_value_name = "VERB")]
 struct Cli {
     #[command(subcommand)]
     verb: Verb,
 }
 
-/// The subcommands, in the order in which `dynamo --help` lists them.
+/// The subcommands, in the order in which `dynamo --help` lists them within its sections.
 #[derive(Subcommand)]
 enum Verb {
     #[cfg(feature = "lab")]
@@ -63,16 +64,6 @@ enum Verb {
     Completions(completions::CompletionsArgs),
 }
 
-/// The sections of `dynamo --help`: the first subcommand of each section, and the section's title.
-const GROUPS: [(&str, &str); 6] = [
-    ("web", "Ask what can go wrong"),
-    ("pbs", "Estimate latency, staleness and failures"),
-    ("cluster", "Run a cluster and use it"),
-    ("status", "Look at a cluster and change it"),
-    ("bench", "Test real nodes"),
-    ("completions", "Set up your shell"),
-];
-
 impl Verb {
     fn run(self) -> anyhow::Result<ExitCode> {
         match self {
@@ -97,26 +88,6 @@ impl Verb {
             Verb::Completions(args) => completions::run(args),
         }
     }
-}
-
-/// Builds the template of `dynamo --help`, with the subcommands in titled sections. By default,
-/// clap prints them as one list.
-fn help_template() -> String {
-    let mut verbs = String::new();
-    for verb in Verb::augment_subcommands(Command::new("")).get_subcommands() {
-        if verb.is_hide_set() {
-            continue;
-        }
-        if let Some((_, title)) = GROUPS.iter().find(|(first, _)| *first == verb.get_name()) {
-            let _ = writeln!(verbs, "\n{title}:");
-        }
-        let about = verb.get_about().map(ToString::to_string).unwrap_or_default();
-        let _ = writeln!(verbs, "  {:11} {about}", verb.get_name());
-    }
-    format!(
-        "{{about}}\n\nUsage: dynamo <VERB> [OPTIONS]\n{verbs}\nOptions:\n{{options}}\n\n\
-         `dynamo VERB --help` explains a verb and ends with examples."
-    )
 }
 
 /// Returns the command line, with a separator inserted after the last address of `--node`. Without
@@ -150,7 +121,7 @@ const END_OF_NODES: &str = ";";
 
 /// Parses the command line, and warns of flags that have no effect.
 fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let mut command = Cli::command();
+    let mut command = help::command();
     let matches = command.try_get_matches_from_mut(words)?;
     unused::warnings(&command, &matches).into_iter().for_each(tell);
     Cli::from_arg_matches(&matches)

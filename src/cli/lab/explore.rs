@@ -23,9 +23,9 @@ const SOFTWARE_FAILURE: u8 = 101;
 /// How often the command checks whether the server thread has exited or Ctrl-C was pressed.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Walk through the states of a scenario in a web browser.
+/// Walk through the states of a scenario in Stateright's Explorer, in a web browser.
 ///
-/// This is the Explorer of Stateright. The command first checks the scenario like `dynamo check`.
+/// The command first checks the scenario like `dynamo check`.
 /// The page lists every verdict with a link to its run, and opens at the shortest counterexample.
 /// Only this machine can reach the page.
 #[derive(clap::Args)]
@@ -35,7 +35,7 @@ Exit codes: 0 stopped by Ctrl-C, 64 bad usage or input, 101 the server has stopp
 Examples:
   dynamo explore lecture-322-concurrent --encoding actor
   dynamo explore hint-handoff-off --property converges --port 0
-  dynamo explore --n 3 --r 1 --w 1")]
+  dynamo explore --n 3 --r 1 --w 1 --quorum sloppy --anti-entropy on")]
 pub(crate) struct ExploreArgs {
     /// The run or scenario to explore: the name of a built-in scenario, a scenario file, a trace
     /// file (.json), or the id of a museum bug

@@ -36,13 +36,13 @@ use std::process::ExitCode;
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant)] // There is one in a process.
 pub(super) enum Ask {
-    Web(web::WebArgs),
     Check(check::CheckArgs),
-    Promises(promises::PromisesArgs),
-    Prove(prove::ProveArgs),
-    Trace(trace::TraceArgs),
     Explore(explore::ExploreArgs),
+    Promises(promises::PromisesArgs),
+    Trace(trace::TraceArgs),
+    Web(web::WebArgs),
     Theorems(theorems::TheoremsArgs),
+    Prove(prove::ProveArgs),
     Museum(museum::MuseumArgs),
     Report(report::ReportArgs),
     Pbs(pbs::PbsArgs),

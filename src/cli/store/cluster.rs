@@ -19,7 +19,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Start a cluster on this machine, one process per node.
+/// Launch a cluster over UDP on this machine, one process per node.
 ///
 /// Ctrl-C stops it. With --data, the next start continues the same cluster, with the same nodes,
 /// quorums and versioning scheme. Nodes that joined later are not restarted: start them with

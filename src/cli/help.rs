@@ -1,0 +1,122 @@
+//! The layout of the help texts: sections of verbs, headings of options, and the short form `-h`.
+
+use super::Cli;
+use clap::{Arg, Command, CommandFactory as _};
+use std::fmt::Write as _;
+
+/// The verbs that `dynamo --help` lists first, if the build has them all.
+const LEADING: [&str; 3] = ["check", "explore", "cluster"];
+
+/// The other sections of `dynamo --help`: the first verb of each section, and the section's title.
+const SECTIONS: [(&str, &str); 6] = [
+    ("promises", "Ask what can go wrong"),
+    ("pbs", "Estimate latency, staleness and failures"),
+    ("cluster", "Run a cluster and use it"),
+    ("status", "Look at a cluster and change it"),
+    ("bench", "Test real nodes"),
+    ("completions", "Set up your shell"),
+];
+
+/// Verbs that are easy to confuse. The text appears in their help and in `dynamo --help`.
+const RELATED: [([&str; 2], &str); 3] = [
+    (
+        ["explore", "web"],
+        "`explore` is Stateright's page for one scenario; `web` is our page for comparing settings.",
+    ),
+    (
+        ["theorems", "prove"],
+        "`theorems` model-checks the code in small clusters; `prove` proves an abstract model of any size.",
+    ),
+    (["export", "import"], "`backup` is another name for `export`, and `restore` for `import`."),
+];
+
+/// The common options of the verbs that have many. `--help` lists them first, and `-h` only them.
+const COMMON: [(&str, &str); 4] = [
+    ("check", "list n r w quorum anti-entropy faults property timeout print"),
+    ("explore", "n r w quorum anti-entropy faults property encoding port"),
+    ("promises", "n r w quorum config like faults show json"),
+    ("cluster", "nodes n r w quorum data port"),
+];
+
+/// The headings of the other options of those verbs.
+const HEADINGS: [(&str, &str); 7] = [
+    ("Scenarios", "all seed without"),
+    (
+        "Cluster",
+        "config nodes pr pw versioning clock-limit read-repair handoff anti-entropy durability reap",
+    ),
+    ("Ring", "strategy partitions tokens placement"),
+    ("Output", "print table json coverage every journal"),
+    ("Search", "encoding engine reductions search"),
+    ("Limits", "timeout max-states max-memory jobs threads"),
+    ("Large searches", "checkpoint spill workers worker shard"),
+];
+
+/// Returns the definition of the command line, with its help texts laid out.
+pub(crate) fn command() -> Command {
+    let command = Cli::command().mut_subcommands(|verb| with_headings(with_related(verb)));
+    let template = template(&command);
+    command.help_template(template)
+}
+
+/// Builds the template of `dynamo --help`. By default, clap prints the verbs as one list.
+fn template(command: &Command) -> String {
+    let line = |verb: &Command| {
+        format!("  {:11} {}\n", verb.get_name(), verb.get_about().cloned().unwrap_or_default())
+    };
+    let leading: Option<String> =
+        LEADING.iter().map(|name| command.find_subcommand(name).map(line)).collect();
+    let mut text = String::from("{about}\n\nUsage: dynamo <VERB> [OPTIONS]\n");
+    text.extend(leading.as_ref().map(|lines| format!("\nCheck, explore, launch:\n{lines}")));
+    for verb in command.get_subcommands().filter(|verb| !verb.is_hide_set()) {
+        if let Some((_, title)) = SECTIONS.iter().find(|(first, _)| *first == verb.get_name()) {
+            let _ = writeln!(text, "\n{title}:");
+        }
+        if leading.is_none() || !LEADING.contains(&verb.get_name()) {
+            text += &line(verb);
+        }
+    }
+    text += "\nOptions:\n{options}\n\n";
+    let related = RELATED.iter().filter(|([verb, _], _)| command.find_subcommand(verb).is_some());
+    text.extend(related.map(|(_, difference)| format!("{difference}\n")));
+    text + "\n`dynamo VERB --help` explains a verb and ends with examples."
+}
+
+fn with_related(verb: Command) -> Command {
+    let related = RELATED.iter().find(|(verbs, _)| verbs.contains(&verb.get_name()));
+    let Some((_, difference)) = related else { return verb };
+    let about = verb.get_long_about().cloned().unwrap_or_default();
+    verb.long_about(format!("{about}\n\n{difference}"))
+}
+
+fn with_headings(mut verb: Command) -> Command {
+    let Some((name, common)) = COMMON.iter().find(|(name, _)| *name == verb.get_name()) else {
+        return verb;
+    };
+    let others = HEADINGS
+        .iter()
+        .flat_map(|(heading, flags)| flags.split(' ').map(move |flag| (flag, Some(*heading))))
+        .filter(|(flag, _)| !common.split(' ').any(|it| it == *flag));
+    let flags = common.split(' ').map(|flag| (flag, None)).chain(others);
+    for (place, (flag, heading)) in flags.enumerate() {
+        let arg = verb.get_arguments().find(|arg| arg.get_long() == Some(flag));
+        let Some(id) = arg.map(|arg| arg.get_id().clone()) else { continue };
+        // `mut_arg` moves the option to the end, and clap orders headings by their first option.
+        verb = verb.mut_arg(id, |arg| match heading {
+            Some(heading) => arg.display_order(place).help_heading(heading).hide_short_help(true),
+            None => shortened(arg).display_order(place),
+        });
+    }
+    let end = verb.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let examples = end.rsplit("\n\n").next().unwrap_or_default();
+    let short = format!("`dynamo {name} --help` lists all options and the exit codes.\n{examples}");
+    verb.after_help(short).after_long_help(end)
+}
+
+/// Cuts an option's text in `-h` to its first sentence and its default.
+fn shortened(arg: Arg) -> Arg {
+    let whole = arg.get_long_help().or(arg.get_help()).map(ToString::to_string).unwrap_or_default();
+    let (text, default) = whole.split_at(whole.find(" [default").unwrap_or(whole.len()));
+    let end = [". ", " ("].iter().filter_map(|end| text.find(end)).min().unwrap_or(text.len());
+    arg.help(format!("{}{default}", &text[..end])).long_help(whole)
+}
