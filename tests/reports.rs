@@ -8,6 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+const INDEX: &str = "README.md";
+
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
@@ -113,7 +115,7 @@ fn commits(page: &str) -> BTreeSet<&str> {
 #[test]
 fn each_report_has_the_figures_of_one_commit() {
     assert_eq!(commits("5e5d68a, 5e5d68af, 10000000, defaced, (46cc41b)").len(), 2);
-    for (name, page) in reports() {
+    for (name, page) in reports().into_iter().filter(|(name, _)| name != INDEX) {
         assert_eq!(commits(&page).len(), 1, "{name} names the commits {:?}", commits(&page));
     }
 }
@@ -134,5 +136,27 @@ fn a_command_that_does_not_exist_is_noticed() {
         ("dynamo dance --seed 1", Some("there is no verb dance")),
     ] {
         assert_eq!(fault(command).as_deref(), expected, "{command}");
+    }
+}
+
+#[test]
+fn the_index_has_one_row_with_a_command_for_each_report() {
+    let index = fs::read_to_string(root().join("reports").join(INDEX)).unwrap();
+    let rows = index.lines().filter(|line| line.starts_with("| [") && line.contains("| `"));
+    let mut listed = Vec::from_iter(rows.filter_map(|row| row.split(['(', ')']).nth(1)));
+    listed.push(INDEX);
+    listed.sort_unstable();
+    let files = BTreeSet::from_iter(reports().into_iter().map(|(name, _)| name));
+    assert_eq!(listed, Vec::from_iter(files));
+}
+
+#[test]
+fn the_report_on_the_museum_has_every_exhibit() {
+    let page = fs::read_to_string(root().join("reports/museum.md")).unwrap().to_lowercase();
+    for file in fs::read_dir(root().join("models/museum")).unwrap() {
+        let name = file.unwrap().file_name().display().to_string().to_lowercase();
+        let id = name.split(['-', '.']).next().unwrap();
+        let is_missing = name.ends_with(".toml") && !page.contains(&format!("\n| {id} "));
+        assert!(!is_missing, "{id} is missing: run `dynamo report museum --out reports`");
     }
 }

@@ -25,7 +25,7 @@ const COLUMNS: [(Promise, &str); 7] = [
 
 fn reports() -> impl Iterator<Item = (&'static str, &'static str)> {
     REPORTS.files().filter_map(|file| {
-        let name = file.path().to_str()?.strip_suffix(".md")?;
+        let name = file.path().to_str()?.strip_suffix(".md").filter(|it| *it != "README")?;
         Some((name, file.contents_utf8()?))
     })
 }
