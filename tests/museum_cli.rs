@@ -60,3 +60,14 @@ fn unknown_bugs_are_refused() {
     let belongs = complaint(&dynamo(&["check", file]));
     assert!(belongs.contains("it belongs in a file of models/museum/"), "{belongs}");
 }
+
+#[test]
+fn every_choice_of_a_policy_is_listed() {
+    let text = out(&dynamo(&["museum", "--policy"]));
+    for (decision, choices) in dynamo_protocol::policy::Policy::DECISIONS {
+        assert!(
+            choices.iter().all(|it| text.contains(&format!("\n{decision} = {it:?}"))),
+            "{text}"
+        );
+    }
+}

@@ -1,25 +1,6 @@
 //! A scenario's `setup`: a fixed sequence of steps that runs before the search begins, such as
 //! `["order 0", "moving"]`.
-//!
-//! | step | what happens |
-//! |---|---|
-//! | `call 1`, `call 1-0` | client 1 takes its next step, at node 0 |
-//! | `repeat 1` | the open put of client 1 reaches its node again |
-//! | `order 0` | operator 0 gives its next order |
-//! | `gossip 0-1`, `exchange 2-0`, `handoff 2-0`, `retry 0-1` | this timer of the first node fires |
-//! | `settle 1`, `reap 0` | the same, for timers that name no other node |
-//! | `crash 1`, `recover 1`, `lose-disk 1`, `flush 1`, `fill 1`, `make-room 1`, `partition 1`, `one-way-partition 1`, `heal` | as in a trace; faults count |
-//! | `expire`, `expire 2` | with `[expiry]`: tombstones expire, or a hint that node 2 keeps |
-//! | `deliver 2`, `deliver 2-0` | a late message reaches node 2 (see below) |
-//! | `moving`, `reading`, `settled` | nodes gossip and fetch until the layout's change has come so far |
-//!
-//! The search explores only the client steps that remain after the setup. The checker's extra read
-//! at the end of a run is omitted.
-//!
-//! After each setup step, all messages are delivered, and requests that can no longer be answered
-//! time out. The word `late` delays messages. After `call 0 late 2`, this step's messages to node 2
-//! are still in flight when the search begins. `call 0 late 2 3` also delays the messages to node
-//! 3.
+//! `docs/setup.md` lists the steps.
 
 use super::table::Table;
 use super::{MAX_NODES, Problem, ScenarioError};

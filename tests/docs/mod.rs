@@ -27,6 +27,7 @@ mod cart;
 mod own;
 mod page;
 mod reader;
+mod reference;
 
 use crate::support::Cluster;
 use dynamo::report::topics::TOPICS;

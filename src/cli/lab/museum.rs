@@ -12,6 +12,7 @@ use dynamo_models::explore::Limits;
 use dynamo_models::museum::{CATALOGUE, LEFT_OUT, show};
 use dynamo_models::scenario::Museum;
 use dynamo_models::trace::text;
+use dynamo_protocol::policy::Policy;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -43,6 +44,9 @@ pub(crate) struct MuseumArgs {
     /// Print the scenario of one bug as a file, and check nothing
     #[arg(long, conflicts_with_all = ["json", "markdown", "resume", "trace"])]
     print: bool,
+    /// List the protections that a scenario's `[policy]` table can remove, and check nothing
+    #[arg(long, exclusive = true)]
+    policy: bool,
     /// Stop the search for one bug after this time, as in 30s, 5m or 1h
     #[arg(long, value_name = "TIME", value_parser = duration)]
     timeout: Option<Duration>,
@@ -50,7 +54,31 @@ pub(crate) struct MuseumArgs {
     findings: Findings,
 }
 
+/// Lists each choice of `[policy]` as a line for a scenario file, with the bugs that it re-creates.
+fn choices() -> anyhow::Result<String> {
+    let exhibits = asked(&[])?.worlds;
+    let mut text =
+        String::from("To remove a protection, copy one line into a scenario's [policy] table.\n");
+    for &(decision, choices) in Policy::DECISIONS {
+        text += &format!("\n{decision} = {:?}  # safe, the default\n", choices[0]);
+        for &choice in &choices[1..] {
+            text += &format!("{decision} = {choice:?}\n");
+            for exhibit in &exhibits {
+                if exhibit.broken.cluster.policy.unsafe_choices().any(|it| it == (decision, choice))
+                {
+                    text += &format!("  # {}: {}\n", exhibit.bug, exhibit.broken.title);
+                }
+            }
+        }
+    }
+    Ok(text + "\nTo see a bug: dynamo museum D1 --trace. docs/policy.md explains each choice.\n")
+}
+
 pub(crate) fn run(args: MuseumArgs) -> anyhow::Result<ExitCode> {
+    if args.policy {
+        say(choices()?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let asked = asked(&args.bugs)?;
     if args.print {
         anyhow::ensure!(

@@ -1,0 +1,209 @@
+//! Generates the tables of the reference pages from the declarations that parse the files, and
+//! compares them with the pages. With `UPDATE=1`, the tests write the pages.
+
+use super::root;
+use dynamo_models::scenario::SetupStep;
+use dynamo_models::world::Kind;
+use dynamo_node::faults::FaultConfig;
+use dynamo_protocol::policy::Policy;
+use std::fs;
+use toml::Value;
+
+const MARK: &str = "<!-- .ci/renew generates the rest of this page from the source. -->\n";
+
+fn read(file: &str) -> String {
+    fs::read_to_string(root().join(file)).unwrap()
+}
+
+fn ends_with(page: &str, generated: &str) {
+    let text = read(page);
+    let (head, old) = text.split_once(MARK).unwrap();
+    match std::env::var_os("UPDATE") {
+        Some(_) => fs::write(root().join(page), format!("{head}{MARK}{generated}")).unwrap(),
+        None => assert_eq!(old, generated, "{page} is out of date: run .ci/renew"),
+    }
+}
+
+/// Joins the lines of `source` that start with `prefix`, without that prefix.
+fn comment(source: &str, prefix: &str) -> String {
+    Vec::from_iter(source.lines().filter_map(|line| line.trim().strip_prefix(prefix))).join(" ")
+}
+
+/// Renders the fields of the struct `name` as a table. `parsed` is the result of parsing a table
+/// that has only the required keys, so it holds the defaults.
+fn keys(source: &str, name: &str, heading: &str, parsed: &Value) -> String {
+    let (before, rest) = source.split_once(&format!("\npub struct {name} {{\n")).expect(name);
+    let has_defaults = before.lines().last().unwrap().contains("serde(default");
+    let mut text =
+        format!("\n## {heading}\n\n| key | value | default | meaning |\n|---|---|---|---|\n");
+    let mut above = String::new();
+    for line in rest.lines().take_while(|line| *line != "}") {
+        let Some((field, kind)) = line.strip_prefix("    pub ").and_then(|it| it.split_once(": "))
+        else {
+            above += &format!("{line}\n");
+            continue;
+        };
+        let above = std::mem::take(&mut above);
+        if above.contains("serde(skip)") {
+            continue;
+        }
+        let (key, kind) = (field.replace('_', "-"), value(kind.trim_end_matches(',')));
+        let default = match parsed.get(&key) {
+            _ if !has_defaults && !above.contains("serde(default") => "required".into(),
+            _ if kind.contains("table") => String::new(),
+            Some(value) => format!("`{value}`"),
+            None if kind == "boolean" => "`false`".into(),
+            None => "none".into(),
+        };
+        let most = format!("{:?}", dynamo_shell::delays::MAX_HANDOFF);
+        let meaning = comment(&above, "/// ").replace("[`MAX_HANDOFF`]", &most);
+        let meaning = meaning
+            .replace("is `None`", "is not set")
+            .replace("`None`", "No value")
+            .replace('_', "-");
+        assert!(!meaning.is_empty(), "{name}::{field} has no comment");
+        text += &format!("| `{key}` | {kind} | {default} | {meaning} |\n");
+    }
+    for key in parsed.as_table().unwrap().keys() {
+        assert!(text.contains(&format!("\n| `{key}` |")), "{name} has no field for {key}");
+    }
+    text
+}
+
+/// Names the TOML value for a Rust type.
+fn value(kind: &str) -> String {
+    let inside = |outer: &str| kind.strip_prefix(outer)?.strip_suffix('>');
+    if let Some(item) = inside("Vec<") {
+        return format!("list ({})", value(item));
+    }
+    let plain = match kind {
+        "u32" | "u64" | "i64" | "usize" => "integer",
+        "f64" => "number",
+        "bool" => "boolean",
+        "String" => "text",
+        "SocketAddr" => "address",
+        "Spec" => "delay",
+        "Latency" | "Choice" | "Contact" | "Property" => &kind.to_lowercase(),
+        "crate::disk::Sabotage" => {
+            let names = dynamo_node::disk::Sabotage::ALL.iter().map(|it| format!("`\"{it}\"`"));
+            &Vec::from_iter(names).join(", ")
+        }
+        _ if kind.starts_with('(') => "pair",
+        _ => "table",
+    };
+    inside("Option<").map_or(plain.into(), value)
+}
+
+const SIMULATION: &str = "nodes = 3
+    cluster = { n = 3, r = 2, w = 2 }
+    network.links = [{ latency = 'wan' }]
+    faults.crashes = { every-ms = 1, lasts.constant = 1 }
+    faults.partitions = { every-ms = 1, lasts.constant = 1 }
+    faults.clogs = { every-ms = 1, lasts.constant = 1 }
+    faults.slowness = { every-ms = 1, lasts.constant = 1, extra-ms = 1 }
+    faults.events = [{ at-ms = 1, for-ms = 1 }]";
+
+#[test]
+fn the_file_of_the_simulator() {
+    let source = read("src/sim/setup.rs") + &read("src/shell/delays.rs");
+    let parsed = Value::try_from(toml::from_str::<dynamo_sim::Setup>(SIMULATION).unwrap()).unwrap();
+    let mut text = keys(&source, "Setup", "The top level", &parsed);
+    for (name, path) in [
+        ("Lengths", "timers"),
+        ("Network", "network"),
+        ("Link", "network.links"),
+        ("Machines", "machines"),
+        ("Load", "load"),
+        ("Mix", "load.mix"),
+        ("Faults", "faults"),
+        ("Crashes", "faults.crashes"),
+        ("Partitions", "faults.partitions"),
+        ("Every", "faults.clogs"),
+        ("Slowness", "faults.slowness"),
+        ("Event", "faults.events"),
+    ] {
+        text += &match path.split('.').fold(&parsed, |table, key| &table[key]) {
+            Value::Array(list) => keys(&source, name, &format!("`[[{path}]]`"), &list[0]),
+            table => keys(&source, name, &format!("`[{path}]`"), table),
+        };
+    }
+    ends_with("docs/simulator-file.md", &text);
+}
+
+#[test]
+fn the_examples_of_the_simulators_values_parse() {
+    let page = read("docs/simulator-file.md");
+    for (kind, key) in [
+        ("delay", "load.think"),
+        ("latency", "network.latency"),
+        ("choice", "load.choice"),
+        ("contact", "load.contact"),
+    ] {
+        let examples = comment(&page, &format!("| {kind} |"));
+        assert!(examples.contains('`'), "{kind}");
+        for example in examples.split('`').skip(1).step_by(2) {
+            let file = format!("{SIMULATION}\n{key} = {example}");
+            toml::from_str::<dynamo_sim::Setup>(&file).expect(example);
+        }
+    }
+}
+
+#[test]
+fn the_faults_of_a_node() {
+    let source = read("src/node/faults.rs");
+    let file = "partitions = [{ from-ms = 0, until-ms = 1, others = [] }]";
+    let parsed = Value::try_from(toml::from_str::<FaultConfig>(file).unwrap()).unwrap();
+    let text = keys(&source, "FaultConfig", "`[faults]`", &parsed)
+        + &keys(&source, "Partition", "`[[faults.partitions]]`", &parsed["partitions"][0]);
+    ends_with("docs/node-faults.md", &text);
+}
+
+#[test]
+fn the_choices_of_a_policy() {
+    let source = read("src/protocol/policy.rs");
+    let mut text =
+        String::from("\n| key | safe choice | wrong choices | meaning |\n|---|---|---|---|\n");
+    for (key, choices) in Policy::DECISIONS {
+        let entry = source.split("\n\n").find(|entry| entry.contains(&format!(" \"{key}\": ")));
+        let meaning = comment(entry.expect(key), "// ").replace(" Museum bug", "<br>Bug");
+        assert_eq!(
+            meaning.matches("<br>").count(),
+            choices.len() - 1,
+            "explain each choice of {key}"
+        );
+        text += &format!(
+            "| `{key}` | `{}` | `{}` | {meaning} |\n",
+            choices[0],
+            choices[1..].join("`, `")
+        );
+    }
+    ends_with("docs/policy.md", &text);
+}
+
+#[test]
+fn the_steps_of_a_setup() {
+    let mut text = String::from("\n| step | what happens |\n|---|---|\n");
+    for (name, meaning) in Kind::NAMES {
+        let forms: &[&str] = match *name {
+            // A setup has no final read, and takes the other three actions by itself.
+            "final-read" | "lose" | "request-timeout" | "straggler-timeout" => continue,
+            "call" | "lose-answer" => &[" CLIENT", " CLIENT-NODE"],
+            "repeat" => &[" CLIENT"],
+            "order" => &[" OPERATOR"],
+            "deliver" | "retry" | "handoff" | "exchange" | "gossip" => &[" NODE", " NODE-PEER"],
+            "give-up" | "drop" | "duplicate" | "heal" | "suspect" => &[""],
+            "expire" => &["", " NODE"],
+            _ => &[" NODE"],
+        };
+        let steps = Vec::from_iter(forms.iter().map(|form| format!("{name}{form}")));
+        for step in &steps {
+            let words = ["CLIENT", "OPERATOR", "NODE", "PEER"].iter();
+            words
+                .fold(step.clone(), |it, word| it.replace(word, "0"))
+                .parse::<SetupStep>()
+                .unwrap();
+        }
+        text += &format!("| `{}` | {} |\n", steps.join("`, `"), meaning.trim());
+    }
+    ends_with("docs/setup.md", &text);
+}
