@@ -1,0 +1,95 @@
+//! Opens and closes a data folder: the lock, the format, and recovery after a crash or a rollback.
+
+use super::{Disk, DiskError, STORE, failed, repair};
+use crate::files::{LogFiles, create_private};
+use crate::lock::Lock;
+use crate::migrate::migrate;
+use crate::room::Room;
+use crate::watermark::{Watermark, WatermarkFile};
+use crate::{format, replace};
+use dynamo_shell::log::{Generation, Log, Opened};
+use std::cell::{Cell, RefCell};
+use std::fs;
+use std::path::Path;
+
+const LOCK: &str = "lock";
+
+/// The name of a marker file that says that all commits were synced. It marks success, because a
+/// disk that has failed may be unable to store a marker.
+pub(super) const CLOSED: &str = "closed";
+
+impl Disk {
+    /// Opens the data folder, or creates it. If the store is damaged, its readable records are
+    /// kept.
+    pub fn open(folder: &Path) -> Result<Disk, DiskError> {
+        Disk::open_with_reserve(folder, 0)
+    }
+
+    /// Like `open`, but keeps `reserve_mib` of disk space that only deletes may use. A repair does
+    /// not use that reserve to copy the store.
+    pub(crate) fn open_with_reserve(folder: &Path, reserve_mib: u64) -> Result<Disk, DiskError> {
+        let io = |error| DiskError::io(folder, error);
+        create_private(folder).map_err(io)?;
+        let lock = Lock::take(&folder.join(LOCK)).map_err(io)?;
+        let lock = lock.ok_or_else(|| DiskError::InUse(folder.into()))?;
+        let store = folder.join(STORE);
+        let is_of_earlier_version = format::check(folder)?;
+        replace::finish(folder).map_err(io)?;
+        if is_of_earlier_version {
+            migrate(folder)?;
+            format::write(folder, format::FORMAT).map_err(io)?;
+        }
+        let mut files = LogFiles::open(&store).map_err(io)?;
+        if fs::remove_file(folder.join(CLOSED)).is_err() {
+            files.renew_last().map_err(io)?;
+        }
+        let watermark = Watermark::read(folder).map_err(io)?;
+        let Opened { mut log, last, has_gap, is_foreign } =
+            Log::open(files, watermark.answered()).map_err(|error| failed(folder, error))?;
+        if is_foreign {
+            return Err(DiskError::OtherVersion(folder.into()));
+        }
+        let is_older = has_gap || watermark.exceeds(last);
+        let mut watermark_file = WatermarkFile::open(folder).map_err(io)?;
+        if is_older {
+            let (answered, number) = watermark.answered().unwrap_or_default();
+            let life = log.last().life.after(answered);
+            if has_gap {
+                let next = (life, number.max(log.last().durable));
+                log = repair::repair(folder, log, next, &mut watermark_file, reserve_mib)?;
+            }
+            log.begin_generation(life);
+        } else if last.is_none() {
+            log.begin_generation(Generation::of_new_store(rand::random()));
+            watermark_file.keep(log.last().life, 0).map_err(io)?;
+        }
+        let mut disk = Disk {
+            folder: folder.into(),
+            log,
+            written: 0,
+            is_durable: false,
+            has_news: false,
+            failure: RefCell::new(None),
+            has_failed: Cell::new(false),
+            is_older,
+            watermark_file,
+            room: Room::default(),
+            is_compacting: false,
+            #[cfg(feature = "museum")]
+            saboteur: Default::default(),
+            _lock: lock,
+        };
+        disk.room.reserve_for_deletes(reserve_mib);
+        disk.room.look(folder);
+        Ok(disk)
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        if !self.has_failed.get() && !self.log.is_buffered() {
+            // Ignore a failure: without the marker, the next start only takes longer.
+            let _ = fs::write(self.folder.join(CLOSED), "");
+        }
+    }
+}
