@@ -187,3 +187,26 @@ fn a_node_that_reaches_no_quorum_is_not_ready() {
     (1..3).for_each(|node| cluster.restart(node));
     wait_until_whole(&cluster);
 }
+
+#[test]
+fn a_node_that_nobody_hears_is_not_ready() {
+    let mut cluster = monitored(&patient(3));
+    let deaf = dynamo_node::faults::Partition {
+        from_ms: 0,
+        until_ms: 1 << 30,
+        others: vec![cluster.address(2)],
+    };
+    for node in 0..2 {
+        cluster.stop(node);
+        cluster.configs[node].faults.get_or_insert_default().partitions = vec![deaf.clone()];
+        cluster.configs[node].exchange_ms = 20;
+        cluster.write_config(&cluster.configs[node]);
+        cluster.restart(node);
+    }
+    wait_until("n2 is cut off", || http(&cluster, 2, "GET /readyz") == "503 cut off\n");
+    let received = cluster.counter(2, "received");
+    wait_until("n2 has heard the others", || {
+        assert_eq!(http(&cluster, 2, "GET /readyz"), "503 cut off\n");
+        cluster.counter(2, "received") > received + 50
+    });
+}

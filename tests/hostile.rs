@@ -173,10 +173,8 @@ fn a_replayed_put_is_not_applied_twice() {
         assert_eq!(values, [Value::from("new")]);
     };
 
-    // On loopback, datagrams of one sender stay in order. So the answer to the ping shows that the
-    // replayed datagram was handled.
+    // The node repeats its answer, until it restarts.
     socket.send_to(&first, node).unwrap();
-    socket.send_to(&one_datagram(&Frame::Ping { nonce: 1 }), node).unwrap();
     socket.recv(&mut [0; MAX_DATAGRAM_BYTES]).unwrap();
     only_new(&mut client);
     assert_eq!(cluster.stop(0).get("ignored-duplicate"), Some(&1));

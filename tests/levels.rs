@@ -124,7 +124,10 @@ fn local_quorum_goes_on_while_the_other_zone_is_cut_off_and_a_node_is_dead() {
         "the west has not heard of it: {elsewhere:?}"
     );
     let each = client_at(&cluster, 4, Count::EachQuorum).put(&"k".into(), "v".into(), None);
-    assert!(matches!(each, Err(PutError::MaybeApplied(_))), "{each:?}");
+    assert!(
+        matches!(each, Err(PutError::MaybeApplied(_) | PutError::Refused(Refusal::LevelTooHigh))),
+        "{each:?}"
+    );
 }
 
 /// Needs the environment variable `DYNAMO_RELEASED`: the path of a released `dynamo` binary that

@@ -71,9 +71,12 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
         });
         let Some(Read::Found { context, .. }) = read else { unreachable!() };
         assert!(is_refused(client.put(key, "v".into(), Some(context.clone()))));
-        assert!(is_refused(client.delete(key, None)), "it would remove nothing");
+        client.delete(key, None).expect("a delete is replicated even if it leaves a sibling");
         client.delete(key, Some(context)).unwrap();
     }
+    cluster.obeyed(0, &["leave", "n2"]);
+    let (code, said) = cluster.admin(0, &["commit"]);
+    assert!(code != Some(0) && said.contains("the disk is full on n0 n1;"), "{said}");
     wait_until("small logs", || (0..3).all(|node| log_bytes(&cluster, node) < 2 << 20));
     cluster.stop(0);
     #[cfg(feature = "lab")]

@@ -16,14 +16,22 @@ pub enum Gap {
     DiskCheck,
     /// A node that has lost its disk waits for a confirmation of its layout.
     Confirmation,
+    /// A node or client repeats a message whose answer stays away.
+    Repeats,
     /// Inputs that no scenario gives a node.
     OtherInputs,
 }
 
 impl Gap {
     /// All differences.
-    pub const ALL: &[Gap] =
-        &[Gap::Heartbeats, Gap::LateMessages, Gap::DiskCheck, Gap::Confirmation, Gap::OtherInputs];
+    pub const ALL: &[Gap] = &[
+        Gap::Heartbeats,
+        Gap::LateMessages,
+        Gap::DiskCheck,
+        Gap::Confirmation,
+        Gap::Repeats,
+        Gap::OtherInputs,
+    ];
 
     /// The differences that apply under the faults of `scenario`.
     pub fn of(scenario: &Scenario) -> impl Iterator<Item = Gap> + '_ {
@@ -41,6 +49,7 @@ impl Gap {
             Gap::Heartbeats | Gap::LateMessages => has_peers && is_silent,
             Gap::DiskCheck => restarts && !faults.unnoticed,
             Gap::Confirmation => forgets && scenario.membership.is_none(),
+            Gap::Repeats => has_peers && (is_silent || may(Fault::Drop) || may(Fault::Timeout)),
             Gap::OtherInputs => true,
         }
     }
@@ -52,6 +61,7 @@ impl Gap {
             Gap::LateMessages => "late-messages",
             Gap::DiskCheck => "disk-check",
             Gap::Confirmation => "confirmation",
+            Gap::Repeats => "repeats",
             Gap::OtherInputs => "other-inputs",
         }
     }
@@ -63,6 +73,7 @@ impl Gap {
             Gap::LateMessages => "a message that arrives after its timeout",
             Gap::DiskCheck => "the check of the disk at a restart",
             Gap::Confirmation => "the wait for a confirmed layout after a disk loss",
+            Gap::Repeats => "repeating a message that got no answer",
             Gap::OtherInputs => "overload, imports and clocks that jump",
         }
     }
@@ -81,6 +92,7 @@ impl Gap {
             }
             Gap::DiskCheck => Some("disk-check = \"on\" in [faults]".into()),
             Gap::Confirmation => Some("an empty table [membership]".into()),
+            Gap::Repeats => Some(more(Fault::Duplicate)),
             Gap::OtherInputs => None,
         }
     }
@@ -92,7 +104,7 @@ impl Gap {
             Gap::Heartbeats => &["Suspect"],
             Gap::DiskCheck => &["Verify", "Mark"],
             Gap::OtherInputs => &["Overload", "Import", "Clock"],
-            Gap::LateMessages | Gap::Confirmation => &[],
+            Gap::LateMessages | Gap::Confirmation | Gap::Repeats => &[],
         }
     }
 }

@@ -73,7 +73,8 @@ fn a_holds_names_what_real_nodes_do_beyond_it() {
             .not_covered()
             .join("\n")
     };
-    assert_eq!(gaps("faults.drops = 1"), "");
+    assert_eq!(gaps(""), "");
+    assert!(gaps("faults.drops = 1").contains("duplicates = 1"));
     assert!(
         ["suspicions = 1", "timeouts = 1", "disk-check"]
             .iter()

@@ -112,14 +112,17 @@ impl Client {
     /// Asks `node` for the keys that have no result yet.
     fn ask(&mut self, node: SocketAddr, gets: &mut Gets<'_>) -> io::Result<Watch> {
         self.current = node;
+        let mut sent = Vec::new();
         for (place, key) in gets.keys.iter().enumerate() {
             if !is_result(&gets.answers[place]) {
                 let request = self.get_request(key);
                 gets.open.insert(request.id, (node, place));
-                self.caller.queue(node, &Frame::Request(request))?;
+                let frame = Frame::Request(request);
+                self.caller.queue(node, &frame)?;
+                sent.push(frame);
             }
         }
-        Ok(self.watch(node))
+        Ok(self.watch(node, sent))
     }
 
     fn take(&mut self, gets: &mut Gets<'_>, id: RequestId, answer: Answer) {

@@ -63,8 +63,8 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A client of a cluster.
 ///
-/// If a node does not answer a get, the client asks the next node. The client never repeats a put
-/// that may have been applied, because the repetition would become a sibling of the first. Instead
+/// If a node does not answer a get, the client asks the next node. A put that may have been applied
+/// is repeated only to the same node, because another node would make a sibling of it. If that fails,
 /// it returns [`PutError::MaybeApplied`] and continues in a new session. To make that rare, it
 /// sends a put only to a node that has just answered. All clients in a process share a list of
 /// unresponsive nodes, and try those nodes last.

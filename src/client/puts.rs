@@ -32,10 +32,11 @@ type Outcome = (RequestId, Result<Replicas, PutError>);
 
 /// Whether the put was certainly not applied, and may be sent to another node.
 fn can_move(outcome: &Outcome) -> bool {
-    use Refusal::{Busy, DiskFull, NoLevels, NotAMember};
+    use Refusal::{Busy, DiskFull, LevelTooHigh, NoLevels, NotAMember};
     matches!(
         outcome.1,
-        Err(PutError::NobodyThere | PutError::Refused(Busy | DiskFull | NoLevels | NotAMember))
+        Err(PutError::NobodyThere
+            | PutError::Refused(Busy | DiskFull | LevelTooHigh | NoLevels | NotAMember))
     )
 }
 
@@ -134,7 +135,7 @@ impl Client {
             let mut open = BTreeMap::new();
             let sent = self.send_puts(node, puts, outcomes, &mut open);
             let failure =
-                sent.and_then(|()| self.await_puts(has_choice, outcomes, &mut open)).err();
+                sent.and_then(|sent| self.await_puts(sent, has_choice, outcomes, &mut open)).err();
             if !open.is_empty() {
                 self.lost(node);
             }
@@ -154,7 +155,8 @@ impl Client {
         puts: &[&Put],
         outcomes: &[Outcome],
         open: &mut BTreeMap<RequestId, usize>,
-    ) -> io::Result<()> {
+    ) -> io::Result<Vec<Frame>> {
+        let mut sent = Vec::new();
         while self.sessions.len() < puts.len() {
             self.sessions.push(self.sessions[0].fork());
         }
@@ -175,9 +177,11 @@ impl Client {
             };
             self.recorded = self.recorder.as_ref().map(|it| it.call(&request)).transpose()?;
             open.insert(self.last, place);
-            self.caller.queue(node, &Frame::Request(request))?;
+            let frame = Frame::Request(request);
+            self.caller.queue(node, &frame)?;
+            sent.push(frame);
         }
-        Ok(())
+        Ok(sent)
     }
 
     /// Waits for the current node to answer the puts in `open`. If `has_choice` is true, the client
@@ -185,11 +189,12 @@ impl Client {
     /// the timeout.
     fn await_puts(
         &mut self,
+        sent: Vec<Frame>,
         has_choice: bool,
         outcomes: &mut [Outcome],
         open: &mut BTreeMap<RequestId, usize>,
     ) -> io::Result<()> {
-        let mut watch = [self.watch(self.current)];
+        let mut watch = [self.watch(self.current, sent)];
         while !open.is_empty() {
             let end = watch[0].began + self.timeout;
             let silent_since = watch[0].silent_since.filter(|_| has_choice);

@@ -2,7 +2,8 @@
 //!
 //! While a client waits for a node, it pings the node. A node that leaves a ping unanswered for
 //! tens of milliseconds becomes a suspect. A node that answers pings is alive, and may be slow just
-//! because the request is large.
+//! because the request is large. Or a datagram was lost, so the client repeats a late request to
+//! the same node, which recognises duplicates.
 
 use super::Client;
 use super::suspects::suspects;
@@ -34,6 +35,9 @@ const SUSPECT_AFTER: Duration = Duration::from_millis(20);
 /// dead node, the client could never learn whether it was applied.
 const FRESH_FOR: Duration = Duration::from_millis(50);
 
+/// A request is sent at most this often within the timeout.
+const ATTEMPTS: u32 = 5;
+
 /// A node that the client waits for.
 pub(super) struct Watch {
     pub(super) node: SocketAddr,
@@ -47,6 +51,8 @@ pub(super) struct Watch {
     pub(super) silent_since: Option<Instant>,
     pub(super) is_suspected: bool,
     has_answered: bool,
+    /// The requests that were sent to the node, and when they were last sent.
+    requests: (Vec<Frame>, Instant),
 }
 
 impl Watch {
@@ -61,14 +67,28 @@ impl Watch {
             silent_since: None,
             is_suspected: false,
             has_answered: false,
+            requests: (Vec::new(), began),
         }
     }
 }
 
 impl Client {
     /// Starts to monitor `node`, to which the client has just sent requests.
-    pub(super) fn watch(&self, node: SocketAddr) -> Watch {
-        Watch::new(node, PING_AFTER + 2 * self.usual)
+    pub(super) fn watch(&self, node: SocketAddr, requests: Vec<Frame>) -> Watch {
+        let watch = Watch::new(node, PING_AFTER + 2 * self.usual);
+        Watch { requests: (requests, watch.began), ..watch }
+    }
+
+    /// Repeats the requests that are late. Call it when the node has just answered a ping: a paused
+    /// node must not find many copies in its socket.
+    fn repeat(&mut self, watch: &mut Watch, awaited: impl Fn(RequestId) -> bool) -> Result<()> {
+        let (requests, sent) = &mut watch.requests;
+        if sent.elapsed() < self.timeout / ATTEMPTS || self.caller.has_transfer_with(watch.node) {
+            return Ok(());
+        }
+        *sent = Instant::now();
+        requests.retain(|frame| matches!(frame, Frame::Request(it) if awaited(it.id)));
+        requests.iter().try_for_each(|frame| self.caller.queue(watch.node, frame))
     }
 
     /// Waits for one event from the nodes that have pending requests. `until` is the deadline.
@@ -121,6 +141,7 @@ impl Client {
                 if !self.knows_clock || now < watch.began + PING_TIMEOUT {
                     self.compare_clocks(clock_ms);
                 }
+                self.repeat(watch, |id| awaited(from, id))?;
                 Event::Other
             }
             Frame::Reply { id, view, answer } if awaited(from, id) => {

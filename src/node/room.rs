@@ -7,7 +7,7 @@
 //! because its disks can become full or free between any two steps.
 
 use dynamo_protocol::door::Input;
-use dynamo_protocol::message::{AnyLayout, Message, Operation};
+use dynamo_protocol::message::{AnyLayout, Message, Operation, SameLayout};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -92,14 +92,19 @@ impl Room {
     }
 }
 
-/// Whether the input only deletes data: it is a delete request, or a message that carries only
-/// tombstones. A delete without a context does not count, because it would remove nothing.
+/// Whether the input only deletes data: it is a delete request, its replication, or a message that
+/// carries only tombstones.
 fn only_deletes(input: &Input) -> bool {
     match input {
         Input::Client { request, .. }
         | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
-            matches!(request.operation, Operation::Put { context: Some(_), value: None })
+            matches!(request.operation, Operation::Put { value: None, .. })
         }
+        // The object may also hold siblings that the delete has not seen.
+        Input::Peer {
+            message: Message::SameLayout(SameLayout::Replicate { id, object, .. }),
+            ..
+        } => object.is_deleted() || object.siblings().any(|it| it.by == *id && it.value.is_none()),
         Input::Peer { message, .. } if !message.is_answer() => {
             message.objects().next().is_some() && message.objects().all(|(_, it)| it.is_deleted())
         }

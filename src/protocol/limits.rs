@@ -57,8 +57,15 @@ pub const MAX_ROOTS: usize = 48;
 /// more trees differ, the next round of anti-entropy compares them.
 pub const MAX_COMPARED_RANGES: usize = 8;
 
-/// The maximum number of tombstones in one vote on removing tombstones.
+/// The number of tombstones in a vote on removing them, after a larger vote has failed. Nodes of
+/// earlier releases ignore larger votes.
 pub const REAP_BATCH: usize = 64;
+
+/// The maximum number of tombstones in one vote. A node reads them all in one step.
+pub const MAX_VOTE: usize = 16 * 1024;
+
+/// The maximum total size of the keys in one vote, in bytes.
+pub(crate) const MAX_VOTE_BYTES: usize = 1024 * 1024;
 
 /// After a layout change, a node cleans up in steps. Each step checks at most this many objects and
 /// hints.
@@ -83,7 +90,7 @@ pub const MAX_LAYOUT_LEAD: u64 = 1 << 20;
 
 /// The maximum number of tombstones that a node tracks during votes on their removal. A node also
 /// remembers at most this many tombstones that it has already removed.
-pub const MAX_WATCHED: usize = 4096;
+pub const MAX_WATCHED: usize = 128 * 1024;
 
 /// The maximum number of times that a member may be declared down or up during one layout change.
 /// Without the limit, a forged message could exhaust the counter.

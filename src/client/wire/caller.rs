@@ -170,6 +170,10 @@ impl Caller {
         }
     }
 
+    pub(crate) fn has_transfer_with(&self, node: SocketAddr) -> bool {
+        self.endpoint.has_transfer_with(node)
+    }
+
     /// Waits until `node` sends a frame that the callback `wanted` accepts.
     fn wait<T>(
         &mut self,

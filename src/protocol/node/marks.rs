@@ -265,6 +265,15 @@ pub(super) fn layout_changed(
     }
 }
 
+/// Returns the neighbours whose silence keeps this node in doubt.
+pub(super) fn unheard(check: &Option<Check>) -> BTreeSet<NodeId> {
+    check
+        .as_ref()
+        .filter(|check| check.doubts)
+        .map(|check| check.silent.clone())
+        .unwrap_or_default()
+}
+
 /// Whether this node's copies could bring deleted values back: tombstones are removed, and no
 /// neighbour has said yet whether the disk is an old backup.
 pub(super) fn may_resurrect(check: &Option<Check>, base: &Base) -> bool {

@@ -133,7 +133,10 @@ impl Node {
             _ if self.base.incarnation.is_none() => self.base.ignore(Ignored::NotStarted),
             Input::Verify { life, latest } => self.verify(life, latest),
             input if self.is_verifying() => self.wait(input),
-            Input::Client { request, ambient } => self.coordinator().client(request, ambient),
+            Input::Client { request, ambient } => {
+                let unheard = marks::unheard(&self.check);
+                self.coordinator().client(request, ambient, &unheard);
+            }
             Input::Overload(request) => self.coordinator().overload(&request),
             Input::Peer { from, view, message, ambient } => {
                 self.peer((from, view), message, ambient);

@@ -83,6 +83,7 @@ impl Reaping<'_> {
             return self.base.set(Timer::Reap, Delay::Reap);
         }
         let gives_up = self.base.policy().has(Wrong::FailedReapGivenUp);
+        let large = self.reaper.start_of_large_vote();
         match self.reaper.agreed(self.base) {
             Some((_, all)) if all.is_empty() && gives_up => return,
             Some((Round::First, all)) if !all.is_empty() => {
@@ -96,7 +97,7 @@ impl Reaping<'_> {
                 self.remove(self.base.id, &all);
             }
             _ => {
-                let batch = self.reaper.next_batch(self.base);
+                let batch = self.reaper.next_batch(self.base, large);
                 self.ask(Round::First, batch);
             }
         }
@@ -121,7 +122,7 @@ impl Reaping<'_> {
     }
 
     pub(super) fn asked(&mut self, from: NodeId, round: Round, tombstones: Tombstones) {
-        if tombstones.len() > limits::REAP_BATCH {
+        if tombstones.len() > limits::MAX_VOTE {
             return self.base.ignore(Ignored::Stale);
         }
         let tombstones = self.agree(from, round, tombstones);
@@ -217,22 +218,47 @@ impl Reaper {
         Some((round, agreed.map(|(key, (hash, _))| (key, hash)).collect()))
     }
 
-    /// Returns the next batch of tombstones whose removal the cluster should vote on.
-    fn next_batch(&mut self, base: &Base) -> Tombstones {
-        let after = self.asked_up_to.take();
-        let keys: Vec<Key> = base
-            .tombstones_after(after.as_ref())
-            .take(base.config.batch(limits::REAP_BATCH))
-            .collect();
-        if keys.len() == base.config.batch(limits::REAP_BATCH) {
-            self.asked_up_to = keys.last().cloned();
-        }
+    /// Returns the first keys of the present vote, if it is larger than a small one.
+    fn start_of_large_vote(&self) -> Option<Vec<Key>> {
+        let keys = self.asking.as_ref()?.tombstones.keys();
+        (keys.len() > limits::REAP_BATCH).then(|| keys.take(limits::REAP_BATCH).cloned().collect())
+    }
+
+    /// Returns the next batch of tombstones whose removal the cluster should vote on. A large vote
+    /// fails if a link is too slow for it, or a voter too old. So the start of a `failed` one gets a
+    /// vote of its own.
+    fn next_batch(&mut self, base: &Base, failed: Option<Vec<Key>>) -> Tombstones {
+        let keys = match failed {
+            Some(keys) => {
+                self.asked_up_to = keys.last().cloned();
+                keys
+            }
+            None => self.backlog(base),
+        };
         let with_hash = |key: Key| {
             let copy = base.copy(&key).filter(Object::is_deleted)?;
             let hash = Hash::of_object(&key, &copy);
             Some((key, hash))
         };
         keys.into_iter().filter_map(with_hash).collect()
+    }
+
+    /// Returns the next tombstones, as many as the voters can watch.
+    fn backlog(&mut self, base: &Base) -> Vec<Key> {
+        let share = limits::MAX_WATCHED / base.rings.current.nodes().len().max(1);
+        let size = base.config.batch(share.min(limits::MAX_VOTE));
+        let after = self.asked_up_to.take();
+        let mut bytes = 0;
+        let fits = |key: &Key| {
+            bytes += key.0.len();
+            bytes <= limits::MAX_VOTE_BYTES
+        };
+        let keys: Vec<Key> =
+            base.tombstones_after(after.as_ref()).take(size).take_while(fits).collect();
+        if keys.len() == size || bytes > limits::MAX_VOTE_BYTES {
+            self.asked_up_to = keys.last().cloned();
+        }
+        keys
     }
 
     /// Records the votes of `from` for removing tombstones, and restarts the delay before the next

@@ -72,6 +72,9 @@ fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
 fn description(samples: &[Sample<'_>], layout: &Layout<'_>) -> String {
     let place = match layout.heading.get(layout.column) {
         Some(name) => format!("the column {name:?}"),
+        None if samples.iter().any(|it| it.cell.contains(',')) => {
+            "a list with decimal commas (if these are two columns, add a heading)".into()
+        }
         None => "a list".into(),
     };
     let has_unit = |it: &Sample<'_>| it.cell.ends_with(char::is_alphabetic);

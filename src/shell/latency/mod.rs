@@ -155,6 +155,7 @@ pub fn read(path: &Path) -> Result<String> {
 /// The latency of messages, as written in a configuration file.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
+#[expect(clippy::large_enum_variant, reason = "its variants are released")]
 pub enum Latency {
     /// The name of a distribution, as `dynamo pbs` accepts it. Writes, acknowledgements, reads and
     /// responses may each have a different delay.

@@ -4,6 +4,7 @@
 //! client's clock, which may be wrong.
 
 use super::Shell;
+use super::repeats::Asker;
 use crate::admission::large::{Queued, is_large};
 use crate::admission::{Waiting, key_hash};
 use crate::wire::codec::{Frame, Refused};
@@ -80,6 +81,9 @@ impl Shell {
             self.admission.large.end(id);
             return;
         }
+        if is_put {
+            self.repeat_answer(id, Asker::Client(address), address);
+        }
         let is_allowed = self.node.is_pending(id)
             || self.admission.begin(id, address, &request.key, is_put, self.began);
         let input = if !(has_room && is_allowed)
@@ -123,6 +127,9 @@ impl Shell {
         if refused == Some(Refused::QueueFull) && is_read {
             let answer = Answer::Refused(Refusal::Busy);
             self.send_to(address, &Frame::Reply { id, view, answer });
+        }
+        if is_put {
+            self.repeats.answered(id, Asker::Client(address), reply);
         }
     }
 

@@ -1,9 +1,10 @@
 //! The failure detector (paper §4.8.3). It finds unresponsive members without waiting for a client
 //! request to time out.
 //!
-//! Every message from a member counts as a heartbeat. A member that was silent for one round is
-//! pinged, and after [`MISSED_PINGS`] unanswered pings it becomes a suspect. A round is a quarter
-//! of `request-timeout-ms`, so a dead node is suspected after 1.25 to 1.5 times that timeout. The
+//! Every answer from a member counts as a heartbeat. Other messages do not, because a member that
+//! cannot hear this node sends them too. A member that was silent for one round is pinged, and
+//! after [`MISSED_PINGS`] unanswered pings it becomes a suspect. A round is a quarter of
+//! `request-timeout-ms`, so a dead node is suspected after 1.25 to 1.5 times that timeout. The
 //! detector counts pings instead of elapsed time, so a pause of this node does not make it suspect
 //! others.
 //!
@@ -29,7 +30,7 @@ pub(super) struct Detector {
     pub(super) deadline: Duration,
     /// The nonce that the detector sends in its pings. Each reply (pong) repeats it.
     pub(super) nonce: u64,
-    /// For each member, how many full heartbeat rounds have passed since its last message.
+    /// For each member, how many full heartbeat rounds have passed since its last answer.
     silent: BTreeMap<NodeId, u32>,
     /// The members that have been logged as not answering, so that each is logged only once.
     reported: BTreeSet<NodeId>,
@@ -46,12 +47,27 @@ impl Detector {
             reported: BTreeSet::new(),
         }
     }
+
+    /// The members that have missed too many pings. Unlike the core's suspects, they stay in this
+    /// list until they answer.
+    pub(super) fn unanswering(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.reported.iter().copied().filter(|node| self.silent.contains_key(node))
+    }
 }
 
 impl Shell {
-    /// Records that a message or pong has arrived from `node`.
+    /// Records that an answer or pong has arrived from `node`.
     pub(super) fn heard(&mut self, node: NodeId) {
         self.detector.silent.remove(&node);
+    }
+
+    /// Records another message from `node`. The core trusts its sender again, so if `node` was
+    /// given up, it gets new pings before it is suspected again.
+    pub(super) fn overheard(&mut self, node: NodeId) {
+        if let Some(rounds) = self.detector.silent.get_mut(&node).filter(|it| **it > MISSED_PINGS) {
+            *rounds = 1;
+            self.send(node, &Frame::Ping { nonce: self.detector.nonce });
+        }
     }
 
     /// If the current heartbeat round is over, pings the silent members, and suspects those that

@@ -51,6 +51,7 @@ impl Shell {
                     self.watch_outflow(to, &message);
                     let frame = self.frame_for(to, view, message);
                     self.send(to, &frame);
+                    self.repeats.sent(to, frame, self.now.at);
                 }
                 Effect::Reply { id, answer } => self.reply(id, answer),
                 Effect::SetTimer { timer: Timer::Gossip(peer), .. } => self.gossip.add(peer),

@@ -2,6 +2,7 @@
 //! work*) is deferred until [`crate::admission`] allows more of that work.
 
 use super::Shell;
+use super::repeats::Asker;
 use crate::wire::codec::Frame;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -67,13 +68,18 @@ impl Shell {
                 if !self.book.believes(from, address, &message) {
                     return self.refuse_address(from, address);
                 }
-                if matches!(message, Message::AnyLayout(AnyLayout::Forward(_))) {
+                if let Message::AnyLayout(AnyLayout::Forward(request)) = &message {
+                    self.repeat_answer(request.id, Asker::Forwarder(from), address);
                     self.endpoint.counters.count("forwarded-puts");
                 }
                 self.confirm(from, view, &message);
                 self.watch_inflow(from, address, &message);
                 let ambient = self.ambient();
-                self.heard(from);
+                if message.is_answer() {
+                    self.heard(from)
+                } else {
+                    self.overheard(from)
+                }
                 self.delays.heard(from, &mut self.timers, self.now.at);
                 let is_page = matches!(message, Message::SameLayout(SameLayout::RefillPage { .. }));
                 self.step(Input::Peer { from, view, message, ambient });

@@ -108,7 +108,8 @@ impl Shell {
     }
 
     pub(super) fn is_cut_off(&self) -> bool {
-        let suspects: BTreeSet<NodeId> = self.node.suspects().collect();
+        let suspects: BTreeSet<NodeId> =
+            self.node.suspects().chain(self.detector.unanswering()).collect();
         !suspects.is_empty()
             && is_cut_off(self.node.ring(), &self.node.settings(), self.node.id(), &suspects)
     }

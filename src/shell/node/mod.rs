@@ -31,6 +31,7 @@ mod layouts;
 mod marks;
 mod outlines;
 mod peers;
+mod repeats;
 
 use crate::addresses::AddressBook;
 use crate::admission::{Admission, Waiting};
@@ -63,6 +64,7 @@ use outlines::Outlines;
 use peers::Offers;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
+use repeats::Repeats;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
@@ -144,6 +146,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// The suspected nodes that this node has pinged, each with the nonce of its ping.
     retries: BTreeMap<NodeId, u64>,
     detector: Detector,
+    repeats: Repeats,
     founders: Founders,
     answers: Answers,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
@@ -207,6 +210,7 @@ impl<S: Store> Shell<S> {
             told: BTreeSet::new(),
             retries: BTreeMap::new(),
             detector,
+            repeats: Repeats::new(&lengths),
             founders: Founders::new(slow, now.at),
             answers: Answers::default(),
             marks: Marks::new(now.at, 0),
@@ -324,6 +328,7 @@ impl Shell {
         self.detect();
         self.exchange_again();
         self.fire_timers(is_drained);
+        self.repeat_unanswered();
         self.gossip();
         self.end_founders_round();
         self.examine_on();
@@ -354,6 +359,7 @@ impl Shell {
             self.gossip.next_deadline(),
             Some(self.detector.deadline),
             self.inflow.deadline(),
+            self.repeats.deadline(),
             self.founders_deadline(),
         ];
         let bulk = self.deferred.front().map(|_| self.admission.next_bulk);

@@ -85,3 +85,16 @@ fn a_hot_key_with_large_siblings_is_served_without_timeouts() {
     let failed = count(&outcome, "quorum-unavailable") + count(&outcome, "given-up");
     assert!(failed * 10 < count(&outcome, "puts-stored"), "{:?}", outcome.counts);
 }
+
+#[test]
+fn at_two_percent_loss_at_most_one_put_in_a_thousand_is_unknown() {
+    for (quorum, w) in [("sloppy", 2), ("strict", 3)] {
+        let text = format!(
+            "nodes = 6\ncluster = {{ n = 3, r = 2, w = {w}, quorum = '{quorum}' }}\nnetwork.loss = 0.02\n\
+             load = {{ clients = 10, keys = 1000, requests = 4000, duration-ms = 600000, mix.blind = 1 }}"
+        );
+        let outcome = outcome(&toml::from_str(&text).unwrap());
+        println!("{:?}", outcome.counts);
+        assert!(count(&outcome, "forwarded-puts") > 1000 && count(&outcome, "puts-stored") >= 3996);
+    }
+}

@@ -129,6 +129,8 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
         setup.cluster.reap = true;
         setup.timers.reap_ms = 1_000;
         setup.load.mix.delete = 40.0;
+        // A key must rest for four rounds before its tombstone goes.
+        setup.load.keys = 50;
     });
     let outcome = all(&setup, sample(20, 60));
     assert!(outcome.counts["reaped"] > sample(15, 50), "{:?}", outcome.counts);
@@ -181,7 +183,7 @@ fn the_run_depends_on_the_seed() {
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
     let found = (outcome.events, outcome.packets, outcome.requests, outcome.load_ns);
-    assert_eq!(found, (17_837, 6_142, 446, 30_000_000_000));
+    assert_eq!(found, (25_944, 9_125, 754, 30_000_000_000));
 }
 
 #[test]

@@ -3,6 +3,7 @@
 mod change;
 mod plan;
 mod replication;
+mod room;
 mod show;
 
 use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};

@@ -94,6 +94,7 @@ impl Admin {
             bail!("the plan is {short} by now, not {wanted}; look at it with `dynamo admin plan`");
         }
         self.check_versions(&members, &plan.after)?;
+        self.check_room(&plan.before, &plan.after)?;
         let started = Instant::now();
         self.tell(&Command::Commit(plan.hash))?;
         let version = members.membership.version() + 1;

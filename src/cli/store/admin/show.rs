@@ -17,8 +17,9 @@ use std::process::ExitCode;
 impl Admin {
     pub(super) fn status(&self) -> Result<ExitCode> {
         let (status, members) = self.asked(Digests::Layout)?;
+        let full = self.full_in_change(&members)?;
         if self.json {
-            return self.print(&status_json(&status, &members), "");
+            return self.print(&status_json(&status, &members, &full), "");
         }
         let mut rows = table(["node", "id", "address", "weight", "zone", "owns", "seems"]);
         let shares = ownership(members.membership.current());
@@ -45,6 +46,7 @@ impl Admin {
                 let new = change.layout.replication().filter(|new| Some(*new) != replication);
                 next.extend(new.map(|new| format!(" with {new}")));
                 text += &format!("a change to {next} is {}\n", waits_for(&members));
+                text.extend(super::room::advice(&full).map(|advice| advice + "\n"));
             }
             None => text += "no change is under way\n",
         }
@@ -170,7 +172,7 @@ fn seems(status: &Status, members: &Members, member: &Member) -> &'static str {
     }
 }
 
-fn status_json(status: &Status, members: &Members) -> Value {
+fn status_json(status: &Status, members: &Members, full: &[String]) -> Value {
     let membership = &members.membership;
     let names = |nodes: &mut dyn Iterator<Item = &NodeId>| -> Vec<String> {
         nodes.map(|node| members.name_of(*node)).collect()
@@ -190,6 +192,7 @@ fn status_json(status: &Status, members: &Members) -> Value {
             "replication": status.replication(&change.layout),
             "stage": name_of(change.stage),
             "down": names(&mut membership.down().iter()),
+            "disk-full": full,
             "awaited": names(&mut members.awaited.iter()),
         })
     });

@@ -4,6 +4,7 @@
 use super::Base;
 use crate::ids::{Key, NodeId};
 use crate::level::{Demand, Level, Quorum};
+use crate::message::{Operation, Request};
 use crate::quorum::{Score, Standing, Tally};
 use alloc::vec::Vec;
 
@@ -33,12 +34,19 @@ impl Base {
     /// Whether the request would meet its consistency level if all asked nodes answered. This is
     /// false if the key has too few owners. It is also false if the level needs answers from
     /// owners, and fallbacks have replaced too many owners.
-    pub(crate) fn can_meet(&self, key: &Key, quorum: Quorum, access: Access) -> bool {
+    ///
+    /// A put does not count on suspects, because a put that fails may still be applied. A get loses
+    /// nothing by trying.
+    pub(crate) fn can_meet(&self, request: &Request, access: Access) -> bool {
+        let (key, quorum) = (&request.key, self.quorum(request));
         let Some(level) = quorum.level() else { return true };
-        let asked = match access {
+        let mut asked = match access {
             Access::Read => Tally::new(1, self.read_targets(key, quorum)),
             Access::Write => Tally::new(1, self.write_targets(key, quorum)),
         };
+        if request.operation != Operation::Get {
+            self.suspects.iter().for_each(|suspect| asked.refuse(*suspect));
+        }
         let demands = self.demands(key, level, access);
         demands.iter().all(|demand| asked.score_for(demand).standing != Standing::Failed)
     }

@@ -2,7 +2,7 @@
 //! second replica only after the first has refused, because a refusal guarantees that the put was
 //! not applied. Two coordinators of one put would create two siblings (museum bugs A9 and A10).
 
-use super::{Coordinator, Origin, Pending, answer, sessions};
+use super::{Coordinator, Origin, Pending, answer, sessions, version};
 use crate::door::{Ambient, Ignored, Timer};
 use crate::ids::{NodeId, RequestId};
 use crate::message::{Answer, AnyLayout, Operation, Refusal, Request};
@@ -34,6 +34,27 @@ impl Coordinator<'_> {
         if let Some(forward) = send_on(self.base, request, BTreeSet::new()) {
             self.wait(id, Pending::Forward(forward));
         }
+    }
+
+    /// Lets another owner coordinate a put that would lengthen the key's version vector again.
+    /// Returns whether the put was forwarded.
+    ///
+    /// While a neighbour is `unheard`, each restart begins a new incarnation. Each incarnation that
+    /// writes a key stays in its version vector for ever.
+    pub(super) fn forward_in_doubt(
+        &mut self,
+        request: &Request,
+        unheard: &BTreeSet<NodeId>,
+    ) -> bool {
+        let (base, key) = (&mut *self.base, &request.key);
+        if unheard.is_empty() || !version::keeps_growing(base, key) {
+            return false;
+        }
+        let targets = base.write_targets(key, base.quorum(request));
+        let mut unfit = unheard | &base.suspects;
+        unfit.extend(targets.iter().filter(|it| it.home.is_some()).map(|it| it.node));
+        let forward = base.owns(key).then(|| send_on(base, request.clone(), unfit)).flatten();
+        forward.map(|forward| self.wait(request.id, Pending::Forward(forward))).is_some()
     }
 
     pub(crate) fn forwarded_to_me(&mut self, from: NodeId, request: Request, ambient: Ambient) {
@@ -70,10 +91,13 @@ impl Coordinator<'_> {
             Some(Pending::Forward(forward)) if forward.to == from => forward,
             other => return self.stale(id, other),
         };
-        use Refusal::{Busy, DiskFull, NotAMember, NotAnOwner};
-        if matches!(answer, Answer::Refused(Busy | DiskFull | NotAMember | NotAnOwner)) {
+        use Refusal::{Busy, DiskFull, LevelTooHigh, NotAMember, NotAnOwner};
+        if matches!(
+            answer,
+            Answer::Refused(Busy | DiskFull | LevelTooHigh | NotAMember | NotAnOwner)
+        ) {
             if self.base.owns(&forward.request.key) && self.refusal(&forward.request).is_none() {
-                // The layout has changed since the put was forwarded, so route it again.
+                // The layout has changed since the put was forwarded, or this node was in doubt.
                 return self.put(Origin::Client, forward.request, ambient);
             }
             if let Some(next) = forward.send_to_next(self.base) {

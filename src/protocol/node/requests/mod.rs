@@ -84,8 +84,14 @@ pub(crate) struct Coordinator<'a> {
 
 /// Handling of client requests.
 impl Coordinator<'_> {
-    /// Handles a client's request: coordinates it, forwards it, or refuses it.
-    pub(crate) fn client(&mut self, request: Request, ambient: Ambient) {
+    /// Handles a client's request: coordinates it, forwards it, or refuses it. If this node is in
+    /// doubt about its disk, `unheard` are the neighbours that have not answered (`marks.rs`).
+    pub(crate) fn client(
+        &mut self,
+        request: Request,
+        ambient: Ambient,
+        unheard: &BTreeSet<NodeId>,
+    ) {
         if !self.is_new(&request) {
             return;
         }
@@ -93,9 +99,11 @@ impl Coordinator<'_> {
             return self.base.reply(request.id, Answer::Refused(refusal));
         }
         let quorum = self.base.quorum(&request);
-        let acts_here = |target: Target| target.node == self.base.id;
+        let me = self.base.id;
+        let acts_here = |target: Target| target.node == me;
         match &request.operation {
             Operation::Get => self.get(request.id, request.key, quorum),
+            Operation::Put { .. } if self.forward_in_doubt(&request, unheard) => {}
             Operation::Put { .. }
                 if self.base.write_targets(&request.key, quorum).into_iter().any(acts_here) =>
             {
@@ -143,7 +151,7 @@ impl Coordinator<'_> {
         let only_reads = request.operation == Operation::Get
             && self.base.config.settings().read_repair != ReadRepair::Blocking;
         let access = if only_reads { Access::Read } else { Access::Write };
-        if !self.base.can_meet(&request.key, self.base.quorum(request), access) {
+        if !self.base.can_meet(request, access) {
             return Some(Refusal::LevelTooHigh);
         }
         if let Operation::Put { context, value } = &request.operation {
@@ -371,6 +379,15 @@ impl Node {
             }
             _ => false,
         }
+    }
+
+    /// Whether the request `id` has no result yet, and waits for an answer of `node`.
+    #[doc(hidden)]
+    pub fn needs_answer(&self, id: RequestId, node: NodeId) -> bool {
+        self.requests.open.get(&id).is_some_and(|pending| match pending {
+            Pending::Forward(forward) => forward.to == node,
+            _ => !pending.is_answered() && pending.waits_for(node),
+        })
     }
 
     /// Whether some request waits for an answer of `node`.

@@ -9,6 +9,7 @@ use crate::store::{Record, RecordKey};
 use crate::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, VersionVector, Written,
 };
+use alloc::collections::BTreeSet;
 
 /// Returns the key's object with the put's new version added, and the dot of that version.
 pub(super) fn new_version(
@@ -27,6 +28,15 @@ pub(super) fn new_version(
     let dot = next_dot(base, key, &copy, context, written.by, ambient);
     let new = NewVersion { dot, stamp: ambient.stamp, policy };
     (versioning.put(&copy, replaced, base.id, new, written), dot)
+}
+
+/// Whether several earlier incarnations of this node have written `key`, and the present one has not.
+pub(super) fn keeps_growing(base: &Base, key: &Key) -> bool {
+    let Some(Object::Dotted(copy)) = base.copy(key) else { return false };
+    let actors = copy.seen.ranges().iter().map(|(dot, _)| dot.actor);
+    let lives =
+        BTreeSet::from_iter(actors.filter(|it| it.node == base.id).map(|it| Some(it.incarnation)));
+    lives.len() >= base.config.batch(2) && !lives.contains(&base.incarnation)
 }
 
 /// Returns the dot (unique write id) for this node's next put to `key`. Normally the dot has the

@@ -270,3 +270,19 @@ fn contexts_do_not_grow_in_a_month_of_daily_restarts() {
     let copy = hosts[0].copy().expect("it was written");
     assert_eq!((copy.context().actors(), copy.siblings().count()), (3, 1));
 }
+
+#[test]
+fn restarts_in_doubt_do_not_lengthen_a_version_vector() {
+    let mut n0 = USUAL.node(0);
+    for number in 1..10 {
+        let life = Incarnation(100 + number);
+        n0 = n0.restarted();
+        n0.take(Input::Verify { life, latest: LATEST });
+        n0.hear(2, Message::AnyLayout(AnyLayout::KnownMark { life, mark: 0 }));
+        n0.fire(Timer::Verify);
+        let request = put(number, "a");
+        let forward = [(2, Message::AnyLayout(AnyLayout::Forward(request.clone())))];
+        assert_eq!(sent(&n0.ask(request)) == forward, number > 2);
+    }
+    assert_eq!(n0.copy().unwrap().context().actors(), 2);
+}

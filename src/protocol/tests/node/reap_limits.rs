@@ -6,7 +6,7 @@ use crate::common::*;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Ignored, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
-use dynamo_protocol::limits::{MAX_WATCHED, REAP_BATCH};
+use dynamo_protocol::limits::{MAX_VOTE, MAX_WATCHED, REAP_BATCH};
 use dynamo_protocol::membership::View;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{AnyLayout, Message, Request, Round, SameLayout};
@@ -40,8 +40,8 @@ fn agreed(effects: &[Effect]) -> usize {
 #[test]
 fn so_many_tombstones_are_asked_about_at_a_time() {
     let mut n3 = reaping().node(3);
-    assert_eq!(agreed(&n3.hear(0, many(0, REAP_BATCH))), REAP_BATCH);
-    assert_eq!(n3.hear(0, many(0, REAP_BATCH + 1)), ignored(Ignored::Stale));
+    assert_eq!(agreed(&n3.hear(0, many(0, MAX_VOTE))), MAX_VOTE);
+    assert_eq!(n3.hear(0, many(0, MAX_VOTE + 1)), ignored(Ignored::Stale));
 }
 
 /// Stores `tombstones` tombstones on n0. Returns n0, and the size of each batch that n0 then
@@ -68,18 +68,17 @@ fn asked(tombstones: usize) -> (Host, Vec<usize>) {
 }
 
 #[test]
-fn so_many_have_their_turn_at_a_time() {
-    let full = REAP_BATCH;
-    assert_eq!(asked(full - 1).1, [full - 1; 3]);
-    assert_eq!(asked(full + 1).1, [full, 1, full], "and nobody is left out for ever");
-    assert_eq!(asked(2 * full).1[..2], [full, full]);
+fn a_vote_takes_the_backlog_and_a_small_vote_follows_its_failure() {
+    assert_eq!(asked(REAP_BATCH - 1).1, [REAP_BATCH - 1; 3]);
+    assert_eq!(asked(1000).1, [1000, REAP_BATCH, 1000 - REAP_BATCH]);
+    assert_eq!(asked(MAX_VOTE + 1).1, [MAX_VOTE, REAP_BATCH, MAX_VOTE + 1 - REAP_BATCH]);
 }
 
 #[test]
 fn a_full_batch_that_is_reaped_leaves_no_turn_behind() {
     let setup = Setup { n: 1, nodes: 1, ..reaping() };
     let mut n0 = setup.node(0);
-    for number in 0..REAP_BATCH {
+    for number in 0..MAX_VOTE {
         let id = RequestId { client: ClientId(1), sequence: number as u64 + 1 };
         n0.ask(Request { id, key: numbered(number), ..write(1, None, None) });
     }
@@ -92,8 +91,8 @@ fn a_full_batch_that_is_reaped_leaves_no_turn_behind() {
 
 #[test]
 fn when_all_tombstones_are_gone_no_turn_is_remembered() {
-    let (mut n0, _) = asked(REAP_BATCH + 1);
-    for number in 0..=REAP_BATCH {
+    let (mut n0, _) = asked(MAX_VOTE + 1);
+    for number in 0..=MAX_VOTE {
         let value = object_of(USUAL, 2, 7, "b");
         n0.hear(1, Message::AnyLayout(AnyLayout::Repair { key: numbered(number), object: value }));
     }
@@ -105,14 +104,14 @@ fn when_all_tombstones_are_gone_no_turn_is_remembered() {
 /// ask n0 at the same time, about more tombstones than that. n0 owns none of the keys.
 #[test]
 fn so_many_tombstones_are_watched_at_a_time() {
-    let reapers = MAX_WATCHED / REAP_BATCH + 2;
+    let reapers = MAX_WATCHED / MAX_VOTE + 2;
     let settings = Settings { n: 1, r: 1, w: 1, reap: true, ..PLAIN };
     let config = Arc::new(Config::new(settings, spread_ring(reapers as u64)).unwrap());
     let mut batches: BTreeMap<NodeId, Vec<(Key, Hash)>> = BTreeMap::new();
     for number in 0..200_000 {
         let owner = config.ring().preference_list(&numbered(number)).primaries()[0];
         let batch = batches.entry(owner).or_default();
-        if batch.len() < REAP_BATCH {
+        if batch.len() < MAX_VOTE {
             batch.push((numbered(number), Hash([1; 16])));
         }
     }
@@ -121,14 +120,14 @@ fn so_many_tombstones_are_watched_at_a_time() {
     batches.remove(&NodeId(0));
     assert_eq!(batches.len(), reapers - 1);
     let answers = batches.into_iter().map(|(from, tombstones)| {
-        assert_eq!(tombstones.len(), REAP_BATCH);
+        assert_eq!(tombstones.len(), MAX_VOTE);
         let message = Message::SameLayout(SameLayout::ReapAsk { round: First, tombstones });
         let ambient = Ambient::default();
         agreed(&n0.handle(Input::Peer { from, view: View::default(), message, ambient }).0)
     });
     let answers: Vec<usize> = answers.collect();
     let (last, others) = answers.split_last().unwrap();
-    assert!(others.iter().all(|&agreed| agreed == REAP_BATCH), "{answers:?}");
+    assert!(others.iter().all(|&agreed| agreed == MAX_VOTE), "{answers:?}");
     assert_eq!(*last, 0, "MAX_WATCHED are watched");
 }
 
@@ -145,9 +144,9 @@ fn what_a_reaper_has_given_up_is_forgotten() {
     let mut n3 = reaping().node(3);
     // Simulate an n0 that restarts after each request for votes, and so never finishes a vote. n3
     // must drop the tombstones of the earlier requests, or it would reach `MAX_WATCHED`.
-    for round in 0..2 * MAX_WATCHED / REAP_BATCH {
-        let effects = n3.hear(0, many(round * REAP_BATCH, REAP_BATCH));
-        assert_eq!(agreed(&effects), REAP_BATCH, "after {round} questions");
+    for round in 0..1 + MAX_WATCHED / MAX_VOTE {
+        let effects = n3.hear(0, many(round * MAX_VOTE, MAX_VOTE));
+        assert_eq!(agreed(&effects), MAX_VOTE, "after {round} questions");
     }
 }
 

@@ -329,6 +329,13 @@ impl Endpoint {
         self.to_peers.bytes() + self.to_clients.bytes() > 0
     }
 
+    /// Whether a frame of several datagrams is on its way to `peer`, or from it.
+    #[doc(hidden)]
+    pub fn has_transfer_with(&self, peer: SocketAddr) -> bool {
+        self.to_peers.receiver(peer).is_some_and(|receiver| receiver.bytes > 0)
+            || self.from_peers.last_progress(peer).is_some()
+    }
+
     /// Whether a frame of several datagrams is being sent to a client.
     pub(crate) fn is_answering(&self) -> bool {
         self.to_clients.bytes() > 0

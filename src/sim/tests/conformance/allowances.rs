@@ -15,6 +15,8 @@ pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> C
         match gap {
             Gap::Heartbeats => scenario.faults.budgets[Fault::Suspicion] = 12,
             Gap::LateMessages => scenario.faults.budgets[Fault::Timeout] = 4,
+            // In these runs, a repetition has had the same outcomes as a late message.
+            Gap::Repeats => {}
             Gap::DiskCheck => scenario.faults.unnoticed = true,
             Gap::Confirmation => {
                 scenario.membership =
