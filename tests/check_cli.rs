@@ -289,6 +289,7 @@ fn a_smaller_question_is_suggested_after_a_limit() {
     assert_eq!(again["unique"], smaller["unique"], "{command}");
     let (_, stdout, _) = run(&[&large[..], &["--max-states", "3000"]].concat());
     assert!(stdout.contains("What can be explored completely:\n  without "), "{stdout}");
+    assert!(stdout.contains("no violation in any run of the model of up to "), "{stdout}");
     let (code, _, stderr) = run(&[&large[..], &["--without", "partition"]].concat());
     assert_eq!(code, Some(64));
     assert!(stderr.contains("the scenario has no `partition` that could be left out"), "{stderr}");

@@ -122,25 +122,26 @@ fn with_basis(arguments: &str, basis: &str) -> Vec<String> {
 
 #[test]
 fn each_answer_says_whether_it_is_proved_searched_or_by_rule() {
-    let proved = [
-        "no-lost-write",
-        "durable-f",
-        "concurrent-writes",
-        "read-your-writes",
-        "regular",
-    ];
+    let proved = ["no-lost-write", "durable-f", "concurrent-writes", "read-your-writes", "regular"];
     for flags in ["--n 5 --r 3 --w 3 --quorum strict", "--n 9 --quorum strict"] {
         assert_eq!(with_basis(flags, "proof"), proved, "{flags}");
-        assert_eq!(with_basis(flags, "rule"), ["monotonic-reads", "linearizable", "converges"], "{flags}");
+        assert_eq!(
+            with_basis(flags, "rule"),
+            ["monotonic-reads", "linearizable", "converges"],
+            "{flags}"
+        );
         assert!(with_basis(&format!("{flags} --durability buffered"), "proof").is_empty());
         let text = said(flags).split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(text.matches("Basis: proved of the model for any size").count(), 5, "{text}");
-        assert!(text.contains("the code follows the model in the steps that were compared"), "{text}");
+        assert!(
+            text.contains("the code follows the model in the steps that were compared"),
+            "{text}"
+        );
     }
     assert!(with_basis("--n 9", "rule").contains(&"regular".into()), "sloppy quorums");
     assert_eq!(
         with_basis("--n 2 --quorum strict", "search"),
-        ["durable-f", "monotonic-reads", "linearizable", "converges"]
+        ["durable-f", "monotonic-reads", "linearizable"]
     );
     assert!(with_basis("--n 1 --quorum strict --search", "proof").is_empty());
 }

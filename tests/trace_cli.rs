@@ -70,7 +70,8 @@ fn without_a_property_the_first_refuted_one_is_shown() {
 fn what_holds_has_no_counterexample() {
     let output = trace("holds.toml", &["--property", "unique-dots"]);
     assert_eq!(output.status.code(), Some(1));
-    let said = "unique-dots holds within these bounds: no counterexample\n";
+    let said = "unique-dots holds within these bounds: no counterexample\n\
+             `dynamo check` says what the bounds leave out, and whether a verdict is empty.\n";
     assert_eq!((text(&output.stdout), text(&output.stderr)), ("", said));
 }
 
@@ -208,4 +209,11 @@ fn a_scenario_of_the_suite_is_printed_as_a_file_that_means_the_same() {
         let (code, printed, _) = dynamo(words);
         assert_eq!((code, printed.as_str()), (Some(64), ""), "{words}");
     }
+}
+
+#[test]
+fn a_continuation_tries_correct_suspicions_too() {
+    assert_eq!(dynamo("trace dead-owner-empty-fallback --save suspicion.json").0, Some(0));
+    let (code, said, _) = dynamo("trace suspicion.json --from 1 --property regular");
+    assert!(code == Some(0) && said.contains("regular is false."), "{said}");
 }

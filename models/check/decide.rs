@@ -24,7 +24,7 @@ use super::storage::Storage;
 use crate::clock::Instant;
 use crate::explore::{Exploration, Limits, Progress};
 use crate::scenario::{Property, Scenario};
-use crate::world::{Action, ClusterModel};
+use crate::world::{Abstraction, Action, ClusterModel};
 
 /// The search that gave a verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,9 +71,15 @@ impl Strategy {
     /// with expected verdicts: it should test the protocol code itself, and not an approximation.
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
-        match scenario.cluster.anti_entropy && !is_test {
-            true => Strategy { first_states: 50_000, ..limits.into() },
-            false => limits.into(),
+        match is_test {
+            // The narrowed searches, which would come next, cost more than this many states.
+            true if Abstraction::refusal(scenario).is_some() => {
+                Strategy { first_states: 600_000, ..limits.into() }
+            }
+            false if scenario.cluster.anti_entropy => {
+                Strategy { first_states: 50_000, ..limits.into() }
+            }
+            _ => limits.into(),
         }
     }
 }

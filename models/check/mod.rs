@@ -94,6 +94,7 @@ pub struct Report {
     /// `None` if it was used, or if the scenario was too small to need it.
     pub no_abstraction: Option<String>,
     placed: placed::Placed,
+    extent: Option<pass::Extent>,
     /// The results for user-defined properties and goals.
     own: Vec<Finding>,
     /// The premises without a witness, once somebody has asked.
@@ -278,6 +279,7 @@ impl Report {
             placed: placed::Placed::default(),
             own: Vec::new(),
             unwitnessed: OnceLock::new(),
+            extent: None,
         }
     }
 

@@ -1,7 +1,7 @@
 //! Divides the time between a scenario's two *passes*: the searches for `linearizable`, and the
 //! searches for all other properties.
 
-use super::pass::{Pass, STAGES, Stage};
+use super::pass::{Extent, Pass, STAGES, Stage};
 use super::storage::Storage;
 use super::{CheckError, Decision, Judgement, Method, Options, Report, Strategy};
 use crate::clock::Instant;
@@ -66,7 +66,19 @@ pub(super) fn in_stages(
         }
         passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
     }
-    Ok(report_of(&passes).with_premise(options.limits, report))
+    let extents = passes.iter().flatten().filter_map(Pass::extent);
+    let extent = extents
+        .reduce(|a, b| Extent { depth: a.depth.min(b.depth), walked: a.walked.min(b.walked) });
+    Ok(Report { extent, ..report_of(&passes) }.with_premise(options.limits, report))
+}
+
+impl Report {
+    /// How far an inconclusive check came: the depth up to which it has searched the full model,
+    /// and the steps of its random runs.
+    #[doc(hidden)]
+    pub fn extent(&self) -> Option<(u32, u64)> {
+        self.extent.map(|it| (it.depth, it.walked))
+    }
 }
 
 /// Runs one search on each of the two models: the main model, and the model for `linearizable`. The

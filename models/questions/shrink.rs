@@ -6,7 +6,7 @@
 //! parts are added back first.
 
 use crate::check::Report;
-use crate::scenario::{Part, Scenario};
+use crate::scenario::{Feature, Op, Part, Scenario};
 
 /// The result of checking a smaller scenario.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ pub fn shrink<E>(
     keep: Keep,
     explore: &mut dyn FnMut(&Scenario) -> Result<Tried, E>,
 ) -> Result<Option<Smaller>, E> {
-    let mut out = scenario.parts();
+    let mut out = removable(scenario);
     let mut try_with = |out: &[Part], part: Option<Part>| {
         let without: Vec<Part> = out.iter().copied().filter(|other| Some(*other) != part).collect();
         match scenario.without(&without) {
@@ -104,6 +104,24 @@ pub fn shrink<E>(
     left_out.retain(|costly| out.contains(&costly.part));
     left_out.sort_by(|a, b| by_factor(b, a).then(a.part.cmp(&b.part)));
     Ok(Some(Smaller { report: *report, left_out }))
+}
+
+/// The parts without which the scenario still asks the same question. It keeps one fault of each
+/// kind, reaping and buffering. It also keeps a get, because most properties are about gets.
+fn removable(scenario: &Scenario) -> Vec<Part> {
+    let (mut parts, mut faults, mut has_get) = (scenario.parts(), Vec::new(), false);
+    parts.retain(|part| match *part {
+        Part::Fault(fault) => {
+            faults.push(fault);
+            faults[..faults.len() - 1].contains(&fault)
+        }
+        Part::Step(client, step) => {
+            scenario.clients[usize::from(client)][usize::from(step)].op != Op::Get
+                || std::mem::replace(&mut has_get, true)
+        }
+        part => !matches!(part, Part::Feature(Feature::Reap | Feature::Buffered)),
+    });
+    parts
 }
 
 impl Costly {

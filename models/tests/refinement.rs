@@ -34,7 +34,10 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
         // A search ends early once all its properties are refuted.
         let found = Check::new(&scenario).run().unwrap().refinement();
         let ends_early = scenario.to_toml().contains("= \"refuted\"");
-        assert!(found == Refinement::Holds || ends_early && matches!(found, Refinement::Partial(_)), "{name}");
+        assert!(
+            found == Refinement::Holds || ends_early && matches!(found, Refinement::Partial(_)),
+            "{name}"
+        );
     }
 }
 

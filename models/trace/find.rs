@@ -131,7 +131,10 @@ pub fn continuation(
     let taken: Vec<Action> =
         run.steps[setup..step].iter().map(|step| step.action.clone()).collect();
     let begun = Trace::new(&model, property, &taken);
-    let done = model.clone().continued(begun.last()).search(&asked, limits, report);
+    let rest = model.clone().continued(begun.last());
+    let done = crate::check::Decision::of(rest.search(&asked, limits, report), &asked)
+        .hunted(&rest, limits)
+        .exploration;
     let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }

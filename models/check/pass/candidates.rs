@@ -156,6 +156,9 @@ impl Pass<'_> {
                 Search::Walks => explore_walks(part, asked, (WALKED_STEPS, limits), report),
             })
         });
+        if matches!(search, Search::Walks) && asked == self.open {
+            self.extent.walked += done.progress.generated;
+        }
         self.note_deviation(part.whole);
         for (property, trace) in part.whole.unpacked(done).refuted {
             let trace = shortened(self.model, property, trace, &self.goes_on());

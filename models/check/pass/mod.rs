@@ -35,12 +35,16 @@ pub(super) const STAGES: &[Stage] = &[
     Stage::Last,
 ];
 
-/// The factor by which the state limit of the first search grows if the scenario has no smaller,
-/// over-approximating model. Without such a model, stopping the first search early wastes work,
-/// because the last search repeats it from the start.
-const WITHOUT_ABSTRACTION: u64 = 8;
-
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
+
+/// How far the searches came without finding a violation of the open properties.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Extent {
+    /// The search of the whole model has visited all states up to this many steps from the start.
+    pub(super) depth: u32,
+    /// The steps of the random walks.
+    pub(super) walked: u64,
+}
 
 /// One pass of a check: a sequence of searches on one model, and their results so far.
 pub(super) struct Pass<'a> {
@@ -67,6 +71,7 @@ pub(super) struct Pass<'a> {
     exhausted: Progress,
     /// True once a search has hit one of the caller's limits. No further search runs after that.
     has_ended: bool,
+    extent: Extent,
 }
 
 impl<'a> Pass<'a> {
@@ -92,11 +97,17 @@ impl<'a> Pass<'a> {
             methods: Vec::new(),
             exhausted: Progress::default(),
             has_ended: false,
+            extent: Extent::default(),
         }
     }
 
     pub(super) fn is_done(&self) -> bool {
         self.has_ended || (self.open.is_empty() && !self.found.hit_limit())
+    }
+
+    /// How far the searches came, if a property is still open.
+    pub(super) fn extent(&self) -> Option<Extent> {
+        (!self.open.is_empty()).then_some(self.extent)
     }
 
     pub(super) fn decision(&self) -> Decision {
@@ -152,9 +163,7 @@ impl<'a> Pass<'a> {
     }
 
     fn first(&mut self, report: Report<'_>) -> Result<(), CheckError> {
-        let refusal = Abstraction::refusal(self.model.scenario());
-        let factor = if refusal.is_some() { WITHOUT_ABSTRACTION } else { 1 };
-        self.exhaust(self.limits(Some(factor * self.strategy.first_states)), true, report)?;
+        self.exhaust(self.limits(Some(self.strategy.first_states)), true, report)?;
         if !self.is_done() {
             let abstraction = Abstraction::of(self.model);
             self.no_abstraction = abstraction.as_ref().err().map(ToString::to_string);
@@ -233,6 +242,7 @@ impl<'a> Pass<'a> {
             self.count(report, |report| storage.exhaust(model, &asked, every_way, limits, report))?;
         let Exploration { progress, stopped, elapsed, refuted, marks, coverage, unkept } = done;
         self.exhausted = progress;
+        self.extent.depth = self.extent.depth.max(progress.depth.saturating_sub(1));
         (self.found.stopped, self.found.coverage, self.found.unkept) = (stopped, coverage, unkept);
         self.has_ended |= matches!(stopped, Some(Stopped::Memory | Stopped::BrokenPremise))
             || (has_all_time && stopped == Some(Stopped::Time));

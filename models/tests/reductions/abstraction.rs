@@ -78,6 +78,7 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
 #[test]
 fn the_abstraction_misses_no_observation() {
     let sloppy = "nodes=3 n=2 r=1 w=2 read-repair='off' anti-entropy='off'";
+    let zones = "nodes=3 n=3 r=1 w=1 zones=['a','a','b'] read-repair='off' anti-entropy='off'";
     for (cluster, scripts, faults) in [
         ("nodes=2 n=2 r=1 w=1", "put k@0|get k@1,put k@1", "drops=1"),
         (
@@ -99,6 +100,15 @@ fn the_abstraction_misses_no_observation() {
         (sloppy, "put k@0,get k@0", "timeouts=1 duplicates=1"),
         (sloppy, "put k@0", "drops=1 disk-losses=1"),
         (sloppy, "put k@0,get k@1", "full-disks=1"),
+        (zones, "put k@0 w=each-quorum,get k@2", "zone-cuts=1"),
+        (zones, "put k@0", "zone-loss='b'"),
+        (zones, "put k@1,put k@2|get k@0 r=local-quorum", ""),
+        (sloppy, "put k@0,put k@0", "crashes=1 restored-disks='on'"),
+        (
+            "nodes=2 n=1 r=1 w=1",
+            "get k@1,put k@1,put k@0,get k@1",
+            "timeouts=1 crashes=1 restored-disks='on'",
+        ),
         (
             "nodes=4 n=3 r=1 w=1 quorum='strict' anti-entropy='off'",
             "put a@2,put b@0",
@@ -115,6 +125,15 @@ fn the_abstraction_misses_no_observation_of_a_random_scenario() {
     let (wanted, most) = if is_whole() { (300, 30_000) } else { (15, 4_000) };
     let covered = (0..).map(random::scenario).filter(|it| Abstraction::refusal(it).is_none());
     let compared = covered.filter_map(|scenario| compare(&scenario, most));
+    let observations: usize = compared.take(wanted).sum();
+    println!("{wanted} scenarios, {observations} observations");
+    assert!(observations > 5 * wanted);
+}
+
+#[test]
+fn the_abstraction_misses_no_observation_with_levels_zones_or_backups() {
+    let (wanted, most) = if is_whole() { (200, 30_000) } else { (15, 4_000) };
+    let compared = (0..).filter_map(|seed| compare(&random::operated(seed), most));
     let observations: usize = compared.take(wanted).sum();
     println!("{wanted} scenarios, {observations} observations");
     assert!(observations > 5 * wanted);

@@ -50,3 +50,36 @@ pub(super) fn scenario(seed: u64) -> Scenario {
     let faults = String::from_iter(Fault::ALL.iter().zip(budgets).map(line));
     world(&cluster, &scripts, &format!("[faults]\n{faults}"))
 }
+
+/// A scenario with consistency levels, zones or backups.
+pub(super) fn operated(seed: u64) -> Scenario {
+    let rng = &mut Rng::seed_from_u64(seed);
+    let (nodes, n) = *[(2, 2), (3, 2), (3, 3)].choose(rng).expect("some choices");
+    let cluster = format!(
+        "nodes={nodes} n={n} r={} w={} zones=['a','b'{}] quorum='{}' read-repair='{}' anti-entropy='{}'",
+        rng.random_range(1..=n),
+        rng.random_range(1..=n),
+        if nodes == 3 { ",'a'" } else { "" },
+        one_of(rng, &["sloppy", "strict"]),
+        one_of(rng, &["async", "off", "blocking"]),
+        one_of(rng, if nodes == 2 { &["on", "off"] } else { &["off"] }),
+    );
+    let restores = "crashes = 1\nrestored-disks = 'on'";
+    let faults = match seed % 3 {
+        0 => {
+            one_of(rng, &["", "crashes = 1", "drops = 1", "timeouts = 1", "disk-losses = 1"]).into()
+        }
+        1 => one_of(rng, &["zone-cuts = 1", "zone-loss = 'a'", "zone-loss = 'b'"]).into(),
+        _ => restores.replace('1', one_of(rng, &["1", "1", "2", "1\ndrops = 1"])),
+    };
+    let scripts =
+        one_of(rng, &["put", "put,get", "put|get", "put,put", "put|get,get", "put,get,delete"]);
+    let levels = ["", "", " _=one", " _=all", " p_=1", " _=local-quorum", " _=each-quorum"];
+    let mut step = |step: &str| {
+        let level = one_of(rng, &levels).replace('_', if step == "get" { "r" } else { "w" });
+        format!("{step} k@{}{level}", rng.random_range(0..nodes))
+    };
+    let script = |script: &str| Vec::from_iter(script.split(',').map(&mut step)).join(",");
+    let scripts = Vec::from_iter(scripts.split('|').map(script)).join("|");
+    world(&cluster, &scripts, &format!("[faults]\n{faults}"))
+}

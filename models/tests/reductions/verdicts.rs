@@ -104,6 +104,21 @@ fn no_verdict_of_the_museum_differs() {
 }
 
 #[test]
+fn no_verdict_differs_with_levels_zones_or_backups() {
+    let (mut compared, mut seed) = (Compared::default(), 0);
+    while compared.scenarios < if is_whole() { 200 } else { 9 } {
+        compared.compare(
+            &format!("seed {seed}"),
+            &random::operated(seed),
+            most_states().min(40_000),
+        );
+        seed += 1;
+    }
+    println!("{seed} seeds: {compared:?}");
+    assert!(compared.abstraction > 4 * compared.scenarios, "{compared:?}");
+}
+
+#[test]
 fn no_verdict_of_a_random_scenario_differs() {
     let (mut compared, mut seed) = (Compared::default(), 0);
     while compared.scenarios < if is_whole() { 500 } else { enough(25) } {

@@ -5,7 +5,7 @@
 use super::cache::Caches;
 use super::{Packed, PackedAction, PackedState};
 use crate::explore::{Agreement, Duty, Known, Marks, Space, cut_off_within, fair_run};
-use crate::scenario::{FaultCounts, Property};
+use crate::scenario::{Fault, FaultCounts, Property};
 use crate::world::state::is_cut_off;
 use crate::world::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
@@ -29,6 +29,7 @@ pub(crate) struct Narrowed<'a> {
     pub(crate) whole: &'a Packed,
     pub(crate) orders: Orders,
     /// If set, each client may contact only the nodes that it contacts in this list of actions.
+    /// The list also limits the final read and the flushes.
     pub(crate) calls: Option<&'a [Action]>,
     /// The fault budget. It must not exceed the scenario's.
     pub(crate) faults: FaultCounts,
@@ -73,6 +74,11 @@ impl Narrowed<'_> {
                 self.next_contact(state, calls, *client) == Some(*node)
             }
             (read @ Action::FinalRead { .. }, Some(calls)) => calls.contains(read),
+            // A flush matters only before a crash.
+            (flush @ Action::Flush(_), calls) => {
+                parts.scenes[state.scene].spent[Fault::Crash] < self.faults[Fault::Crash]
+                    && calls.is_none_or(|calls| calls.contains(flush))
+            }
             (Action::Fire { timer: Timer::Exchange(_), .. }, _) if self.orders != Orders::All => {
                 let host = &parts.hosts[state.hosts[usize::from(action.node)]].host;
                 host.up().is_some_and(|node| node.is_refilling())

@@ -161,7 +161,9 @@ impl TraceArgs {
         let what = self.property.map_or("every property of the scenario".into(), |p| p.to_string());
         match found {
             Found::Trace(_) => {}
-            Found::Holds => eprintln!("{what} holds within these bounds: no counterexample"),
+            Found::Holds => eprintln!(
+                "{what} holds within these bounds: no counterexample\n`dynamo check` says what the bounds leave out, and whether a verdict is empty."
+            ),
             Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
         }
         Ok(found)

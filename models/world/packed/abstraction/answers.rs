@@ -8,6 +8,10 @@
 //! request in flight, provided that the request changed the replica no more than a background merge
 //! would. The code tests these conditions at each step. If one is false, the response stays in
 //! flight.
+//!
+//! A consistency level that is a number changes nothing in this argument. But `pr` and the levels
+//! of zones let a get merge a copy that does not count. An early response that counts would end the
+//! get without that copy, so there the responses to gets stay in flight.
 
 use super::roles::Role;
 use super::steps::Meet;
@@ -37,6 +41,7 @@ impl Abstraction {
                 && self
                     .closure_at(caches, before, node)
                     .contains(&after.real.hosts[usize::from(node)])
+                && (!self.has_uneven_levels || self.is_of_put(self.facts(caches, answer).request))
                 && self.may_skip_late_copy(before, answer)
                 && self.facts(caches, answer).role == Role::Answer
                 && let Some(answered) = self.hurried(caches, &after, answer, &|_| true)

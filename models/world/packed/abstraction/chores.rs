@@ -15,6 +15,7 @@
 use super::roles::Role;
 use super::steps::{Meet, Packets};
 use super::{AbstractState, Abstraction};
+use crate::explore::Space as _;
 use crate::hashed::long_fingerprint;
 use crate::scenario::Fault;
 use crate::world::Kind;
@@ -60,7 +61,7 @@ impl Abstraction {
         let mut begun = Packets::from_slice(&state.real.network);
         begun.retain(|it| pair.contains(&it.from()) && pair.contains(&it.to()));
         begun.retain(|it| self.facts(caches, *it).is_exchange);
-        if self.in_all(state, Fault::DiskLoss) > 1
+        if self.amnesias(self.spent(state)) + self.amnesias(self.left(state)) > 1
             || self.left(state)[Fault::Duplicate] > 0
             || !self.only_sends(caches, state, action)
         {

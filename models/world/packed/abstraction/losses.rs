@@ -9,7 +9,7 @@
 //! may miss any message, except responses to its new requests. After a partition, any message
 //! between the two sides may be lost. All these messages may also still arrive. A one-way partition
 //! is treated as two-way, because in this model a lost request also represents a lost response
-//! (`answers.rs`).
+//! (`answers.rs`). If faults follow zones, the cuts and lost disks are those of the real model.
 
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
@@ -125,13 +125,16 @@ impl Abstraction {
         if left[Fault::Drop] > 0 {
             all.push((Fault::Drop, lossy));
         }
-        if left[Fault::Crash] > 0 && role != Role::Answer {
+        if left[Fault::Crash] > 0 && role != Role::Answer && !self.restores() {
             all.push((Fault::Crash, lossy.with_node(packet.to())));
         }
         for fault in
             [Fault::Partition, Fault::OneWayPartition].into_iter().filter(|it| left[*it] > 0)
         {
-            let sides = (0..1u8 << self.nodes().end).step_by(2);
+            let is_allowed = |far: &u8| {
+                fault == Fault::OneWayPartition || self.model().scenario().may_separate(*far)
+            };
+            let sides = (0..1u8 << self.nodes().end).step_by(2).filter(is_allowed);
             let cuts = sides.filter(|far| (far >> packet.from() ^ far >> packet.to()) & 1 == 1);
             all.extend(cuts.map(|far| (fault, lossy.with_partition(far))));
         }

@@ -90,9 +90,12 @@ impl Abstraction {
     }
 
     /// Records that a node's state changed from `old` to `new`. Skips changes that are caused by a
-    /// client request, a fault, or a recovery from a fault.
+    /// client request, a backup, a fault, or a recovery from a fault.
     pub(super) fn note_change(&self, caches: &mut Caches, kind: Kind, old: u32, new: u32) {
-        let is_once = matches!(kind, Kind::Call | Kind::FinalRead | Kind::Recover | Kind::MakeRoom);
+        let is_once = matches!(
+            kind,
+            Kind::Call | Kind::FinalRead | Kind::Recover | Kind::MakeRoom | Kind::Flush
+        );
         if old != new && !is_once && kind.fault().is_none() {
             once(caches, [Noted::Changed as u32, old, new, 0], || {
                 self.met().changes.insert((old, new));

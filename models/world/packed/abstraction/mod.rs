@@ -11,6 +11,7 @@
 //! | `answers.rs` | a request to a replica and its response are two steps | one step, if a later response would change nothing |
 //! | `chores.rs` | a handoff and a refill request each take several steps | one step |
 //! | `losses.rs` | nodes stay down, partitions begin and heal, messages get lost | a message is lost, and a fault is spent for it, when a timeout needs the loss |
+//! | `backups.rs` | any node takes backups at any time | only a backup that will be restored |
 //! | `judge.rs`, `available.rs` | properties are checked in each state | also in each combination of the postponed merges |
 //!
 //! Each of these files starts with an argument for its soundness. The arguments make assumptions
@@ -20,6 +21,7 @@
 
 mod answers;
 mod available;
+mod backups;
 mod chores;
 mod commutes;
 mod judge;
@@ -59,6 +61,8 @@ pub struct Abstraction {
     /// Whether a coordinator can send a request to fallbacks after a timeout, while it still
     /// accepts late responses from the owners.
     has_fallbacks: bool,
+    /// Whether a consistency level counts some replicas and not others.
+    has_uneven_levels: bool,
     /// Whether the checker's extra read at the end of a run also happens in runs with faults.
     reads_after_faults: bool,
 }
@@ -73,6 +77,8 @@ pub struct AbstractState {
     /// background.
     pool: u32,
     lossy: Lossy,
+    /// The nodes with a backup that waits for its restore, as a set of bits.
+    backed_up: u8,
     hash: u128,
 }
 
@@ -130,12 +136,9 @@ impl Abstraction {
             (scenario.cluster.reap, "tombstones are reaped"),
             (scenario.expiry.is_on(), "tombstones or hints expire"),
             (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
-            (scenario.faults.restored_disks, "disks are restored"),
             (scenario.faults.unnoticed, "restarted nodes check their disks"),
             (scenario.batches == Batches::Small, "batches are small"),
             (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
-            (scenario.levels().next().is_some(), "requests have consistency levels"),
-            (scenario.refers_to_zones(), "faults follow the zones"),
             (!scenario.setup.is_empty(), "the scenario has a setup"),
         ];
         reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
@@ -167,6 +170,7 @@ impl Abstraction {
             sets_down: model.sets_down(&model.initial()),
             asks_convergence: model.asked().any(Property::is_about_convergence),
             has_fallbacks,
+            has_uneven_levels: scenario.levels().any(|it| it.has_zones() || it.owners.is_some()),
             reads_after_faults: true,
         })
     }
@@ -238,14 +242,15 @@ impl Abstraction {
     }
 
     /// Whether every disk will accept and keep all writes from now on. Two conditions must hold:
-    /// the fault budget allows no further disk loss, and this run has no full disk, earlier or
-    /// later.
+    /// the fault budget allows no further disk loss or restore, and this run has no full disk,
+    /// earlier or later.
     fn disks_are_sound(&self, state: &AbstractState) -> bool {
-        self.left(state)[Fault::DiskLoss] + self.in_all(state, Fault::FullDisk) == 0
+        self.amnesias(self.left(state)) + self.in_all(state, Fault::FullDisk) == 0
     }
 
     fn rehash(&self, state: &mut AbstractState) {
-        let rest = self.pools[state.pool].hash.wrapping_add(spread(state.lossy.bits() << 16));
+        let faults = u128::from(state.backed_up) << 96 | state.lossy.bits() << 16;
+        let rest = self.pools[state.pool].hash.wrapping_add(spread(faults));
         state.hash = state.real.fingerprint().wrapping_add(rest);
     }
 }
@@ -263,7 +268,8 @@ impl Space for Abstraction {
     fn initial(&self) -> AbstractState {
         let real = self.real.initial();
         let pool = self.pool_of(real.hosts[..self.nodes().len()].iter().copied(), &[]);
-        let mut state = AbstractState { real, pool, lossy: Lossy::default(), hash: 0 };
+        let mut state =
+            AbstractState { real, pool, lossy: Lossy::default(), backed_up: 0, hash: 0 };
         self.rehash(&mut state);
         state
     }

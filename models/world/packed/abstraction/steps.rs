@@ -89,9 +89,15 @@ impl Abstraction {
                 _ => true,
             };
             let fire = |&timer: &Timer| Action::Fire { node: id, timer, premature: false };
+            let may_lose_disk = self.model().scenario().may_lose_disk(id);
             let others = [
                 Some(if host.up().is_some() { Action::Crash(id) } else { Action::Recover(id) }),
-                host.disk().records().next().map(|_| Action::LoseDisk(id)),
+                host.disk()
+                    .records()
+                    .next()
+                    .filter(|_| may_lose_disk)
+                    .map(|_| Action::LoseDisk(id)),
+                host.up().filter(|_| self.restores()).map(|_| Action::Flush(id)),
                 host.disk().is_full.then_some(Action::MakeRoom(id)),
                 host.up().filter(|_| !host.disk().is_full).map(|_| Action::Fill(id)),
             ];
@@ -115,6 +121,10 @@ impl Abstraction {
     ) {
         let timer = match self.real.parts.actions[action.number] {
             Action::Fire { timer, .. } => timer,
+            Action::Crash(_) | Action::Flush(_) if self.restores() => {
+                let Some(state) = self.reserve(state, action) else { return };
+                return self.run(caches, (&state, true), action, meet);
+            }
             Action::Crash(_) => return self.crash(caches, state, action, meet),
             Action::LoseDisk(_) | Action::Fill(_) => {
                 let lossy = state.lossy.with_node(action.node);

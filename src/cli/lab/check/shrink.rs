@@ -8,7 +8,7 @@ use dynamo_lab::report::suite::Named;
 use dynamo_models::check::{Judgement, Options, Report, Verdict};
 use dynamo_models::explore::{Limits, Progress, Stopped};
 use dynamo_models::numbers::grouped;
-use dynamo_models::scenario::{Feature, Op, Part, Scenario};
+use dynamo_models::scenario::{Feature, Part, Scenario};
 use dynamo_models::shrink::{Costly, Keep, Smaller, Tried, shrink};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
@@ -31,6 +31,8 @@ pub(super) struct Answerable<'a> {
     /// Whether smaller scenarios were searched for.
     was_searched: bool,
     found: Vec<Smaller>,
+    /// See [`Report::extent`].
+    extent: Option<(u32, u64)>,
 }
 
 /// Returns the part of `--timeout` that the main check may use. The rest is kept for checking
@@ -48,8 +50,12 @@ pub(super) fn answerable<'a>(
     report: &mut Report,
     began: Instant,
 ) -> anyhow::Result<Answerable<'a>> {
-    let mut answerable =
-        Answerable { asked: &named.scenario, was_searched: false, found: Vec::new() };
+    let mut answerable = Answerable {
+        asked: &named.scenario,
+        was_searched: false,
+        found: Vec::new(),
+        extent: report.extent(),
+    };
     let limited = report.limited_by().is_some_and(|by| by != Stopped::Interrupted.reason());
     if !limited || args.checkpoint.is_some() {
         return Ok(answerable);
@@ -86,15 +92,7 @@ pub(super) fn answerable<'a>(
             let mut known = answerable.found.iter();
             !known.any(|old| answerable.without(old) == answerable.without(new))
         };
-        // Reject a smaller scenario that has no gets left. Most properties are about gets, so they
-        // would hold trivially.
-        let reads =
-            |scenario: &Scenario| scenario.clients.iter().flatten().any(|step| step.op == Op::Get);
-        let still_asks = |new: &Smaller| {
-            let smaller = named.scenario.without(&answerable.without(new));
-            !reads(&named.scenario) || smaller.is_ok_and(|smaller| reads(&smaller))
-        };
-        let found = found.filter(|new| is_new(new) && still_asks(new));
+        let found = found.filter(|new| is_new(new) && !new.left_out.is_empty());
         answerable.found.extend(found);
     }
     spinner.finish_and_clear();
@@ -102,18 +100,19 @@ pub(super) fn answerable<'a>(
 }
 
 impl Answerable<'_> {
-    /// The result as text; empty if there was no search.
+    /// The result as text; empty if the check has decided everything.
     pub(super) fn text(&self) -> String {
-        if self.found.is_empty() && self.was_searched {
-            let text = "No smaller scenario was decided in the time that was left. Try fewer clients, steps, \
-                        nodes or faults, or give more time with --timeout.";
-            return format!("\n{}\n", paragraph("", text));
-        }
+        let mut text = self.extent.filter(|(depth, _)| *depth > 0).map(how_far).unwrap_or_default();
         if self.found.is_empty() {
-            return String::new();
+            let none = "No smaller scenario with the same faults and changes was decided in the time that was \
+                        left. Try fewer clients, steps or nodes, or give more time with --timeout.";
+            text.extend(self.was_searched.then(|| format!("\n{}\n", paragraph("", none))));
+            return text;
         }
-        let mut text =
-            String::from("\nWhat multiplies the states, measured on smaller scenarios:\n");
+        text += "\n";
+        if !self.costly().is_empty() {
+            text += "What multiplies the states, measured on smaller scenarios:\n";
+        }
         for costly in self.costly().iter().take(TOLD) {
             let (before, after) = costly.grew.unwrap_or_default();
             let [before, after] = [before, after].map(grouped);
@@ -167,16 +166,19 @@ impl Answerable<'_> {
             })
         };
         json!({
+            "searched": self.extent.map(|(depth, steps)| json!({ "depth": depth, "random-steps": steps })),
             "multiplies-states": self.costly().iter().map(costly).collect::<Vec<_>>(),
             "can-be-explored": self.found.iter().map(smaller).collect::<Vec<_>>(),
         })
     }
 
     /// Returns the parts that make the scenario large, starting with the part that increases the
-    /// state count by the largest factor. Includes only omitted parts whose factor was measured.
+    /// state count by the largest factor. Includes only omitted parts whose factor was measured,
+    /// and does not round to 1.
     fn costly(&self) -> Vec<Costly> {
         let left_out = self.found.iter().flat_map(|smaller| &smaller.left_out);
-        let mut costly: Vec<Costly> = left_out.filter(|it| it.grew.is_some()).copied().collect();
+        let mut costly: Vec<Costly> =
+            left_out.filter(|it| it.grew.is_some() && it.factor() >= 1.5).copied().collect();
         costly.sort_by(|a, b| b.factor().total_cmp(&a.factor()).then(a.part.cmp(&b.part)));
         let mut told = Vec::new();
         costly.retain(|it| {
@@ -211,6 +213,17 @@ impl Answerable<'_> {
         let parts = names(&self.without(smaller)).replace(' ', "");
         commands::this_and(&format!("--without {parts}"))
     }
+}
+
+fn how_far((depth, walked): (u32, u64)) -> String {
+    let walks = match walked {
+        0 => String::new(),
+        _ => format!(", nor in {} steps of random runs", grouped(walked)),
+    };
+    let text = format!(
+        "The inconclusive safety properties have no violation in any run of the model of up to {depth} steps{walks}."
+    );
+    format!("\n{}\n", paragraph("", &text))
 }
 
 fn names(things: &[impl ToString]) -> String {

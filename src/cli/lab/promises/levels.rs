@@ -22,6 +22,26 @@ pub(super) struct OwnerFlags {
     pw: Option<Count>,
 }
 
+impl OwnerFlags {
+    /// Adds to `down`, the sentence on how many nodes may be down, what these flags change.
+    pub(super) fn qualify(&self, down: String, n: u8) -> String {
+        let limit = |(flag, count): (&str, Option<Count>)| {
+            let owners = count.filter(|it| *it != NONE)?.of(n);
+            Some(format!(
+                " With {flag}={owners}, a request fails unless {owners} of the key's {n} owners are up."
+            ))
+        };
+        let limits =
+            String::from_iter([("pr", self.pr), ("pw", self.pw)].into_iter().filter_map(limit));
+        match limits.is_empty() {
+            true => down,
+            false => format!(
+                "{down} That, and each answer that names neither pr nor pw, is about requests without them.{limits}"
+            ),
+        }
+    }
+}
+
 pub(super) struct Levels(Vec<LevelAnswer>);
 
 impl Levels {

@@ -189,6 +189,7 @@ impl PromisesArgs {
             }
         }
         let down = down(cluster, self.limits(), &mut |_| !is_interrupted())?;
+        let down = self.owners.qualify(down, cluster.n);
         let deletes = self.deletes(cluster)?;
         drop(meters);
         answers.sort_by_key(|answer| answer.promise);
@@ -218,7 +219,7 @@ impl PromisesArgs {
             || self.config.is_some()
             || self.like.is_some();
         let assumed = "This assumes sloppy quorums, as on a node. `dynamo check --n` assumes --quorum strict.\n";
-        let more = self.nodes.filter(|nodes| *nodes != cluster.nodes).map(|nodes| format!("The answers for {nodes} nodes are the same: Cassandra stamps a write before it forwards it.\n"));
+        let more = self.nodes.filter(|nodes| *nodes != cluster.nodes).map(|nodes| format!("The answers for {nodes} nodes are the same: Cassandra stamps a write before it forwards it.\nA condition on the number of nodes below applies only to our store.\n"));
         format!(
             "{}\n{}{}",
             title(cluster),
