@@ -14,7 +14,7 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use socket2::SockRef;
 use std::collections::BTreeSet;
 use std::io::Write as _;
-use std::net::{Shutdown, SocketAddr};
+use std::net::{Shutdown, SocketAddr, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -374,4 +374,27 @@ fn a_pipeline_overlaps_different_keys_each_put_in_a_session_of_its_own() {
         asked.iter().rev().for_each(|asked| node.answer(asked));
     }
     assert_eq!(line.rest(), "+OK\r\n+OK\r\n$1\r\nv\r\n+OK\r\n+OK\r\n");
+}
+
+/// A relay loses the first request with the value, and the first answer with it.
+#[test]
+fn a_client_repeats_a_request_whose_datagram_is_lost() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    let (relay, node) = (UdpSocket::bind("127.0.0.1:0").unwrap(), cluster.address(0));
+    let (address, value) = (relay.local_addr().unwrap(), "v".repeat(900));
+    let relay = thread::spawn(move || {
+        let (mut buffer, mut client, mut lost) = ([0; 2000], node, [false; 2]);
+        while let Ok((length @ 1.., from)) = relay.recv_from(&mut buffer) {
+            client = if from == node { client } else { from };
+            let has_value = buffer[..length].windows(900).any(|it| it == [b'v'; 900]);
+            if !has_value || std::mem::replace(&mut lost[usize::from(from == node)], true) {
+                relay.send_to(&buffer[..length], if from == node { client } else { node }).unwrap();
+            }
+        }
+        lost
+    });
+    cluster.succeeds(&format!("put k {value} --node {address}"));
+    assert!(cluster.succeeds(&format!("get k --node {address}")).contains(&value));
+    UdpSocket::bind("127.0.0.1:0").unwrap().send_to(&[], address).unwrap();
+    assert_eq!((relay.join().unwrap(), cluster.values(0, "k")), ([true; 2], vec![value]));
 }

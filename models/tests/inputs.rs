@@ -52,7 +52,9 @@ fn each_input_is_given_by_the_model_or_named_as_a_gap() {
 fn the_manual_names_each_gap() {
     for gap in Gap::ALL {
         assert!(
-            include_str!("../../docs/check.md").contains(&format!("| `{}` |", gap.name())),
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/check.md"))
+                .unwrap()
+                .contains(&format!("| `{}` |", gap.name())),
             "{gap:?}"
         );
     }

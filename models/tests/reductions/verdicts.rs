@@ -206,7 +206,7 @@ fn ordinary_scenarios_get_all_their_verdicts() {
     let scenarios = [
         ("slow-node", "read-your-writes regular linearizable"),
         ("repeated-message", ""),
-        ("client-retries", "linearizable"),
+        ("client-retries", "read-your-writes regular linearizable"),
         ("split-network", "regular linearizable"),
     ];
     for (name, refuted) in thinned(sampled(scenarios, 2)) {
@@ -218,7 +218,9 @@ fn ordinary_scenarios_get_all_their_verdicts() {
             for property in model.asked() {
                 match decision.verdict(property) {
                     Verdict::Refuted(run) => assert!(
-                        refuted.contains(property.name()) && replays(&model, property, &run)
+                        refuted.contains(property.name())
+                            && replays(&model.clone().with_heartbeats(), property, &run),
+                        "{name}: {property}"
                     ),
                     verdict => assert!(
                         verdict == Verdict::Holds && !refuted.contains(property.name()),
