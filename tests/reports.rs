@@ -1,6 +1,6 @@
 //! Tests that the commands quoted in `reports/` are valid: their subcommands, flags, packages,
 //! tests and benchmarks must exist. The commands are not run, because some take hours. Also
-//! tests that each report names exactly one commit.
+//! tests that each report, or each of its sections, names exactly one commit.
 #![cfg(feature = "lab")]
 
 use std::collections::BTreeSet;
@@ -83,7 +83,7 @@ fn reports() -> Vec<(String, String)> {
     let pages = files.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
     let name = |path: &Path| path.file_name().unwrap().display().to_string();
     let all = Vec::from_iter(pages.map(|path| (name(&path), fs::read_to_string(path).unwrap())));
-    assert!(all.len() > 20, "only {} reports were found", all.len());
+    assert!(all.len() > 10, "only {} reports were found", all.len());
     all
 }
 
@@ -112,11 +112,26 @@ fn commits(page: &str) -> BTreeSet<&str> {
     page.split(|c: char| !c.is_alphanumeric()).filter(is_hash).map(|word| &word[..7]).collect()
 }
 
+/// Whether each figure of `page` belongs to one commit. Either the whole page names one commit, or
+/// its introduction names none and each section names one.
+fn names_its_commits(page: &str) -> bool {
+    match page.split_once("\n## ") {
+        Some((introduction, sections)) if commits(page).len() > 1 => {
+            commits(introduction).is_empty()
+                && sections.split("\n## ").all(|section| commits(section).len() == 1)
+        }
+        _ => commits(page).len() == 1,
+    }
+}
+
 #[test]
-fn each_report_has_the_figures_of_one_commit() {
+fn each_section_has_the_figures_of_one_commit() {
+    assert!(names_its_commits("# T\n## A\n5e5d68a\n## B\n46cc41b"));
+    assert!(!names_its_commits("# T\n## A\n5e5d68a\n## B\n46cc41b\n## C"));
+    assert!(!names_its_commits("# T\n## A\n5e5d68a 46cc41b"));
     assert_eq!(commits("5e5d68a, 5e5d68af, 10000000, defaced, (46cc41b)").len(), 2);
     for (name, page) in reports().into_iter().filter(|(name, _)| name != INDEX) {
-        assert_eq!(commits(&page).len(), 1, "{name} names the commits {:?}", commits(&page));
+        assert!(names_its_commits(&page), "{name} names the commits {:?}", commits(&page));
     }
 }
 

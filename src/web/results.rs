@@ -23,6 +23,19 @@ const COLUMNS: [(Promise, &str); 7] = [
     (Promise::Converges, "Copies become equal without anti-entropy"),
 ];
 
+/// Reports with the former names of their sections. Saved links to these names keep working.
+const FORMER_NAMES: [(&str, &[&str]); 9] = [
+    ("audit", &["replay", "histories"]),
+    ("checker", &["build", "large", "workers"]),
+    ("guarantees", &["four-replicas", "five-replicas", "falsifier"]),
+    ("mutation", &["new-mistakes", "regions"]),
+    ("operations", &["replacement", "soak", "membership"]),
+    ("pbs", &["answers"]),
+    ("performance", &["growth", "steps"]),
+    ("proofs", &["refinement"]),
+    ("simulation", &["torture"]),
+];
+
 fn reports() -> impl Iterator<Item = (&'static str, &'static str)> {
     REPORTS.files().filter_map(|file| {
         let name = file.path().to_str()?.strip_suffix(".md").filter(|it| *it != "README")?;
@@ -134,6 +147,8 @@ fn short(fault: Fault) -> &'static str {
 
 pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
     let name = query.get("name").unwrap_or_default();
+    let merged = FORMER_NAMES.iter().find(|(_, former)| former.contains(&name));
+    let name = merged.map_or(name, |(report, _)| *report);
     let found = reports().find(|(known, _)| *known == name);
     let (_, text) =
         found.ok_or_else(|| Refusal::new(format!("There is no report called {name:?}.")))?;
@@ -141,6 +156,10 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
         Event::Start(Tag::Image { link_type, dest_url, title, id }) => {
             let dest_url = inlined(&dest_url).map_or(dest_url, Into::into);
             Event::Start(Tag::Image { link_type, dest_url, title, id })
+        }
+        Event::Start(Tag::Link { link_type, dest_url, title, id }) => {
+            let dest_url = link_to_report(name, &dest_url).map_or(dest_url, Into::into);
+            Event::Start(Tag::Link { link_type, dest_url, title, id })
         }
         event => event,
     });
@@ -153,6 +172,15 @@ pub(crate) fn report(query: &Query) -> Result<Markup, Refusal> {
         p { a href="#results" { "All results" } }
         article.report { (PreEscaped(out)) }
     })
+}
+
+/// Turns a Markdown link to a report into a link within the page. Drops the link's anchor, because
+/// the page reads the text after `#` as a query.
+fn link_to_report(current: &str, link: &str) -> Option<String> {
+    let file = link.split('#').next()?;
+    let name = if file.is_empty() { current } else { file.strip_suffix(".md")? };
+    let (name, _) = reports().find(|(known, _)| *known == name)?;
+    Some(format!("#{}", Query::new("report").with("name", name)))
 }
 
 /// Returns an SVG picture from the reports as a `data:` URL.

@@ -149,10 +149,10 @@ fn the_manual_counts_the_suite() {
 
 #[test]
 fn every_property_is_explained() {
-    let page = fs::read_to_string(root().join("docs/check.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/properties.md")).unwrap();
     for property in Property::ALL {
         let row = format!("| `{property}` | {} |", property.meaning());
-        assert!(page.contains(&row), "docs/check.md lacks this row:\n{row}");
+        assert!(page.contains(&row), "docs/properties.md lacks this row:\n{row}");
     }
 }
 
