@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One search by many workers: `benches/workers.sh [same] [namespaces] [growth]`. See reports/workers.md.
+# One search by many workers: `benches/workers.sh [same] [namespaces] [growth]`. See reports/checker.md.
 #
 #   same        every scenario of the suite by 2, 3 and 4 workers on loopback, against one thread in memory
 #   namespaces  the same with a network namespace and an address for each worker; needs root and iproute2

@@ -85,7 +85,7 @@ fn what_runs_can_be_checked() {
     let (configs, _) = Plan::default().on_free_ports(folder.path()).unwrap();
     for (source, text) in [
         ("docs/cluster.md", read("docs/cluster.md")),
-        ("docs/operations.md", read("docs/operations.md")),
+        ("docs/membership.md", read("docs/membership.md")),
         ("faults.toml", read("models/simulations/faults.toml")),
         ("hour.toml", read("models/simulations/hour.toml")),
         ("probes.toml", read("models/simulations/probes.toml")),

@@ -112,7 +112,7 @@ mod tests {
     }
 
     /// Measures how long after their due time the delayed datagrams arrive, for
-    /// `reports/answers.md`. Run it with
+    /// `reports/pbs.md`. Run it with
     /// `cargo test --release -p dynamo-node -- --ignored --nocapture how_late`.
     #[test]
     #[ignore = "it measures, and asserts nothing"]

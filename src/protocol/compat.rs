@@ -1,5 +1,5 @@
 //! Deprecated methods from earlier releases, which call their replacements. For items that were
-//! removed entirely, `docs/operations.md` lists the replacements.
+//! removed entirely, `docs/upgrade.md` lists the replacements.
 
 use crate::config::{Config, ReadRepair};
 use crate::ids::{Key, NodeId};
