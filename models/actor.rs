@@ -4,9 +4,9 @@
 //! The actor contains no protocol logic. It passes each event to [`Node::handle`], saves what is
 //! durable, and then turns the effects into Stateright's commands.
 
-use super::{Msg, OwnedTimer};
+use crate::stateright::{Msg, OwnedTimer};
 use crate::scenario::Scenario;
-use crate::world::{ClusterModel, Disk, ModelError, Variant, expire};
+use crate::cluster_model::{ClusterModel, Disk, ModelError, Variant, expire};
 use ::stateright::actor::{Actor, Id, Out};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start};
@@ -31,13 +31,13 @@ pub struct NodeActor {
     id: NodeId,
     /// The address of each node, n0 first.
     nodes: Arc<[Id]>,
-    pub(super) machine: Machine,
+    pub(crate) machine: Machine,
 }
 
 /// Supplies the inputs that the deterministic protocol code cannot compute: the time, unused epoch
 /// numbers for version counters, and whether a start is the first one.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Machine {
+pub(crate) enum Machine {
     /// A spawned actor reads these values from the wall clock.
     Real,
     /// In a model, the checker sets these values before each step.
@@ -47,12 +47,12 @@ pub(super) enum Machine {
 /// The in-memory state of a [`NodeActor`].
 #[derive(Clone, Debug)]
 pub struct NodeState {
-    pub(super) node: Node<Disk>,
+    pub(crate) node: Node<Disk>,
     /// For each pending request, the address of the client that sent it.
-    pub(super) callers: BTreeMap<RequestId, Id>,
+    pub(crate) callers: BTreeMap<RequestId, Id>,
     /// The effects of the node's last step. The model reads them, but equality and hashing ignore
     /// them.
-    pub(super) effects: Effects,
+    pub(crate) effects: Effects,
 }
 
 /// An event on a node's own machine. The model delivers it through Stateright's `on_random`.
@@ -164,7 +164,7 @@ impl NodeActor {
         Ok(nodes.iter().copied().zip(actors).collect())
     }
 
-    pub(super) fn all(model: &ClusterModel, nodes: &Arc<[Id]>) -> Vec<NodeActor> {
+    pub(crate) fn all(model: &ClusterModel, nodes: &Arc<[Id]>) -> Vec<NodeActor> {
         let actor = |id| NodeActor {
             config: model.config().clone(),
             variant: model.variant().clone(),
@@ -244,7 +244,7 @@ impl Machine {
 }
 
 /// Microseconds since 1970, strictly increasing within a process.
-pub(super) fn now() -> u64 {
+pub(crate) fn now() -> u64 {
     static LAST: AtomicU64 = AtomicU64::new(0);
     let clock = UNIX_EPOCH.elapsed().map_or(0, |time| time.as_micros() as u64);
     LAST.fetch_max(clock, Ordering::Relaxed);
@@ -252,7 +252,7 @@ pub(super) fn now() -> u64 {
 }
 
 impl NodeState {
-    pub(super) fn of(node: Node<Disk>) -> NodeState {
+    pub(crate) fn of(node: Node<Disk>) -> NodeState {
         NodeState { node, callers: BTreeMap::new(), effects: Effects::default() }
     }
 }

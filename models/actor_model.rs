@@ -10,14 +10,14 @@
 //! (`cluster_model.rs`). Both models therefore have the same actions, and a counterexample from one
 //! model can be replayed in the other.
 
-use super::actor::{LocalEvent, Machine, NodeActor, NodeState};
-use super::history::{History, reaped};
-use super::properties::Claim;
-use super::{Msg, OwnedTimer};
-use crate::explore::{Agreement, Duty, Known, Marks, Space};
-use crate::hashed::Hashed;
+use crate::actor::{LocalEvent, Machine, NodeActor, NodeState};
+use crate::stateright::history::{History, reaped};
+use crate::properties::Claim;
+use crate::stateright::{Msg, OwnedTimer};
+use crate::search::{Agreement, Duty, Known, Marks, Space};
+use crate::cluster_model::hashed::Hashed;
 use crate::scenario::{FaultCounts, Property, Scenario};
-use crate::world::{
+use crate::cluster_model::{
     Action, ClusterModel, Envelope, Event, Handled, Host, Hosts, ModelError, Process, State,
     Violated, client_of,
 };
@@ -46,25 +46,25 @@ type ActorsAction = ActorModelAction<Msg, OwnedTimer, LocalEvent>;
 /// [`Encoding::Actor`](crate::check::Encoding::Actor).
 #[derive(Clone)]
 pub struct ActorCluster {
-    pub(super) cluster: ClusterModel,
-    pub(super) claims: Vec<Claim>,
+    pub(crate) cluster: ClusterModel,
+    pub(crate) claims: Vec<Claim>,
     /// The search looks for one run that uses all of these protocol mechanisms, such as read
     /// repair. The set is empty if the search has no such goal.
-    pub(super) goal: Marks,
+    pub(crate) goal: Marks,
     actors: Actors,
 }
 
 /// A state of an [`ActorCluster`].
 #[derive(Clone)]
 pub struct ActorState {
-    pub(super) actors: ActorsState,
+    pub(crate) actors: ActorsState,
     /// The same state in the form that the cluster model uses, which includes the clients and the
     /// faults so far. The property checks read this field.
-    pub(super) cluster: State,
+    pub(crate) cluster: State,
     /// The protocol mechanisms (such as read repair) that were used. A mechanism from the
     /// scenario's `reaches` is in the set if the last step used it. A mechanism from
     /// `ActorCluster::goal` is in the set if any step of the run used it.
-    pub(super) reached: Marks,
+    pub(crate) reached: Marks,
 }
 
 impl ActorCluster {
@@ -88,7 +88,7 @@ impl ActorCluster {
 
     /// Makes each state record the answers that clients have received. This increases the number of
     /// states.
-    pub(super) fn keep_answers(&mut self) {
+    pub(crate) fn keep_answers(&mut self) {
         self.actors.init_history.answers.get_or_insert_default();
     }
 
@@ -309,7 +309,7 @@ impl Model for ActorCluster {
     }
 
     fn as_svg(&self, path: Path<ActorState, Action>) -> Option<String> {
-        Some(super::model::diagram(&self.cluster, &path.into_actions()))
+        Some(crate::cluster_model::stateright::diagram(&self.cluster, &path.into_actions()))
     }
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::{env, fs, io};
 
 /// The other crates of this workspace whose code runs during a search.
-const CRATES: [&str; 4] = ["protocol", "judge", "engine", "proofs"];
+const CRATES: [&str; 6] = ["protocol", "judge", "engine", "proofs", "scenario", "cluster_model"];
 
 fn main() -> io::Result<()> {
     let mut parts = vec![dynamo_sources::own()?.into_bytes()];

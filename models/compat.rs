@@ -3,22 +3,64 @@
 
 #![allow(deprecated)]
 
-use crate::scenario::Fault;
-use crate::trace::{Step, Trace};
-use crate::world::{Action, ClusterModel, Plan, client_of, request_id};
-use dynamo_protocol::door::Timer;
-use dynamo_protocol::ids::RequestId;
+use crate::trace::Trace;
+
+/// The earlier paths of modules.
+pub(crate) mod paths {
+    pub use super::seal;
+    pub use crate::analyses::{families, incident, moment, museum, promises, shrink, situation, theorems, ways};
+    pub use dynamo_cluster_model::{self as world, hashed, numbers, search as explore};
+}
 
 pub mod seal {
-    pub use crate::hashed::{fingerprint, long_fingerprint};
+    pub use crate::cluster_model::hashed::{fingerprint, long_fingerprint};
 
     #[deprecated(note = "use `hashed::Hashed`")]
-    pub type Sealed<T> = crate::hashed::Hashed<T>;
+    pub type Sealed<T> = crate::cluster_model::hashed::Hashed<T>;
 }
 
 pub(crate) mod check {
+use crate::check::{Check, CheckError, Engine, Judgement, Method, Options, Report};
+use crate::search::{Progress, Team};
+use crate::scenario::Scenario;
+use std::path::Path;
+
+#[deprecated(note = "use `Check::overflow` and `Check::early_verdicts`")]
+pub fn check_watched(
+    scenario: &Scenario,
+    options: &Options,
+    overflow: Option<&Path>,
+    report: &mut dyn FnMut(&Progress) -> bool,
+    found: &mut dyn FnMut(&Judgement, Method),
+) -> Result<Report, CheckError> {
+    let check = Check::new(scenario).options(options).progress(report).early_verdicts(found);
+    overflow.into_iter().fold(check, Check::overflow).run()
+}
+
+#[deprecated(note = "use `Check::on_disk` and `Check::team`")]
+pub fn check_spilled(
+    scenario: &Scenario,
+    options: &Options,
+    folder: &Path,
+    team: Option<&mut dyn Team>,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Report, CheckError> {
+    let check = Check::new(scenario).options(options).on_disk(folder).progress(report);
+    team.into_iter().fold(check, |check, team| check.team(team)).run()
+}
+
+#[deprecated(note = "use `Engine::DynamoDfs`")]
+pub fn check_depth_first(
+    scenario: &Scenario,
+    options: &Options,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Report, CheckError> {
+    let options = Options { checkpoints: None, ..options.clone() };
+    Check::new(scenario).options(&options).engine(Engine::DynamoDfs).progress(report).run()
+}
+
     #[deprecated(note = "use `check::Options`")]
-    pub type How = crate::check::Options;
+    pub type How = Options;
 
     /// Deprecated helpers that turned background repair off. They are no longer needed, because the
     /// checker now over-approximates background repair, with or without faults.
@@ -53,148 +95,34 @@ pub(crate) mod check {
 
 pub(crate) mod ways {
     #[deprecated(note = "use `ways::SearchOptions`")]
-    pub type How = crate::ways::SearchOptions;
+    pub type How = crate::analyses::ways::SearchOptions;
 }
-
-#[deprecated(note = "use `explore::Threads`")]
-pub type Crew = crate::explore::Threads;
 
 #[deprecated(note = "use `ways::Way`")]
-pub type Way = crate::ways::Way;
-
-#[deprecated(note = "read `TraceFile::core_version`")]
-pub const CORE_VERSION: &str = env!("CARGO_PKG_VERSION");
-
-#[deprecated(note = "`svg::diagram` includes the styles, and `svg::heads` has the arrow heads")]
-pub fn definitions() -> String {
-    format!("<style>{}</style>\n{}", crate::trace::svg::STYLE, crate::trace::svg::heads())
-}
+pub type Way = crate::analyses::ways::Way;
 
 #[doc(hidden)]
-impl crate::ways::Way {
+impl crate::analyses::ways::Way {
     #[deprecated(note = "use `Trace::new` on `trace::model_for(&way.world, ..)`")]
     pub fn counterexample(
         &self,
         property: crate::scenario::Property,
-    ) -> Result<Trace, crate::world::ModelError> {
+    ) -> Result<Trace, crate::cluster_model::ModelError> {
         let model = crate::trace::model_for(&self.world, Some(property))?;
         Ok(Trace::new(&model, Some(property), &self.trace))
     }
 }
 
-#[doc(hidden)]
-impl ClusterModel {
-    #[deprecated(note = "has no effect: `check::decide` reduces by itself")]
-    #[must_use]
-    pub fn reduced(self) -> ClusterModel {
-        self
-    }
-
-    #[deprecated(note = "always false: `check::decide` reduces by itself")]
-    pub fn is_reduced(&self) -> bool {
-        false
-    }
-
-    #[deprecated(note = "use `without_pruning`")]
-    pub fn with_the_dead(self) -> ClusterModel {
-        self.without_pruning()
-    }
-}
-
-#[doc(hidden)]
-impl Fault {
-    #[deprecated(note = "use `words().letter`")]
-    pub const fn letter(self) -> char {
-        self.words().letter
-    }
-
-    #[deprecated(note = "use `words().one`")]
-    pub const fn one(self) -> &'static str {
-        self.words().one
-    }
-
-    #[deprecated(note = "use `words().many`")]
-    pub const fn many(self) -> &'static str {
-        self.words().many
-    }
-}
-
-#[doc(hidden)]
-impl Action {
-    #[deprecated(note = "match on `Kind::of(action)`")]
-    pub fn is_background(&self) -> bool {
-        match self {
-            Action::Fire { timer, .. } => !matches!(timer, Timer::Request(_)),
-            other => matches!(other, Action::Flush(_)),
-        }
-    }
-}
-
-#[doc(hidden)]
-impl Plan {
-    #[deprecated(note = "use `Plan::step` and `Plan::key`")]
-    pub fn key_of_request(&self, id: RequestId) -> Option<usize> {
-        let step = usize::try_from(id.sequence).ok()?.checked_sub(1)?;
-        Some(self.key(self.step(client_of(id.client), step)?))
-    }
-
-    #[deprecated(note = "print the `request_id` of the client's step")]
-    pub fn operation_name(&self, operation: usize) -> String {
-        let client = (0..=self.clients()).rfind(|&it| self.operation(it, 0) <= operation);
-        let client = client.unwrap_or(0);
-        request_id(client, 0, operation - self.operation(client, 0)).to_string()
-    }
-}
-
-#[doc(hidden)]
-impl Trace {
-    #[deprecated(note = "use `format!(\"c{client}\")`")]
-    pub fn client_name(&self, client: usize) -> String {
-        format!("c{client}")
-    }
-}
-
-#[doc(hidden)]
-impl Step {
-    #[deprecated(note = "match on `Step::action`")]
-    pub fn call(&self, trace: &Trace) -> Option<(usize, dynamo_protocol::ids::NodeId)> {
-        self.client_call(trace).map(|(client, node, _)| (client, node))
-    }
-
-    #[deprecated(note = "match on `Step::action`")]
-    pub fn request(&self) -> Option<String> {
-        match &self.action {
-            Action::Call { what, .. } | Action::LoseAnswer { what, .. } => Some(what.clone()),
-            Action::FinalRead { key, .. } => Some(format!("get {key}")),
-            _ => None,
-        }
-    }
-}
 
 #[cfg(feature = "stateright")]
-pub(crate) mod actors {
-    use crate::stateright::Participant;
-    use dynamo_protocol::config::Config;
-    use dynamo_protocol::ids::NodeId;
-    use std::sync::Arc;
+pub(crate) mod stateright {
+use crate::stateright::{Browsable, Explorable};
+pub use crate::cluster_model::stateright::{ActorEncoding, DynamoNode, Encoded, EncodedAction, EncodedState, EncodingError, Participant, ParticipantState, Saved, observed, seen};
 
-    #[deprecated(note = "use `NodeActor`")]
-    pub type DynamoNode = Participant;
+impl Explorable for Encoded {}
 
-    #[doc(hidden)]
-    impl Participant {
-        #[deprecated(note = "use `NodeActor::at`")]
-        pub fn new(config: Arc<Config>, id: NodeId, nodes: usize) -> Participant {
-            Participant::Node { config, id, nodes, has_timers: true }
-        }
-
-        #[deprecated(note = "use `ActorEncoding::without_timers`")]
-        #[must_use]
-        pub fn without_timers(mut self) -> Participant {
-            if let Participant::Node { has_timers, .. } = &mut self {
-                *has_timers = false;
-            }
-            self
-        }
-    }
+#[inline] // Compiled only by a caller.
+pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
+    Box::new(model)
+}
 }

@@ -9,62 +9,39 @@
 //! | [`check`] | decides each property of a scenario with the cheapest sufficient search |
 //! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
 //! | `stateright` | the cluster as a Stateright model and as Stateright actors |
-//! | [`world`] | the cluster model: real protocol nodes, a network, clients and faults |
-//! | [`explore`] | the limits, progress and results of a search, from `dynamo-engine` |
-//! | [`hashed`] | shared values that cache their hash, from which states are built |
+//! | [`cluster_model`] | real protocol nodes, a network, clients and faults |
+//! | [`search`] | the limits, progress and results of a search |
 //!
-//! To read the source, start with these files:
-//!
-//! | file | what it is |
-//! |---|---|
-//! | `actor.rs` | the protocol's node as a Stateright actor |
-//! | `actor_model.rs` | a cluster of these actors as a Stateright model |
-//! | `cluster_model.rs` | the cluster model: the same runs, without Stateright |
-//! | `properties.rs` | the properties that Stateright checks, and user-defined ones |
-//!
-//! The remaining modules implement verbs of the `dynamo` command, and are hidden from this
-//! documentation:
-//!
-//! | module | what it is for |
-//! |---|---|
-//! | `promises` | what one cluster configuration guarantees, and the faults that break it |
-//! | `theorems` | the same for many configurations, as a table |
-//! | `ways` | the search for minimal sets of faults that both of these use |
-//! | `museum` | known bugs of Dynamo-like stores, each with a scenario that shows it |
-//! | `families` | randomly generated scenarios, tested by seeded runs |
-//! | `shrink` | finds the parts that make a scenario too large to check |
-//! | `incident` | reduces a violation in a long run to a shortest counterexample |
-//! | `moment` | turns the state of a key in a real cluster into a scenario |
-//! | `situation` | compares the steps of real nodes with those of a state space |
-//! | `numbers` | formats numbers for messages |
+//! `README.md` in this folder is a guide to the source.
 
 #![warn(missing_docs)]
 
+#[cfg(feature = "stateright")]
+mod actor;
+#[cfg(feature = "stateright")]
+mod actor_model;
+#[doc(hidden)]
+pub mod analyses;
 pub mod check;
 #[doc(hidden)]
 mod compat;
-pub mod explore;
-#[doc(hidden)]
-pub mod families;
-#[doc(hidden)]
-pub mod museum;
-#[doc(hidden)]
-pub mod promises;
-mod questions;
-pub mod scenario;
-mod shared;
+#[cfg(feature = "stateright")]
+mod properties;
 #[cfg(feature = "stateright")]
 pub mod stateright;
-pub mod trace;
-pub mod world;
 
 #[doc(hidden)]
-pub use compat::seal;
+pub use compat::paths::*;
+pub use dynamo_cluster_model::{self as cluster_model, search};
 #[doc(hidden)]
 pub use dynamo_engine::clock;
-pub use questions::{incident, moment, shrink, theorems, ways};
-use shared::placements;
-pub use shared::{hashed, numbers, situation};
+pub use dynamo_scenario as scenario;
+
+/// One run of the model, its formats, and the searches that find one.
+pub mod trace {
+    pub use crate::check::find::{self, Found, continuation, counterexample, example};
+    pub use dynamo_cluster_model::trace::*;
+}
 
 /// A hash of the source code of the protocol, the search engine and this crate. Checkpoints and
 /// cached results are reused only if this hash is unchanged, because different code may give

@@ -11,11 +11,11 @@
 //! `converges` is not checked with Stateright's `eventually`. In Stateright 0.31, `eventually`
 //! misses cycles, and its result depends on the order of actions.
 
-use super::actor_model::{ActorCluster, ActorState};
-use super::numbered::{Numbered, numbered};
-use crate::explore::{Agreement, Space};
+use crate::actor_model::{ActorCluster, ActorState};
+use crate::stateright::numbered::{Numbered, numbered};
+use crate::search::{Agreement, Space};
 use crate::scenario::{Mechanism, Property};
-use crate::world::{ClusterModel, Disk, Envelope, client_of};
+use crate::cluster_model::{ClusterModel, Disk, Envelope, client_of};
 use ::stateright::Expectation;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::message::Answer;
@@ -63,7 +63,7 @@ impl UserProperty {
 }
 
 impl Claim {
-    pub(super) fn all_of(cluster: &ClusterModel) -> Vec<Claim> {
+    pub(crate) fn all_of(cluster: &ClusterModel) -> Vec<Claim> {
         let can_judge = |it: &Property| *it == Property::Converges || !it.is_about_continuations();
         let is_wanted = |it: &Mechanism| cluster.wanted().has(*it as u32);
         let reaches = cluster.scenario().reaches.iter().copied().filter(is_wanted);
@@ -129,7 +129,7 @@ impl ActorCluster {
         self.with(UserProperty { name, is_goal: true, condition: Arc::new(condition) })
     }
 
-    pub(super) fn with(mut self, own: UserProperty) -> ActorCluster {
+    pub(crate) fn with(mut self, own: UserProperty) -> ActorCluster {
         let earlier = self.claims.iter().filter_map(|claim| match claim {
             Claim::User(own) => Some(own.clone()),
             _ => None,
@@ -142,7 +142,7 @@ impl ActorCluster {
         self
     }
 
-    pub(super) fn stateright_properties(&self) -> Vec<::stateright::Property<ActorCluster>> {
+    pub(crate) fn stateright_properties(&self) -> Vec<::stateright::Property<ActorCluster>> {
         numbered(self.claims.iter().map(Claim::heading))
     }
 }

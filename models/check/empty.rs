@@ -1,9 +1,9 @@
 //! Says which `holds` verdicts are empty, because their premise never occurs (`world/witness.rs`).
 
 use super::Report;
-use crate::placements::Placements;
+use crate::cluster_model::placements::Placements;
 use crate::scenario::Property;
-use crate::world::{ClusterModel, Premise};
+use crate::cluster_model::{ClusterModel, Premise};
 
 impl Report {
     /// If `property` holds only because nothing can break it, returns the reason, such as "no

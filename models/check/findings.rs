@@ -2,7 +2,7 @@
 //! properties, and each result includes its trace.
 
 use super::{Judgement, Report, Verdict};
-use crate::numbers::counted;
+use crate::cluster_model::numbers::counted;
 use crate::trace::Trace;
 use std::fmt;
 
@@ -70,10 +70,10 @@ impl Report {
         mut self,
         own: &[crate::stateright::UserProperty],
         options: &super::Options,
-        report: &mut dyn FnMut(&crate::explore::Progress) -> bool,
+        report: &mut dyn FnMut(&crate::search::Progress) -> bool,
     ) -> Result<Report, super::CheckError> {
         use crate::{
-            explore::Limits, placements::Placements, stateright::own_on_actors, world::ClusterModel,
+            explore::Limits, cluster_model::placements::Placements, stateright::own_on_actors, world::ClusterModel,
         };
         if own.is_empty() {
             return Ok(self);

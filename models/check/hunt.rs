@@ -3,9 +3,9 @@
 
 use super::shorten::shortened;
 use super::{Decision, Gap, Method};
-use crate::explore::{Limits, explore, explore_frontier, explore_walks};
+use crate::search::{Limits, explore, explore_frontier, explore_walks};
 use crate::scenario::{Fault, Property};
-use crate::world::{Action, ClusterModel, Narrowed, Orders};
+use crate::cluster_model::{Action, ClusterModel, Narrowed, Orders};
 
 /// The states of the breadth-first search, and the steps of the random walks.
 const EFFORT: u64 = 20_000;

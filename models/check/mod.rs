@@ -7,7 +7,9 @@
 mod builder;
 mod decide;
 mod empty;
+pub mod find;
 mod findings;
+mod reach;
 mod gaps;
 mod header;
 mod hunt;
@@ -32,19 +34,19 @@ pub use premise::{Outside, Refinement};
 pub use shorten::refutes;
 
 use crate::SOURCES;
-use crate::explore::{
-    CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped, Team,
+use crate::search::{
+    CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped,
 };
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::trace::varied_model_for;
-use crate::world::{Action, ClusterModel, Kind, ModelError, Premise};
-use std::path::{Path, PathBuf};
+use crate::cluster_model::{Action, ClusterModel, Kind, ModelError, Premise};
+use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::check::{How, repair};
+pub use crate::compat::check::{How, check_depth_first, check_spilled, check_watched, repair};
 
 /// The result for one property. `Holds` is not a general proof: it applies only to the cluster,
 /// requests and faults of the scenario.
@@ -171,43 +173,6 @@ pub fn check(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report, CheckError> {
     Check::new(scenario).options(options).progress(report).run()
-}
-
-/// Shorthand for [`Check`] with [`Check::overflow`] and [`Check::early_verdicts`].
-#[doc(hidden)]
-pub fn check_watched(
-    scenario: &Scenario,
-    options: &Options,
-    overflow: Option<&Path>,
-    report: &mut dyn FnMut(&Progress) -> bool,
-    found: &mut dyn FnMut(&Judgement, Method),
-) -> Result<Report, CheckError> {
-    let check = Check::new(scenario).options(options).progress(report).early_verdicts(found);
-    overflow.into_iter().fold(check, Check::overflow).run()
-}
-
-/// Shorthand for [`Check`] with [`Check::on_disk`] and [`Check::team`].
-#[doc(hidden)]
-pub fn check_spilled(
-    scenario: &Scenario,
-    options: &Options,
-    folder: &Path,
-    team: Option<&mut dyn Team>,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Report, CheckError> {
-    let check = Check::new(scenario).options(options).on_disk(folder).progress(report);
-    team.into_iter().fold(check, |check, team| check.team(team)).run()
-}
-
-/// Shorthand for [`Check`] with [`Engine::DynamoDfs`]. It writes no checkpoint.
-#[doc(hidden)]
-pub fn check_depth_first(
-    scenario: &Scenario,
-    options: &Options,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Report, CheckError> {
-    let options = Options { checkpoints: None, ..options.clone() };
-    Check::new(scenario).options(&options).engine(Engine::DynamoDfs).progress(report).run()
 }
 
 /// Whether the depth-first search can check a property. Convergence needs the state graph, which

@@ -1,6 +1,6 @@
 //! The cluster of a scenario: its size, its settings, and any deliberately enabled bugs.
 
-use super::{MAX_NODES, Problem};
+use super::{MAX_NODES, Problem, limits::between};
 use dynamo_protocol::named;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::{Given, Settings};
@@ -29,6 +29,7 @@ named! {
 
 impl Switch {
     /// Whether this is [`Switch::On`].
+    #[inline]
     pub fn is_on(self) -> bool {
         self == Switch::On
     }
@@ -93,6 +94,7 @@ impl Cluster {
 impl Deref for Cluster {
     type Target = Settings;
 
+    #[inline]
     fn deref(&self) -> &Settings {
         &self.settings
     }
@@ -104,9 +106,3 @@ impl DerefMut for Cluster {
     }
 }
 
-pub(super) fn between(key: &str, value: i64, low: i64, high: i64) -> Result<(), Problem> {
-    if (low..=high).contains(&value) {
-        return Ok(());
-    }
-    Err(Problem::new(format!("{key} is {value}"), format!("set {key} between {low} and {high}")))
-}

@@ -20,12 +20,13 @@ pub struct Expiry {
 
 impl Expiry {
     /// Whether anything expires.
+    #[inline]
     pub fn is_on(self) -> bool {
         self.tombstones || self.hints
     }
 
     /// The keys of `[expiry]` that are on.
-    pub(crate) fn keys(self) -> impl Iterator<Item = &'static str> {
+    #[doc(hidden)] pub fn keys(self) -> impl Iterator<Item = &'static str> {
         KEYS.iter().zip([self.tombstones, self.hints]).filter(|(_, is_on)| *is_on).map(|it| *it.0)
     }
 }

@@ -154,12 +154,14 @@ pub struct FaultCounts([u8; Fault::ALL.len()]);
 impl Index<Fault> for FaultCounts {
     type Output = u8;
 
+    #[inline]
     fn index(&self, fault: Fault) -> &u8 {
         &self.0[fault as usize]
     }
 }
 
 impl IndexMut<Fault> for FaultCounts {
+    #[inline]
     fn index_mut(&mut self, fault: Fault) -> &mut u8 {
         &mut self.0[fault as usize]
     }
@@ -197,16 +199,19 @@ impl FaultCounts {
     }
 
     /// The sum over all kinds.
+    #[inline]
     pub fn total(self) -> u8 {
         self.0.iter().sum()
     }
 
     /// Whether all counts are 0.
+    #[inline]
     pub fn is_none(self) -> bool {
         self == FaultCounts::default()
     }
 
     /// Whether no count exceeds the corresponding one in `other`.
+    #[inline]
     pub fn is_within(self, other: FaultCounts) -> bool {
         self.0.iter().zip(other.0).all(|(mine, other)| *mine <= other)
     }
@@ -256,6 +261,7 @@ pub struct Faults {
 impl Index<Fault> for Faults {
     type Output = u8;
 
+    #[inline]
     fn index(&self, fault: Fault) -> &u8 {
         &self.budgets[fault]
     }
@@ -283,11 +289,12 @@ impl Faults {
     }
 
     /// Whether a crash takes a disk back to its backup, and nobody tells the node.
-    pub(crate) fn hides_restores(&self) -> bool {
+    #[doc(hidden)] pub fn hides_restores(&self) -> bool {
         self.restored_disks && self.unnoticed
     }
 
     /// The budgets that remain after `spent`. All are 0 once the total is used up.
+    #[inline]
     pub fn left(&self, spent: FaultCounts) -> FaultCounts {
         if self.total.is_some_and(|total| spent.total() >= total) {
             return FaultCounts::default();

@@ -1,6 +1,6 @@
 //! Finds and reads scenario files.
 
-use super::{MAX_FILE_BYTES, Problem, ScenarioError, parse};
+use super::{MAX_FILE_BYTES, Problem, ScenarioError, limits};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ pub(super) fn read(path: &Path) -> Result<(String, String), ScenarioError> {
     File::open(path)
         .and_then(|open| open.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes))
         .map_err(|error| fail(format!("cannot be read ({error})"), "check the path"))?;
-    parse::check_size(bytes.len(), &file)?;
+    limits::check_size(bytes.len(), &file)?;
     let text = String::from_utf8(bytes)
         .map_err(|_| fail("is not UTF-8 text".into(), "save it as UTF-8"))?;
     Ok((text, file))

@@ -1,7 +1,7 @@
 //! Parses the text of a scenario file into a [`Scenario`].
 
 use super::{
-    Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_FILE_BYTES,
+    Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
     MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
     Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
     Tier, exhibit, expiry,
@@ -40,7 +40,7 @@ const MEMBERSHIP_KEYS: &[&str] = &["founders", "operators", "gossips"];
 
 /// Lists the keys of a scenario file by the place where they belong. The error for a misplaced key
 /// uses this list to name the right place.
-pub(super) const SCHEMA: &[(&str, &[&str])] = &[
+const SCHEMA: &[(&str, &[&str])] = &[
     ("at the top of the file, above the first table", ROOT_KEYS),
     ("in a file of models/museum/", exhibit::KEYS),
     ("in [exhibit]", exhibit::CASES_KEYS),
@@ -60,8 +60,8 @@ pub(super) fn document<T>(
     file: &str,
     read: impl FnOnce(&Table<'_>) -> Result<T, ScenarioError>,
 ) -> Result<T, ScenarioError> {
-    check_size(text.len(), file)?;
-    let source = Source { file, text };
+    super::limits::check_size(text.len(), file)?;
+    let source = Source { file, text, schema: SCHEMA };
     let document = DeTable::parse(text).map_err(|error| source.not_toml(&error))?;
     read(&Table::root(source, document.get_ref()))
 }
@@ -101,15 +101,6 @@ pub(super) fn of_root<'t>(
     scenario.reaches = reaches(root, &scenario)?;
     scenario.expect = expect(root, &scenario)?;
     Ok(scenario)
-}
-
-pub(super) fn check_size(bytes: usize, file: &str) -> Result<(), ScenarioError> {
-    if bytes <= MAX_FILE_BYTES {
-        return Ok(());
-    }
-    let message = format!("the file has more than {MAX_FILE_BYTES} bytes");
-    let problem = Problem::new(message, "shorten it");
-    Err(ScenarioError::of_file(file, problem))
 }
 
 pub(super) fn check_format(root: &Table<'_>) -> Result<(), ScenarioError> {

@@ -1,6 +1,6 @@
 //! The weights and zones of the nodes in a scenario.
 
-use super::cluster::between;
+use super::limits::between;
 use super::{MAX_KEY_CHARS, Problem, ScenarioError, table::Table};
 use std::fmt::Write;
 
@@ -67,7 +67,7 @@ impl Placement {
         lines
     }
 
-    pub(crate) fn unusual(&self) -> String {
+    #[doc(hidden)] pub fn unusual(&self) -> String {
         self.lines().iter().fold(String::new(), |mut text, (line, _)| {
             let _ = write!(text, ", {}", line.replace(" = ", " ").replace('"', ""));
             text

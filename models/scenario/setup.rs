@@ -3,8 +3,7 @@
 //! `docs/setup.md` lists the steps.
 
 use super::table::Table;
-use super::{MAX_NODES, Problem, ScenarioError};
-use crate::world::Kind;
+use super::{Kind, MAX_NODES, Problem, ScenarioError};
 use dynamo_protocol::membership::Phase;
 use std::{fmt, str::FromStr};
 

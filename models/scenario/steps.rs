@@ -89,7 +89,7 @@ impl FromStr for Step {
         }
         let key = key.unwrap_or(target);
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._/:-".contains(c);
-        let stem = crate::placements::stem(key);
+        let stem = stem(key);
         if !(1..=MAX_KEY_CHARS).contains(&stem.len()) || !stem.chars().all(is_plain) {
             let signs = "letters, digits, `.`, `_`, `/`, `:` and `-`";
             let help = match key.contains('=') {
@@ -121,3 +121,12 @@ impl fmt::Display for Put<'_> {
         write!(f, "v{}", self.value)
     }
 }
+
+/// Removes a suffix such as `~7` from a key. Such a suffix only moves the key to another position
+/// on the ring.
+#[doc(hidden)]
+pub fn stem(key: &str) -> &str {
+    let is_number = |text: &str| text.parse::<u32>().is_ok_and(|it| it.to_string() == text);
+    key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)
+}
+

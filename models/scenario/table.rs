@@ -1,7 +1,6 @@
 //! Reads typed values from a TOML table. Each error carries the line of the wrong value.
 
-use super::parse::SCHEMA;
-use super::{Problem, ScenarioError, cluster::between};
+use super::{Problem, ScenarioError, limits::between};
 use dynamo_protocol::{names, settings::Given};
 use std::str::FromStr;
 use toml::{
@@ -16,6 +15,8 @@ pub(super) type Located<'t> = Spanned<DeValue<'t>>;
 pub(super) struct Source<'t> {
     pub(super) file: &'t str,
     pub(super) text: &'t str,
+    /// Each place in a file with its keys, to tell where a misplaced key belongs.
+    pub(super) schema: &'t [(&'t str, &'t [&'t str])],
 }
 
 impl<'t> Source<'t> {
@@ -140,7 +141,7 @@ impl<'t> Table<'t> {
         let Some((key, offset, _)) = self.entries().into_iter().find(unknown) else {
             return Ok(());
         };
-        let elsewhere = SCHEMA.iter().find(|(_, keys)| keys.contains(&key));
+        let elsewhere = self.source.schema.iter().find(|(_, keys)| keys.contains(&key));
         let help = match elsewhere {
             Some((place, _)) if names::nearest(key, own).is_none() => format!("it belongs {place}"),
             _ => names::help(key, own),

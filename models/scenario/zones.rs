@@ -16,7 +16,7 @@ pub(super) const LOSS: &str = "zone-loss";
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ZoneFaults {
     /// If true, a network partition may only cut between zones, and never splits a zone.
-    pub(crate) cuts: bool,
+    pub cuts: bool,
     /// If set, only one zone loses disks. The value is the index of that zone's first node.
     pub(crate) lost: Option<u8>,
 }
@@ -58,17 +58,17 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 impl Scenario {
     /// The only zone that loses disks, if the scenario names one.
-    pub(crate) fn lost_zone(&self) -> Option<&String> {
+    #[doc(hidden)] pub fn lost_zone(&self) -> Option<&String> {
         self.placement.zone(self.faults.zones.lost?.into())
     }
 
-    pub(crate) fn may_lose_disk(&self, node: NodeId) -> bool {
+    #[doc(hidden)] pub fn may_lose_disk(&self, node: NodeId) -> bool {
         self.lost_zone().is_none_or(|zone| self.placement.zone(node.0) == Some(zone))
     }
 
     /// Whether a network partition may separate the nodes in the bit set `side` from all other
     /// nodes.
-    pub(crate) fn may_separate(&self, side: u8) -> bool {
+    #[doc(hidden)] pub fn may_separate(&self, side: u8) -> bool {
         let all = (1 << self.cluster.nodes) - 1;
         let zones = |nodes| self.placement.zones_of(nodes);
         !self.faults.zones.cuts || zones(side.into()) + zones(all & !u32::from(side)) == zones(all)

@@ -1,18 +1,16 @@
 //! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and
 //! counts, and a baseline for the speed of our engine.
 
-use super::actor_model::ActorCluster;
-use super::encoding::Encoded;
-use super::model::{properties, with_dummy};
+use crate::actor_model::ActorCluster;
+use crate::cluster_model::stateright::{Judged, properties, with_dummy};
 use super::numbered::{MAX_PROPERTIES, Numbered, numbered};
 use crate::check::{Check, CheckError, Engine, Report};
 use crate::clock::Instant;
-use crate::explore::{Exploration, Limits, Marks, Progress, Space, Stopped};
+use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
 use crate::scenario::{Property as Question, Scenario, Switch};
-use crate::world::{ClusterModel, Violated};
+use crate::cluster_model::Violated;
 use ::stateright::{Checker, Expectation, Model, Property};
 use std::collections::HashMap;
-use std::hash::Hash;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
@@ -24,52 +22,6 @@ use std::time::Duration;
 pub enum Order {
     BreadthFirst,
     DepthFirst,
-}
-
-#[doc(hidden)]
-pub trait Judged:
-    Model<State: Hash + Clone + PartialEq + Send + Sync, Action: Clone + PartialEq>
-{
-    fn false_at(&self, state: &Self::State) -> Violated;
-
-    /// Returns the state after `action`, or `None` if the action does nothing. Adds the protocol
-    /// mechanisms that the step uses to `marks`.
-    fn after(
-        &self,
-        state: &Self::State,
-        action: Self::Action,
-        _marks: &mut Marks,
-    ) -> Option<Self::State> {
-        self.next_state(state, action)
-    }
-
-    /// Whether `marks` records a step that violated an assumption of the model, for example that a
-    /// node never drops data from a copy (`only-merges`). After such a step, the state space may be
-    /// infinite.
-    fn has_broken_premise(&self, _marks: Marks) -> bool {
-        false
-    }
-}
-
-impl Judged for ClusterModel {
-    fn false_at(&self, state: &Self::State) -> Violated {
-        state.violated
-    }
-
-    fn after(
-        &self,
-        state: &Self::State,
-        action: Self::Action,
-        marks: &mut Marks,
-    ) -> Option<Self::State> {
-        Some(Space::step(self, state, &action, marks))
-    }
-}
-
-impl Judged for Encoded {
-    fn false_at(&self, state: &Self::State) -> Violated {
-        self.violated(state)
-    }
 }
 
 impl Judged for ActorCluster {

@@ -5,7 +5,7 @@
 //! `dynamo_judge`.
 
 use crate::scenario::Versioning;
-use crate::world::{ClusterModel, State, client_of, request_id};
+use crate::cluster_model::{ClusterModel, State, client_of, request_id};
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -15,13 +15,13 @@ use std::collections::{BTreeMap, BTreeSet};
 type Writes = BTreeSet<RequestId>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct History {
+pub(crate) struct History {
     /// The answers so far, sorted by client, then by step. `None` if no property reads them.
-    pub(super) answers: Option<Vec<(RequestId, Answer)>>,
+    pub(crate) answers: Option<Vec<(RequestId, Answer)>>,
     /// The operations so far, for the linearizability check. `None` if the model does not check
     /// `linearizable`.
     operations: Option<Operations>,
-    pub(super) is_linearizable: bool,
+    pub(crate) is_linearizable: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -98,7 +98,7 @@ impl SequentialSpec for Siblings {
 /// Returns the request ids of all deletes whose tombstones were garbage-collected. A request id
 /// includes the client's session, which is unknown here. So the result has an id for every possible
 /// session.
-pub(super) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
+pub(crate) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
     let names = |(client, step)| (0..=step as u8).map(move |first| request_id(client, first, step));
     state
         .run
@@ -113,17 +113,17 @@ pub(super) fn reaped(cluster: &ClusterModel, state: &State) -> Writes {
 impl History {
     /// Creates the history before the first step. It contains only the writes of the scenario's
     /// `[past]`.
-    pub(super) fn of(cluster: &ClusterModel) -> History {
+    pub(crate) fn of(cluster: &ClusterModel) -> History {
         let operations = cluster.has_history().then(|| Operations::of(cluster));
         History { answers: None, operations, is_linearizable: true }
     }
 
-    pub(super) fn is_kept(&self) -> bool {
+    pub(crate) fn is_kept(&self) -> bool {
         self.answers.is_some() || self.operations.is_some()
     }
 
     /// Records one step: a call, if there is one, and then the answers.
-    pub(super) fn record(
+    pub(crate) fn record(
         &mut self,
         asked: Option<Request>,
         answers: Vec<(RequestId, Answer)>,

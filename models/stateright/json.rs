@@ -12,9 +12,9 @@
 //! Nodes send `{"peer": "0001…"}` to each other.
 
 use super::Msg;
-use super::actor::now;
+use crate::actor::now;
 use crate::trace::json::hex;
-use crate::world::Disk;
+use crate::cluster_model::Disk;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};

@@ -4,20 +4,20 @@
 
 use ::stateright::{Expectation, Model, Property};
 
-pub(super) trait Numbered: Model {
+pub(crate) trait Numbered: Model {
     /// Evaluates the condition of the property with this number.
     fn is_true(&self, number: usize, state: &Self::State) -> bool;
 }
 
 /// The maximum number of properties in one model.
-pub(super) const MAX_PROPERTIES: usize = 64;
+pub(crate) const MAX_PROPERTIES: usize = 64;
 
 /// Builds a Stateright property for each pair of expectation and name in `headings`. The condition
 /// of the n-th property calls [`Numbered::is_true`] with n.
 ///
 /// # Panics
 /// If there are more than [`MAX_PROPERTIES`].
-pub(super) fn numbered<M: Numbered>(
+pub(crate) fn numbered<M: Numbered>(
     headings: impl Iterator<Item = (Expectation, &'static str)>,
 ) -> Vec<Property<M>> {
     macro_rules! conditions {

@@ -1,11 +1,11 @@
 //! The searches that [`Check`](crate::check::Check) runs on the actors.
 
-use super::actor_model::ActorCluster;
+use crate::actor_model::ActorCluster;
 use super::checker::{Order, Until, search};
-use super::properties::{Claim, UserProperty};
-use crate::explore::{Exploration, Limits, Marks, Progress, explore};
+use crate::properties::{Claim, UserProperty};
+use crate::search::{Exploration, Limits, Marks, Progress, explore};
 use crate::scenario::Property;
-use crate::world::{Action, ClusterModel};
+use crate::cluster_model::{Action, ClusterModel};
 use ::stateright::{Expectation, Model as _};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;

@@ -3,7 +3,7 @@
 //! occur. Other tests here check the coverage counts and the limits of our engines.
 
 use crate::{enough, suite_up_to, thinned};
-use dynamo_models::check::{Verdict, can_judge_depth_first, check_depth_first};
+use dynamo_models::check::{Verdict, can_judge_depth_first, Check, Engine};
 use dynamo_models::explore::{Exploration, Known, Limits, Space, explore, explore_depth_first};
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::world::{Action, ClusterModel, Kind};
@@ -156,7 +156,7 @@ fn a_limit_ends_depth_first_too() {
         (Limits { memory_bytes: Some(1 << 10), ..none }, true, "the limit of memory"),
         (none, false, "an interruption"),
     ] {
-        let report = check_depth_first(&scenario, &limits.into(), &mut |_| goes_on);
+        let report = Check::new(&scenario).engine(Engine::DynamoDfs).limits(limits).progress(|_| goes_on).run();
         let report = report.expect("a model");
         assert_eq!(report.limited_by(), Some(reason));
         assert!(report.judgements.iter().all(|j| j.verdict != Verdict::Holds), "{reason}");

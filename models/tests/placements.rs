@@ -2,7 +2,7 @@
 //! owners (placement).
 
 use crate::verdicts::scenario;
-use dynamo_models::check::{Options, Outcome, Report, Verdict, check, check_depth_first};
+use dynamo_models::check::{Options, Outcome, Report, Verdict, check, Check, Engine};
 use dynamo_models::explore::Limits;
 use dynamo_models::promises::zones::answers;
 use dynamo_models::scenario::{Property, Scenario};
@@ -25,7 +25,7 @@ fn two_zones(zones: &str, expect: &str) -> Scenario {
 fn the_order_of_the_nodes_does_not_hide_a_bad_placement() {
     for zones in ["aaabb", "ababa"] {
         let scenario = two_zones(zones, "durable-f='refuted' available-reads='refuted'");
-        let depth_first = check_depth_first(&scenario, &Options::default(), &mut |_| true).unwrap();
+        let depth_first = Check::new(&scenario).engine(Engine::DynamoDfs).run().unwrap();
         for report in [checked(&scenario), depth_first] {
             assert_eq!(report.outcome(), Outcome::AsExpected, "{zones}");
             for judgement in &report.judgements {

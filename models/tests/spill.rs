@@ -2,7 +2,7 @@
 //! workers and after any interruption.
 
 use crate::{sampled, suite_up_to};
-use dynamo_models::check::{Options, check, check_spilled};
+use dynamo_models::check::{Options, check, Check};
 use dynamo_models::explore::{
     Agreement, Exploration, Limits, Marks, Space, Spill, SpillError, Stopped, Team, explore,
     explore_in_team, explore_spilled,
@@ -35,7 +35,7 @@ fn scenarios_have_the_same_result_on_disk() {
     for (place, (name, scenario)) in sampled(suite_up_to(3_000), 5).enumerate() {
         let how = Options::from(by(1 + place % 4));
         let in_memory = check(&scenario, &how, &mut |_| true).unwrap();
-        let on_disk = check_spilled(&scenario, &how, folder.path(), None, &mut |_| true).unwrap();
+        let on_disk = Check::new(&scenario).options(&how).on_disk(folder.path()).run().unwrap();
         let [ours, theirs] =
             [&on_disk, &in_memory].map(|it| Vec::from_iter(it.passes().map(result)));
         assert_eq!(ours, theirs, "{name}");

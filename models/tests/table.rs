@@ -12,7 +12,7 @@ use dynamo_models::theorems::{Broken, Configuration, Effort, Gets, PROPERTIES, T
 use std::fs;
 use std::iter::repeat_n;
 
-const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/promises/theorems.jsonl");
+const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/analyses/promises/theorems.jsonl");
 const REPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../reports/theorems.md");
 
 /// Runs the searches for `configuration` again, and returns the resulting table row.

@@ -8,9 +8,9 @@ use super::decide::{Decision, Method, Strategy};
 use super::hunt::hunt;
 use super::storage::Storage;
 use crate::clock::Instant;
-use crate::explore::{Exploration, Limits, Progress, Space as _, Stopped};
+use crate::search::{Exploration, Limits, Progress, Space as _, Stopped};
 use crate::scenario::{FaultCounts, Property};
-use crate::world::{Abstraction, Action, ClusterModel};
+use crate::cluster_model::{Abstraction, Action, ClusterModel};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {

@@ -19,11 +19,10 @@ mod verdicts;
 pub use ports::{free_address, listen};
 pub use verdicts::Explorer;
 
-use super::encoding::Encoded;
 use super::{ActorCluster, EXPLORE_EVERYTHING};
-use crate::explore::{Exploration, Limits, Marks, Progress, Space, Stopped, explore};
+use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped, explore};
 use crate::scenario::Property;
-use crate::world::{Action, ClusterModel};
+use crate::cluster_model::{Action, ClusterModel};
 use ::stateright::Model;
 use front::Corrections;
 use serde_json::Value;
@@ -78,8 +77,6 @@ pub trait Explorable:
 }
 
 impl Explorable for ClusterModel {}
-
-impl Explorable for Encoded {}
 
 impl Explorable for ActorCluster {}
 
@@ -140,12 +137,6 @@ impl<M: Explorable> Browsable for M {
 #[doc(hidden)]
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub fn browse_cluster(model: ClusterModel) -> Box<dyn Browsable> {
-    Box::new(model)
-}
-
-#[doc(hidden)]
-#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
     Box::new(model)
 }
 

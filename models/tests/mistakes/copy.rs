@@ -70,7 +70,7 @@ impl Copy {
             }
             contents.insert(name.into(), woven.into_bytes());
         }
-        for root in ["models/lib.rs", "src/shell/lib.rs"] {
+        for root in ["models/cluster_model/lib.rs", "src/shell/lib.rs"] {
             let root = contents.get_mut(Path::new(root)).expect("the root of the crate");
             root.extend(b"pub(crate) use dynamo_protocol::planted;\n");
         }

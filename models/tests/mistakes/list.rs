@@ -39,7 +39,7 @@ pub(crate) const CORE: &[&str] = &["src/protocol"];
 /// The folder of the shell's sources. The shell is the part of a node that wraps the core.
 pub(crate) const SHELL: &[&str] = &["src/shell"];
 /// The sources of the state-space reductions.
-pub(crate) const REDUCTIONS: &[&str] = &["models/world", "models/cluster_model.rs"];
+pub(crate) const REDUCTIONS: &[&str] = &["models/cluster_model"];
 
 /// The check that should be the first to detect a planted bug.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

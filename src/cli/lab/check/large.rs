@@ -8,7 +8,7 @@ use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::suite::{Checked, Named};
-use dynamo_models::check::{CheckError, Report, check_spilled};
+use dynamo_models::check::{Check, CheckError, Report};
 use dynamo_models::explore::{MOST_WORKERS, SpillError, Stopped, Team};
 use std::io::ErrorKind::StorageFull;
 use std::path::{Path, PathBuf};
@@ -114,11 +114,10 @@ impl Large {
                 if self.is_silent() { Meters::none() } else { Meters::new(scenarios.len()) };
             let mut reports = Vec::new();
             for named in scenarios {
-                let (meter, team) =
-                    (meters.start(&named.name), team.as_mut().map(|it| &mut **it as _));
-                let mut show = |progress: &_| meter.show(progress);
-                let report =
-                    check_spilled(&named.scenario, &args.options(), folder, team, &mut show);
+let meter = meters.start(&named.name);
+let mut check = Check::new(&named.scenario).options(&args.options()).on_disk(folder);
+if let Some(team) = &mut team { check = check.team(*team); }
+let report = check.progress(|progress| meter.show(progress)).run();
                 let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &mut report)?;

@@ -1,0 +1,24 @@
+//! The analyses behind the verbs of the `dynamo` command. Most run many checks, and combine the
+//! results. No other module of this crate depends on them.
+//!
+//! | module | what it is for |
+//! |---|---|
+//! | `promises` | what one cluster configuration guarantees, and the faults that break it |
+//! | `theorems` | the same for many configurations, as a table |
+//! | `ways` | the search for minimal sets of faults that both of these use |
+//! | `museum` | known bugs of Dynamo-like stores, each with a scenario that shows it |
+//! | `families` | randomly generated scenarios, tested by seeded runs |
+//! | `shrink` | finds the parts that make a scenario too large to check |
+//! | `incident` | reduces a violation in a long run to a shortest counterexample |
+//! | `moment` | turns the state of a key in a real cluster into a scenario |
+//! | `situation` | compares the steps of real nodes with those of a state space |
+
+pub mod families;
+pub mod incident;
+pub mod moment;
+pub mod museum;
+pub mod promises;
+pub mod shrink;
+pub mod situation;
+pub mod theorems;
+pub mod ways;

@@ -1,0 +1,430 @@
+//! Formats a cluster's guarantees as plain sentences, for `dynamo promises` and `dynamo web`.
+
+pub use super::bounds::{bounds, bounds_of_searches, not_covered};
+
+use super::terms::listed;
+use super::{
+    Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
+    explored, is_searchable, may_be_down, may_be_down_by_rule, needs_fault, proved, remedies,
+    settled, smallest,
+};
+use crate::check::CheckError;
+use crate::search::{Limits, Progress};
+use crate::cluster_model::numbers::counted;
+use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Property, Quorum, Settings};
+use crate::cluster_model::ModelError;
+use serde_json::{Value, json};
+
+/// Whether a cluster gives one guarantee, and if not, what breaks it.
+pub struct Answer {
+    /// The guarantee.
+    pub promise: Promise,
+    /// The answer considers runs with at most this many faults.
+    pub most: u8,
+    /// The minimal sets of faults that break the guarantee. The list is empty if the guarantee
+    /// holds. `None` if the search hit a limit.
+    pub broken_by: Option<Vec<FaultCounts>>,
+    /// True if `broken_by` lists only examples, so that other faults may also break the guarantee.
+    pub is_example: bool,
+    pub source: Source,
+    /// The number of unique states explored for this answer. For a precomputed answer, it is the
+    /// count from the original search.
+    pub states: u64,
+    /// Suggested changes of settings, if the guarantee does not hold. After each change, the
+    /// guarantee either holds or needs more faults to break.
+    pub remedies: Vec<Remedy>,
+    /// The faults that the guarantee tolerates, and its conditions. Meaningful only if the
+    /// guarantee holds.
+    pub terms: Terms,
+    pub(super) cluster: Cluster,
+}
+
+/// The maximum number of faults per run that an answer can consider.
+pub const MOST_FAULTS: u8 = 2;
+
+impl Answer {
+    /// Finds the answer for runs with at most `most` faults: from a theorem, the table or a rule if
+    /// possible, otherwise by a search.
+    ///
+    /// # Errors
+    /// The cluster's settings are invalid.
+    pub fn find(
+        cluster: &Cluster,
+        promise: Promise,
+        most: u8,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Answer, ModelError> {
+        if proved(cluster, promise, most).is_some() {
+            let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
+            return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
+        }
+        // The precomputed table and the rules describe runs with at most one fault. If they show
+        // that the guarantee breaks, it also breaks when two faults are allowed. Their answer is
+        // then used, although it lists no pairs of faults. If they show that the guarantee holds,
+        // the answer for two faults needs a search.
+        let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
+        let answer = match settled {
+            Some(super::Settled { by, is_example, source, states }) => {
+                let by: Vec<_> = by.into_iter().filter(|way| way.total() <= most).collect();
+                let is_example = is_example && !by.is_empty();
+                let found = Explored { broken_by: Some(by), is_example, states };
+                Answer::of(cluster, promise, most, found, source)
+            }
+            None => Answer::searched(cluster, promise, most, limits, report)?,
+        };
+        let mut remedies = match &answer.broken_by {
+            Some(ways) if !ways.is_empty() && most <= 1 => {
+                remedies(cluster, promise, ways, limits, report)
+            }
+            _ => Vec::new(),
+        };
+        if most == 0 {
+            // The caller asks about fault-free runs, so ignore violations that need a fault. Then
+            // find the first suggestion that makes the guarantee hold, and drop all later ones.
+            remedies.iter_mut().for_each(|remedy| remedy.broken_by.retain(|way| way.is_none()));
+            let whole = remedies.iter().position(|remedy| remedy.broken_by.is_empty());
+            remedies.truncate(whole.map_or(remedies.len(), |whole| whole + 1));
+        }
+        Ok(Answer { remedies, ..answer })
+    }
+
+    /// Finds the answer by a search, even if a theorem, the table or a rule could give it. Suggests
+    /// no changes of settings.
+    pub fn searched(
+        cluster: &Cluster,
+        promise: Promise,
+        most: u8,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Answer, ModelError> {
+        let found = match is_searchable(cluster) {
+            true => explored(&smallest(*cluster), promise, most, limits, report)?,
+            false => Explored { broken_by: None, is_example: false, states: 0 },
+        };
+        Ok(Answer::of(cluster, promise, most, found, Source::Search))
+    }
+
+    fn of(cluster: &Cluster, promise: Promise, most: u8, found: Explored, source: Source) -> Self {
+        let Explored { broken_by, is_example, states } = found;
+        // For `converges`, the list of faults may be incomplete. The searched scenario ends with a
+        // read, and its read repair can remove the differences that some faults cause.
+        let is_partial =
+            promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
+        let is_example = is_example || is_partial;
+        let (terms, cluster, remedies) = (Terms::of(cluster, promise, most), *cluster, Vec::new());
+        Answer { promise, most, broken_by, is_example, source, states, remedies, terms, cluster }
+    }
+
+    /// Whether the guarantee holds in runs with at most `self.most` faults. Returns `None` if the
+    /// search hit a limit.
+    pub fn holds(&self) -> Option<bool> {
+        self.broken_by.as_ref().map(Vec::is_empty)
+    }
+
+    /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
+    pub fn sentence(&self) -> String {
+        let kept = kept(self.promise, &self.terms);
+        match &self.broken_by {
+            None => format!("A limit came before an answer: {}", lower(&kept)),
+            Some(ways) if ways.is_empty() => with_conditions(kept, &self.terms),
+            Some(ways) if self.is_example => {
+                broken(self.promise, ways).replacen(" if ", ", for example if ", 1)
+            }
+            Some(ways) => broken(self.promise, ways),
+        }
+    }
+
+    /// Returns the guarantee as a sentence, whether or not it holds.
+    pub fn claim(&self) -> String {
+        kept(self.promise, &self.terms)
+    }
+
+    /// Formats a suggested change of settings, such as `read-repair = blocking`. The text also
+    /// lists the faults that would still break the guarantee.
+    pub fn advice(&self, remedy: &Remedy) -> String {
+        let changes = remedy.changes.iter().map(|(key, value)| format!("{key} = {value}"));
+        let changes = changes.collect::<Vec<_>>().join(", ");
+        let given = |key: &str| remedy.changes.iter().find(|it| it.0 == key).map(|it| it.1.clone());
+        let settings = self.cluster.settings.with(None, given).unwrap_or(self.cluster.settings);
+        let mut terms = Terms::of(&Cluster { settings, ..self.cluster }, self.promise, self.most);
+        let still = conditions(self.promise, &remedy.broken_by);
+        let text = match (remedy.broken_by.is_empty(), remedy.is_example) {
+            (true, _) if terms.conditions.is_empty() => return changes,
+            (true, _) => return with_conditions(changes + ".", &terms),
+            (false, true) => format!("{changes}. Then it takes a fault, for example{still}."),
+            (false, false) => format!("{changes}. Then it happens only{still}."),
+        };
+        // Omit the condition on cluster size (`FewNodes`). It is printed only for a guarantee that
+        // fully holds, and here some faults still break the guarantee.
+        terms.conditions.retain(|condition| *condition != Condition::FewNodes);
+        with_conditions(text, &terms)
+    }
+
+    /// The answer for `--json`.
+    pub fn json(&self, show: &str) -> Value {
+        let counts = |way: &FaultCounts| -> Value {
+            way.iter()
+                .map(|(fault, times)| (fault.name().to_string(), Value::from(times)))
+                .collect()
+        };
+        let faults = |ways: &[FaultCounts]| ways.iter().map(counts).collect::<Vec<_>>();
+        let remedy = |remedy: &Remedy| {
+            let changes = remedy.changes.iter();
+            let changes = changes.map(|(key, value)| ((*key).to_string(), json!(value)));
+            json!({
+                "settings": changes.collect::<Value>(),
+                "costs": remedy.costs(),
+                "broken-by": faults(&remedy.broken_by),
+            })
+        };
+        let verdict = match self.holds() {
+            Some(true) => "holds",
+            Some(false) => "refuted",
+            None => "inconclusive",
+        };
+        json!({
+            "name": self.promise.name(),
+            "verdict": verdict,
+            "sentence": self.sentence(),
+            "promise": self.claim(),
+            "not-covered": (verdict == "holds").then(|| self.not_covered()),
+            "broken-by": self.broken_by.as_deref().map(faults),
+            "others-may-break-it": self.is_example,
+            "condition": self.terms.sentence().filter(|_| verdict == "holds"),
+            "states": self.states,
+            "by-rule": self.source == Source::Rule,
+            "basis": self.source.name(),
+            "basis-sentence": self.basis(),
+            "theorems": self.theorems(),
+            "show": (verdict == "refuted" && is_searchable(&self.cluster)).then_some(show),
+            "remedies": self.remedies.iter().map(remedy).collect::<Vec<_>>(),
+        })
+    }
+}
+
+/// The text, followed by the conditions if there are any.
+fn with_conditions(text: String, terms: &Terms) -> String {
+    terms.sentence().iter().fold(text, |text, conditions| format!("{text} {conditions}"))
+}
+
+/// Returns the sentence that says that the guarantee can be broken, and by which faults (`ways`).
+pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
+    let broken = match promise {
+        Promise::NoLostWrite | Promise::DurableF => "An acknowledged write can be lost",
+        Promise::ConcurrentWrites => {
+            "If two clients write a key at the same time, one value can disappear although both writes were \
+             acknowledged"
+        }
+        Promise::ReadYourWrites => "A client can miss its own acknowledged write",
+        Promise::Regular => "A read can miss a write that was acknowledged before it",
+        Promise::MonotonicReads => {
+            "Reads can go back: a client reads the new value, and then the old one"
+        }
+        Promise::Linearizable => {
+            "Clients can tell the replicas from a single copy (no linearizability)"
+        }
+        Promise::Converges => "Replicas can stay different for ever",
+    };
+    format!("{broken}{}.", conditions(promise, ways))
+}
+
+/// Returns the sentence that says that a guarantee holds under the faults in `terms`.
+fn kept(promise: Promise, terms: &Terms) -> String {
+    let most = terms.faults.left(FaultCounts::default()).iter().map(|(_, times)| times).max();
+    let kept = match (promise, most.unwrap_or(0)) {
+        (Promise::NoLostWrite, 0) => "An acknowledged write is kept",
+        (Promise::NoLostWrite, 1) => {
+            "An acknowledged write survives any single fault: a lost disk, a crash, a partition, a lost message"
+        }
+        (Promise::NoLostWrite, _) => {
+            "An acknowledged write survives any two faults: lost disks, crashes, partitions, lost messages"
+        }
+        (Promise::DurableF, 0) => {
+            return "An acknowledged write survives the loss of one disk.".into();
+        }
+        (Promise::DurableF, 1) => "An acknowledged write survives the loss of two disks",
+        (Promise::DurableF, _) => "An acknowledged write survives the loss of three disks",
+        (Promise::ConcurrentWrites, _) => {
+            "If two clients write a key at the same time, both values are kept"
+        }
+        (Promise::ReadYourWrites, _) => {
+            "A client reads its own acknowledged writes, whichever node it asks"
+        }
+        (Promise::Regular, _) => {
+            "A read returns every write that was acknowledged before it, whoever wrote"
+        }
+        (Promise::MonotonicReads, _) => {
+            "Reads do not go back: a client that has read a value does not read an older one later"
+        }
+        (Promise::Linearizable, _) => {
+            "Clients cannot tell the replicas from a single copy (linearizability)"
+        }
+        (Promise::Converges, 0) => "Replicas become equal",
+        (Promise::Converges, _) => {
+            &format!("Replicas that differ after {} become equal again", terms.kinds())
+        }
+    };
+    format!("{kept}{}.", if most.is_none() { ", as long as nothing fails" } else { "" })
+}
+
+/// Returns the clause that says when a guarantee breaks, such as ` if a disk is lost or the network
+/// splits`.
+fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
+    let disk = |way: &FaultCounts| way[Fault::DiskLoss] == way.total();
+    // `durable-f` means that a write survives the loss of one more disk. `ways` does not count that
+    // disk, so add it to the text.
+    if promise == Promise::DurableF {
+        return match ways {
+            [way] if disk(way) && way.total() == 1 => " if two disks are lost".into(),
+            [way] if disk(way) && way.total() == 2 => " if three disks are lost".into(),
+            ways if ways.iter().any(|way| way.total() == 0) => " if one disk is lost".into(),
+            ways => {
+                let others = any_of(ways).replace("a disk is lost", "another disk is lost");
+                format!(" if a disk is lost and {others}")
+            }
+        };
+    }
+    match ways.iter().any(|way| way.total() == 0) {
+        true if promise == Promise::ConcurrentWrites => String::new(),
+        true => ", even if nothing fails".into(),
+        false => format!(" if {}", any_of(ways)),
+    }
+}
+
+/// Sets of faults as clauses, such as `a disk is lost or the network splits`.
+fn any_of(ways: &[FaultCounts]) -> String {
+    let clauses: Vec<String> = ways
+        .iter()
+        .map(|way| {
+            let faults: Vec<&str> = way.iter().map(|(fault, times)| clause(fault, times)).collect();
+            faults.join(" and ")
+        })
+        .collect();
+    listed(clauses, " or ")
+}
+
+fn clause(fault: Fault, times: u8) -> &'static str {
+    match (fault, times) {
+        (Fault::Crash, 1) => "a node crashes",
+        (Fault::Crash, _) => "nodes crash twice",
+        (Fault::Drop, 1) => "a message is lost",
+        (Fault::Drop, _) => "two messages are lost",
+        (Fault::Duplicate, 1) => "a message arrives twice",
+        (Fault::Duplicate, _) => "two messages arrive twice",
+        (Fault::Timeout, 1) => "a node answers too late",
+        (Fault::Timeout, _) => "two answers come too late",
+        (Fault::DiskLoss, 1) => "a disk is lost",
+        (Fault::DiskLoss, _) => "two disks are lost",
+        (Fault::Partition, 1) => "the network splits",
+        (Fault::Partition, _) => "the network splits twice",
+        (Fault::FullDisk, _) => "a disk is full",
+        (Fault::RepeatedPut, _) => "a put arrives again",
+        (Fault::Suspicion, _) => "a node misses heartbeats",
+        (Fault::OneWayPartition, _) => "some nodes are not heard",
+        (Fault::LostAnswer, _) => "an answer is lost",
+    }
+}
+
+fn lower(sentence: &str) -> String {
+    let mut letters = sentence.chars();
+    letters.next().map_or_else(String::new, |first| first.to_lowercase().chain(letters).collect())
+}
+
+/// Returns short notes that explain how the cluster's settings affect the answers.
+pub fn notes(cluster: &Cluster) -> Vec<String> {
+    let mut notes = Vec::new();
+    if cluster.quorum == Quorum::Sloppy {
+        notes.push(match cluster.nodes > cluster.n {
+            true => format!(
+                "Sloppy quorums: if an owner of a key does not answer, a fallback takes the write and \
+                 hands it over later. So requests are answered while owners are down. But a read may then \
+                 ask other nodes than those that hold the write. Every node beyond the {} owners of a key \
+                 is a fallback.",
+                cluster.n
+            ),
+            false => format!(
+                "Sloppy quorums make no difference here: all {} nodes own every key, so there is no \
+                 fallback. With more nodes the answers change.",
+                cluster.n
+            ),
+        });
+    }
+    if cluster.durability != Durability::Durable {
+        notes.push(
+            "Writes are answered before they are on disk, so a crash can undo the copy of a node."
+                .into(),
+        );
+    }
+    notes
+}
+
+/// Returns a one-line title with the cluster's settings. The title may show the size as "5+ nodes"
+/// instead of "5 nodes". It does so if the cluster has the default size for sloppy quorums
+/// (`enough_nodes`), because adding nodes beyond that size does not change the answers.
+pub fn title(cluster: &Cluster) -> String {
+    let is_least = cluster.nodes == enough_nodes(cluster) && cluster.nodes > cluster.n;
+    let nodes = match is_least {
+        true => format!("{}+ nodes", cluster.nodes),
+        false => counted(cluster.nodes.into(), "node"),
+    };
+    // Mention in the title that anti-entropy is off, because that setting changes the answers.
+    let absent = if cluster.anti_entropy { "" } else { ", anti-entropy off" };
+    format!("{}{absent}", cluster.line(&nodes))
+}
+
+/// Returns the command-line flags with which `dynamo promises` checks this cluster.
+pub fn flags(cluster: &Cluster) -> String {
+    let (nodes, Settings { n, r, w, .. }) = (cluster.nodes, cluster.settings);
+    let others = changes(&Settings::new(n, r, w), cluster);
+    let others: String = others.iter().map(|(key, value)| format!(" --{key} {value}")).collect();
+    let is_usual = nodes == enough_nodes(cluster);
+    let nodes = if is_usual { String::new() } else { format!(" --nodes {nodes}") };
+    format!("--n {n} --r {r} --w {w}{others}{nodes}")
+}
+
+/// A sentence that says how many nodes may be down while requests are still answered.
+///
+/// # Errors
+/// The cluster's settings are invalid.
+pub fn down(
+    cluster: &Cluster,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<String, CheckError> {
+    // Search only small clusters. For larger ones a search takes too long, so use a formula.
+    let is_small = cluster.nodes <= LARGEST_SEARCHED + 1;
+    let mut spare = |requests| match is_small {
+        true => may_be_down(cluster, requests, limits, report),
+        false => Ok(Some(may_be_down_by_rule(cluster, requests))),
+    };
+    let (puts, gets) = (spare(Property::AvailableWrites)?, spare(Property::AvailableReads)?);
+    let (Some(puts), Some(gets)) = (puts, gets) else {
+        return Ok("A limit came before it was known how many nodes may be down.".into());
+    };
+    let nodes = cluster.nodes;
+    let count = |count: u8| match count {
+        0 => "every node is up".to_string(),
+        1 => "any one node is down".to_string(),
+        count => format!("any {count} nodes are down"),
+    };
+    let answered = match puts == gets {
+        true => format!("writes and reads are answered while {}", count(puts)),
+        false => format!("writes are answered while {}, reads while {}", count(puts), count(gets)),
+    };
+    Ok(match nodes {
+        1 => format!("In a cluster of one node, {answered}."),
+        _ => {
+            let strict = if cluster.quorum == Quorum::Sloppy && nodes > cluster.n {
+                "strict quorums, or "
+            } else {
+                ""
+            };
+            let fewer = match puts + gets {
+                0 => String::new(),
+                _ => format!(" With {strict}a higher r or w, fewer may be down."),
+            };
+            format!("In a cluster of {nodes} nodes, {answered}.{fewer}")
+        }
+    })
+}

@@ -1,0 +1,99 @@
+//! Finds examples of success: a run that exercises given mechanisms, like Stateright's `sometimes`
+//! properties.
+//!
+//! A mechanism occurs in a step, but the search engine looks only at states. So [`Reaching`] adds
+//! to each state the mechanisms that the run has used so far. As in `dynamo check`, the steps of a
+//! scenario's `setup` do not count.
+
+use super::Encoding;
+use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
+use crate::scenario::{Mechanism, Property};
+use crate::cluster_model::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
+
+/// A placeholder property; any property would work. The engine can search only for violations. So
+/// [`Reaching`] reports this property as violated as soon as a run has used all the wanted
+/// mechanisms.
+const GOAL: Property = Property::NoLostWrite;
+
+/// Wraps the packed (memory-compact) model. Each state also records which mechanisms of `goal` its
+/// run has exercised so far.
+struct Reaching {
+    packed: Packed,
+    goal: Marks,
+}
+
+impl Reaching {
+    fn with_step(&self, before: Marks, step: Marks) -> Marks {
+        before.with(Marks(step.0 & self.goal.0))
+    }
+}
+
+impl Space for Reaching {
+    type State = (PackedState, Marks);
+    type Action = PackedAction;
+
+    fn initial(&self) -> Self::State {
+        (self.packed.initial(), Marks::default())
+    }
+
+    fn actions(&self, (state, _): &Self::State) -> Vec<PackedAction> {
+        self.packed.actions(state)
+    }
+
+    fn step(&self, state: &Self::State, action: &PackedAction, marks: &mut Marks) -> Self::State {
+        let mut after = Self::State::default();
+        self.step_into(&mut after, state, action, marks);
+        after
+    }
+
+    fn step_into(
+        &self,
+        after: &mut Self::State,
+        (state, reached): &Self::State,
+        action: &PackedAction,
+        marks: &mut Marks,
+    ) {
+        let mut of_step = Marks::default();
+        self.packed.step_into(&mut after.0, state, action, &mut of_step);
+        after.1 = self.with_step(*reached, of_step);
+        *marks = marks.with(of_step);
+    }
+
+    fn violated(&self, (_, reached): &Self::State) -> Violated {
+        let mut violated = Violated::default();
+        violated.judge(GOAL, *reached != self.goal);
+        violated
+    }
+
+    fn is_broken(&self, marks: Marks) -> bool {
+        self.packed.is_broken(marks)
+    }
+
+    fn bytes(&self) -> u64 {
+        self.packed.bytes()
+    }
+}
+
+/// Searches breadth-first. Returns a shortest run that reaches all `mechanisms`, if the search has
+/// found one.
+pub(super) fn search(
+    encoding: Encoding,
+    model: &ClusterModel,
+    mechanisms: &[Mechanism],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> (Option<Vec<Action>>, Exploration<Action>) {
+    let mut goal = Marks::default();
+    mechanisms.iter().for_each(|&mechanism| goal.add(mechanism as u32));
+    let model = model.clone().up_to_symmetry();
+    let space = match encoding {
+        Encoding::Cluster => Reaching { packed: model.packed(), goal },
+        #[cfg(feature = "stateright")]
+        Encoding::Actor => {
+            return crate::stateright::example_on_actors(&model, goal, limits, report);
+        }
+    };
+    let done = space.packed.unpacked(explore(&space, &[GOAL], limits, report));
+    (done.trace(GOAL).map(<[Action]>::to_vec), done)
+}
+

@@ -1,0 +1,147 @@
+//! Decides whether the replicas agree in a given state. The property `converges` requires that
+//! every fair run ends in agreement.
+
+use crate::ClusterModel;
+use crate::Disk;
+use crate::shown::is_outside;
+use crate::state::{Host, State};
+use crate::search::Agreement;
+use crate::hashed::Hashed;
+use dynamo_judge::small::Puts;
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::store::{Record, RecordKey, Store};
+
+/// Why the replicas do not agree, ordered from the most to the least informative reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Disagreement {
+    Refill,
+    Layouts,
+    Hint,
+    Copies,
+    Stranded,
+    Tombstone,
+    Work,
+    Fault,
+    Message,
+}
+
+impl Disagreement {
+    pub(crate) fn words(self) -> &'static str {
+        match self {
+            Disagreement::Refill => "a refill is not finished",
+            Disagreement::Layouts => "the members have not settled on one layout",
+            Disagreement::Hint => "a hint has not gone home",
+            Disagreement::Copies => "the owners hold different copies",
+            Disagreement::Stranded => {
+                "the owners lack an acknowledged write that another node holds"
+            }
+            Disagreement::Tombstone => "a tombstone is not reaped",
+            Disagreement::Work => "background work finds something to do",
+            Disagreement::Fault => "a node is down, cut off or starting",
+            Disagreement::Message => "a message is in flight",
+        }
+    }
+}
+
+impl ClusterModel {
+    pub(crate) fn agreed(&self, state: &State) -> Agreement {
+        let holds = |host: &Hashed<Host>| !self.disk(host).copies.is_empty();
+        match self.is_quiet(state) && self.disagreement(state).is_none() {
+            false => Agreement::Apart,
+            true if state.nodes.iter().any(holds) => Agreement::OnSomething,
+            true => Agreement::OnNothing,
+        }
+    }
+
+    pub(crate) fn disagreement(&self, state: &State) -> Option<Disagreement> {
+        let unless = |holds: bool, why| (!holds).then_some(why);
+        let nodes = || state.nodes.iter().map(|host| host.up());
+        let serves = |node: &Node<Disk>| node.is_started() && !node.is_verifying();
+        let is_whole = state.far_side == 0 && nodes().all(|node| node.is_some_and(serves));
+        // If tombstones are removed, a former member keeps its hints for good.
+        let hands_off = |host: &&Hashed<Host>| !(self.config().settings().reap && is_outside(host));
+        let records =
+            || state.nodes.iter().filter(hands_off).flat_map(|host| host.disk().records());
+        let is_hint = |(name, _): (&RecordKey, _)| matches!(name, RecordKey::Hint { .. });
+        let is_to_reap = |(_, record): (_, &Record)| {
+            self.config().settings().reap && matches!(record, Record::Object(it) if it.is_deleted())
+        };
+        unless(is_whole, Disagreement::Fault)
+            .or_else(|| {
+                unless(!nodes().flatten().any(|it| it.is_refilling()), Disagreement::Refill)
+            })
+            .or_else(|| unless(!records().any(is_hint), Disagreement::Hint))
+            .or_else(|| self.owners_agree(state).err())
+            .or_else(|| unless(!records().any(is_to_reap), Disagreement::Tombstone))
+            .or_else(|| unless(!self.has_work_left(state), Disagreement::Work))
+            .or_else(|| unless(self.is_quiet(state), Disagreement::Message))
+    }
+
+    fn is_quiet(&self, state: &State) -> bool {
+        state.network.iter().all(|envelope| self.is_dead(state, envelope))
+    }
+
+    /// Checks that the owners of each key have equal copies. Also checks that the owners have
+    /// received each acknowledged write, or a write that replaced it. A write that no member stores
+    /// any more is ignored here, because `no-lost-write` reports it.
+    fn owners_agree(&self, state: &State) -> Result<(), Disagreement> {
+        let member = self.one_layout(state).ok_or(Disagreement::Layouts)?;
+        let mut held = Puts::default();
+        for key in self.plan().keys() {
+            let copy = self.agreed_on(state, key, member).ok_or(Disagreement::Copies)?;
+            if let Some(Record::Object(object)) = copy {
+                held = held.with(self.puts_in(&object));
+            }
+        }
+        let (ghost, missing) = (&state.run.ghost, state.run.ghost.lost(held));
+        let lost = || ghost.lost(self.merge_of(&self.disks(state), |_, _| true));
+        match missing.is_empty() || missing.without(lost()).is_empty() {
+            true => Ok(()),
+            false => Err(Disagreement::Stranded),
+        }
+    }
+
+    /// Checks that all members have the same ring layout, and that no membership change is in
+    /// progress. Returns any one member if so, and `None` otherwise.
+    fn one_layout<'a>(&self, state: &'a State) -> Option<&'a Node<Disk>> {
+        let known = |node: &Node<Disk>| node.membership().cloned();
+        let first = state.nodes.iter().find_map(|host| host.up())?;
+        let Some(newest) = state
+            .nodes
+            .iter()
+            .filter_map(|host| known(host.up()?))
+            .max_by_key(|membership| membership.version())
+        else {
+            return Some(first);
+        };
+        let is_member = |node: &&Node<Disk>| newest.current().has(node.id());
+        let mut members = state.nodes.iter().filter_map(|host| host.up()).filter(is_member);
+        let settled = newest.change().is_none();
+        let agree = settled && members.clone().all(|node| known(node).as_ref() == Some(&newest));
+        members.next().filter(|_| agree)
+    }
+
+    /// Returns the record that all owners hold for `key`. Returns `Some(None)` if no owner has a
+    /// record, and `None` if the owners differ.
+    fn agreed_on(&self, state: &State, key: &Key, member: &Node<Disk>) -> Option<Option<Record>> {
+        let name = RecordKey::Object(key.clone());
+        let primaries = member.ring().preference_list(key).primaries().iter();
+        let mut copies = primaries.map(|&node| state.host(node).disk().get(&name));
+        let first = copies.next()?;
+        copies.all(|copy| copy == first).then_some(first)
+    }
+
+    /// Whether background work remains: anti-entropy would find a difference, or a node must still
+    /// clean up after a membership change.
+    fn has_work_left(&self, state: &State) -> bool {
+        (0..).zip(&state.nodes).any(|(node, host)| {
+            host.timers.iter().any(|timer| match timer {
+                Timer::Exchange(peer) => self.finds_something(state, NodeId(node), *peer),
+                Timer::Settle => self.settling_matters(state, NodeId(node)),
+                _ => false,
+            })
+        })
+    }
+}

@@ -1,0 +1,94 @@
+//! Deprecated names from earlier releases. Each is still exported from its original module.
+
+#[cfg(feature = "stateright")]
+pub(crate) mod encoding;
+#[cfg(feature = "stateright")]
+pub(crate) mod participant;
+
+use crate::trace::{Step, Trace};
+use crate::{Action, ClusterModel, Plan, client_of, request_id};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::RequestId;
+
+#[deprecated(note = "use `search::Threads`")]
+pub type Crew = crate::search::Threads;
+
+#[deprecated(note = "read `TraceFile::core_version`")]
+pub const CORE_VERSION: &str = env!("CARGO_PKG_VERSION");
+
+#[deprecated(note = "`svg::diagram` includes the styles, and `svg::heads` has the arrow heads")]
+pub fn definitions() -> String {
+    format!("<style>{}</style>\n{}", crate::trace::svg::STYLE, crate::trace::svg::heads())
+}
+
+#[doc(hidden)]
+impl ClusterModel {
+    #[deprecated(note = "has no effect: `check::decide` reduces by itself")]
+    #[must_use]
+    pub fn reduced(self) -> ClusterModel {
+        self
+    }
+
+    #[deprecated(note = "always false: `check::decide` reduces by itself")]
+    pub fn is_reduced(&self) -> bool {
+        false
+    }
+
+    #[deprecated(note = "use `without_pruning`")]
+    pub fn with_the_dead(self) -> ClusterModel {
+        self.without_pruning()
+    }
+}
+
+#[doc(hidden)]
+impl Action {
+    #[deprecated(note = "match on `Kind::of(action)`")]
+    pub fn is_background(&self) -> bool {
+        match self {
+            Action::Fire { timer, .. } => !matches!(timer, Timer::Request(_)),
+            other => matches!(other, Action::Flush(_)),
+        }
+    }
+}
+
+#[doc(hidden)]
+impl Plan {
+    #[deprecated(note = "use `Plan::step` and `Plan::key`")]
+    pub fn key_of_request(&self, id: RequestId) -> Option<usize> {
+        let step = usize::try_from(id.sequence).ok()?.checked_sub(1)?;
+        Some(self.key(self.step(client_of(id.client), step)?))
+    }
+
+    #[deprecated(note = "print the `request_id` of the client's step")]
+    pub fn operation_name(&self, operation: usize) -> String {
+        let client = (0..=self.clients()).rfind(|&it| self.operation(it, 0) <= operation);
+        let client = client.unwrap_or(0);
+        request_id(client, 0, operation - self.operation(client, 0)).to_string()
+    }
+}
+
+#[doc(hidden)]
+impl Trace {
+    #[deprecated(note = "use `format!(\"c{client}\")`")]
+    pub fn client_name(&self, client: usize) -> String {
+        format!("c{client}")
+    }
+}
+
+#[doc(hidden)]
+impl Step {
+    #[deprecated(note = "match on `Step::action`")]
+    pub fn call(&self, trace: &Trace) -> Option<(usize, dynamo_protocol::ids::NodeId)> {
+        self.client_call(trace).map(|(client, node, _)| (client, node))
+    }
+
+    #[deprecated(note = "match on `Step::action`")]
+    pub fn request(&self) -> Option<String> {
+        match &self.action {
+            Action::Call { what, .. } | Action::LoseAnswer { what, .. } => Some(what.clone()),
+            Action::FinalRead { key, .. } => Some(format!("get {key}")),
+            _ => None,
+        }
+    }
+}
+

@@ -1,0 +1,39 @@
+//! Builds the protocol's configuration from a scenario.
+
+use crate::ModelError;
+use dynamo_scenario::{Batches, Placement, Scenario, Settings};
+use dynamo_protocol::config::Config;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::ring::{Layout, LayoutError, Member, Ring};
+
+/// Builds the protocol configuration of a scenario's cluster. First it numbers the nodes so that,
+/// without weights and zones, the preference list of `first_key` is n0, n1, n2, ... Then it gives
+/// each node its weight and zone, which may change that list.
+pub(crate) fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
+    let settings = &scenario.cluster.settings;
+    let founders = u64::from(scenario.founders());
+    let draft = Ring::new(&layout(settings, (0..founders).collect(), &Placement::default())?);
+    let walk: Vec<u64> = draft.preference_list(first_key).all().map(|n| n.0).collect();
+    let rank = |member: u64| walk.iter().position(|&m| m == member).unwrap_or(0) as u64;
+    let layout = layout(settings, (0..founders).map(rank).collect(), &scenario.placement)?;
+    let config = Config::founded_on(*settings, layout)?.with_policy(scenario.cluster.policy);
+    let config =
+        if scenario.batches == Batches::Small { config.with_small_batches() } else { config };
+    Ok(if scenario.membership.is_some() { config } else { config.without_gossip() })
+}
+
+/// Builds a layout with one member for each node id in `ids`. The members are named A, B, ...
+fn layout(
+    settings: &Settings,
+    ids: Vec<u64>,
+    placement: &Placement,
+) -> Result<Layout, LayoutError> {
+    let member = |(index, id): (usize, u64)| Member {
+        id: NodeId(id),
+        name: char::from(b'A' + index as u8).to_string(),
+        weight: placement.weight(id),
+        zone: placement.zone(id).cloned(),
+        address: String::new(),
+    };
+    settings.layout(ids.into_iter().enumerate().map(member).collect())
+}

@@ -1,0 +1,171 @@
+//! The disk of a node in the model. Its records are in persistent maps, so that states share the
+//! records that did not change.
+
+use dynamo_protocol::merkle::LEAF_MAX;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use std::hash::{Hash, Hasher};
+use std::ops::Bound;
+
+/// The records of one node, in two layers. `visible` is what the node reads. `durable` is what
+/// survives a crash, and is `None` if both layers are equal.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Disk {
+    visible: Records,
+    durable: Option<Records>,
+    /// Whether a crash rolls the disk back to its last flush, like restoring a backup. Not hashed:
+    /// it is the same for all disks of a scenario.
+    goes_back: bool,
+    /// True after a crash has rolled the disk back and lost a write. The next write clears this
+    /// flag.
+    is_older: bool,
+    #[doc(hidden)] pub is_full: bool,
+    /// Whether each Merkle leaf holds only one key. Not hashed: it is the same for all disks of a
+    /// scenario.
+    has_small_leaves: bool,
+}
+
+type Records = im::OrdMap<RecordKey, Record>;
+
+/// Hashes the records of both layers, visible and durable. The length of each map is hashed too,
+/// because the `im` crate omits it. Without the lengths, moving records from one layer to the other
+/// could leave the hash unchanged.
+impl Hash for Disk {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        for records in std::iter::once(&self.visible).chain(&self.durable) {
+            records.len().hash(hasher);
+            records.iter().for_each(|record| record.hash(hasher));
+        }
+        (self.durable.is_some(), self.is_older, self.is_full).hash(hasher);
+    }
+}
+
+impl Disk {
+    pub(crate) fn empty(has_small_leaves: bool) -> Disk {
+        Disk { has_small_leaves, ..Disk::default() }
+    }
+
+    /// Whether the two disks still share their records in memory. If so, one is a clone of the
+    /// other, and neither has been written since.
+    #[doc(hidden)]
+    pub fn untouched_since(&self, other: &Disk) -> bool {
+        self.visible.ptr_eq(&other.visible)
+    }
+
+    /// Returns the records that have changed since `old`, an earlier state of this disk. A removed
+    /// record has the value `None`.
+    pub(crate) fn writes_since(&self, old: &Disk) -> Vec<(RecordKey, Option<Record>)> {
+        if self.untouched_since(old) {
+            return Vec::new();
+        }
+        let written =
+            self.records().filter(|(name, record)| old.visible.get(*name) != Some(record));
+        let removed = old.visible.keys().filter(|name| !self.visible.contains_key(*name));
+        let written = written.map(|(name, record)| (name.clone(), Some(record.clone())));
+        written.chain(removed.map(|name| (name.clone(), None))).collect()
+    }
+
+    /// All records that the node can read, buffered or durable, sorted by key.
+    pub fn records(&self) -> impl Iterator<Item = (&RecordKey, &Record)> {
+        self.visible.iter()
+    }
+
+    /// Whether some writes are buffered, so that a crash would lose them.
+    pub fn has_buffered(&self) -> bool {
+        self.durable.is_some()
+    }
+
+    /// The disk after a crash, which loses the buffered writes.
+    #[must_use]
+    pub fn after_crash(&self) -> Disk {
+        let visible = self.durable.as_ref().unwrap_or(&self.visible).clone();
+        let is_older = self.is_older || (self.goes_back && self.durable.is_some());
+        Disk { visible, durable: None, is_older, is_full: false, ..*self }
+    }
+
+    /// The disk after its buffered writes have become durable.
+    #[must_use]
+    pub fn flushed(&self) -> Disk {
+        Disk { durable: None, ..self.clone() }
+    }
+
+    /// Returns a copy of this disk that every crash rolls back to its last flush. The model uses
+    /// such a disk to simulate the restore of a backup.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn that_goes_back(&self) -> Disk {
+        Disk { goes_back: true, ..self.clone() }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replaced(&self) -> Disk {
+        Disk { goes_back: self.goes_back, ..Disk::empty(self.has_small_leaves) }
+    }
+
+    #[doc(hidden)]
+    pub fn goes_back(&self) -> bool {
+        self.goes_back
+    }
+
+    /// Whether the last crash rolled the disk back and lost a write.
+    #[doc(hidden)]
+    pub fn is_older(&self) -> bool {
+        self.is_older
+    }
+
+    fn write(&mut self, durability: Durability, write: impl Fn(&mut Records)) {
+        let durability = if self.goes_back { Durability::Buffered } else { durability };
+        self.is_older = false;
+        match (durability, &mut self.durable) {
+            (Durability::Buffered, None) => self.durable = Some(self.visible.clone()),
+            (Durability::Durable, Some(durable)) => write(durable),
+            (Durability::Buffered, Some(_)) | (Durability::Durable, None) => {}
+        }
+        write(&mut self.visible);
+        // Drop the durable layer if it equals the visible one. Otherwise equivalent disks would
+        // compare unequal, and the state space would grow.
+        if self.durable.as_ref() == Some(&self.visible) {
+            self.durable = None;
+        }
+    }
+}
+
+impl Store for Disk {
+    fn leaf_keys(&self) -> usize {
+        if self.has_small_leaves { 1 } else { LEAF_MAX }
+    }
+
+    fn is_full(&self) -> bool {
+        self.is_full
+    }
+
+    fn get(&self, key: &RecordKey) -> Option<Record> {
+        self.visible.get(key).cloned()
+    }
+
+    fn next(&self, key: Option<&RecordKey>) -> Option<(RecordKey, Record)> {
+        let start = key.map_or(Bound::Unbounded, Bound::Excluded);
+        let range = (start, Bound::<&RecordKey>::Unbounded);
+        self.visible
+            .range::<_, RecordKey>(range)
+            .next()
+            .map(|(key, record)| (key.clone(), record.clone()))
+    }
+
+    fn put(&mut self, key: RecordKey, record: Record, durability: Durability) {
+        self.write(durability, |records| {
+            records.insert(key.clone(), record.clone());
+        });
+    }
+
+    fn remove(&mut self, key: &RecordKey, durability: Durability) {
+        // Skip the removal if the record does not exist. Any write copies the map, and
+        // [`Disk::untouched_since`] would then report a change.
+        let holds = |records: &Records| records.contains_key(key);
+        if holds(&self.visible) || self.durable.as_ref().is_some_and(holds) {
+            self.write(durability, |records| {
+                records.remove(key);
+            });
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! Chooses the code that runs a node in a step: the model's own cache, or Stateright's
+//! `ActorModel`.
+
+use crate::memo::{Event, Handled};
+use crate::{ClusterModel, State};
+use dynamo_proofs::refinement::Deviation;
+use dynamo_protocol::door::Effects;
+use dynamo_protocol::ids::NodeId;
+use std::sync::Arc;
+
+/// Runs nodes outside the cluster model, for example as Stateright actors.
+#[doc(hidden)] pub trait Hosts {
+    /// The result of an event at a node; `None` if the event is impossible.
+    fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled>;
+}
+
+pub(crate) struct Driver<'a> {
+    /// The external nodes; `None` to run nodes through the model's cache.
+    pub(crate) hosts: Option<&'a mut dyn Hosts>,
+    /// Receives the effects of each node that takes part in the step.
+    pub(crate) watch: &'a mut dyn FnMut(NodeId, &Effects),
+    pub(crate) checks_refinement: bool,
+    /// The first node step that the proved abstract model does not allow, if the refinement check
+    /// has found one.
+    pub(crate) deviation: Option<Deviation>,
+}
+
+impl<'a> Driver<'a> {
+    pub(crate) fn cached(watch: &'a mut dyn FnMut(NodeId, &Effects)) -> Driver<'a> {
+        Driver { hosts: None, watch, checks_refinement: false, deviation: None }
+    }
+
+    pub(crate) fn run(
+        &mut self,
+        model: &ClusterModel,
+        state: &State,
+        node: NodeId,
+        event: &Event,
+    ) -> Option<Arc<Handled>> {
+        let handled = match &mut self.hosts {
+            None => model.handled(state.host(node), event),
+            Some(hosts) => hosts.handle(node, event).map(Arc::new),
+        }?;
+        if self.checks_refinement && self.deviation.is_none() {
+            let check = || model.refine(state.host(node), event, &handled).map(Box::new);
+            self.deviation = handled.deviation.get_or_init(check).as_deref().cloned();
+        }
+        Some(handled)
+    }
+}

@@ -1,0 +1,47 @@
+//! Correct suspicions: a node misses the heartbeats of a peer that is down or cut off.
+//!
+//! Real nodes do this after every such fault, so it is no fault of its own. But it multiplies the
+//! states by about eight, so only a bounded search offers it (`check/hunt.rs`).
+
+use crate::{Action, ClusterModel, State};
+use dynamo_scenario::Fault;
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::NodeId;
+
+impl ClusterModel {
+    /// Offers correct suspicions. They come last, so all other actions keep their positions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_heartbeats(mut self) -> ClusterModel {
+        self.has_heartbeats = true;
+        self
+    }
+
+    pub(crate) fn correct_suspicions(&self, state: &State, actions: &mut Vec<Action>) {
+        if !self.has_heartbeats || self.has_suspicions_left(state) {
+            return;
+        }
+        let nodes = || (0..state.nodes.len() as u64).map(NodeId);
+        for node in nodes().filter(|node| state.up(*node).is_some_and(|it| it.is_started())) {
+            let is_silent =
+                |peer: &NodeId| state.up(*peer).is_none() || state.is_cut_off(*peer, node);
+            let is_trusted =
+                |peer: &NodeId| !state.host(node).timers.contains(&Timer::Retry(*peer));
+            actions.extend(
+                nodes()
+                    .filter(is_silent)
+                    .filter(is_trusted)
+                    .map(|peer| Action::Suspect { node, peer }),
+            );
+        }
+    }
+
+    /// The fault that `action` spends in `state`. A suspicion beyond its budget is a correct one.
+    pub(crate) fn cost(&self, state: &State, action: &Action) -> Option<Fault> {
+        action.fault().filter(|it| *it != Fault::Suspicion || self.has_suspicions_left(state))
+    }
+
+    fn has_suspicions_left(&self, state: &State) -> bool {
+        self.faults().left(state.spent)[Fault::Suspicion] > 0
+    }
+}

@@ -1,0 +1,97 @@
+//! The cluster model: the protocol's own nodes, a network, scripted clients, and faults with budgets.
+//! Programs reach this crate through `dynamo-models`.
+//!
+//! | source | what it is |
+//! |---|---|
+//! | `model.rs` | [`ClusterModel`], which puts the rules together. Start here |
+//! | `state.rs`, `action.rs` | [`State`] and [`Action`] |
+//! | `client.rs`, `network.rs`, `faults.rs`, `operators.rs` | the rules |
+//! | `judge.rs`, `agree.rs`, `ahead.rs` | evaluate safety, convergence and availability |
+//! | `reductions/` | make the state space smaller |
+//! | `packed/` | the same states as rows of numbers, for speed |
+//! | [`search`] | runs `dynamo-engine` with Dynamo's properties and faults |
+//! | [`trace`] | one run, and its formats |
+//!
+//! Traces cannot be a crate above this one: `Model::as_svg` in `stateright.rs` draws a trace, and
+//! only this crate may implement that trait for [`ClusterModel`].
+
+#![warn(missing_docs)]
+
+mod action;
+mod agree;
+mod ahead;
+mod cart;
+mod client;
+mod model;
+#[doc(hidden)]
+mod compat;
+pub mod hashed;
+#[doc(hidden)]
+pub mod numbers;
+#[doc(hidden)]
+pub mod placements;
+mod reductions;
+pub mod search;
+pub mod trace;
+#[cfg(feature = "stateright")]
+#[doc(hidden)]
+pub mod stateright;
+mod config;
+mod describe;
+mod disk;
+mod driver;
+mod duties;
+mod expiry;
+mod faults;
+mod founding;
+mod heartbeats;
+mod inputs;
+mod judge;
+mod memo;
+mod network;
+mod observe;
+mod operators;
+mod packed;
+mod plan;
+mod refinement;
+mod rivals;
+mod setup;
+mod shown;
+mod space;
+mod state;
+mod table;
+mod variant;
+mod witness;
+
+pub use action::Action;
+pub(crate) use action::names_of;
+pub use ahead::Unanswered;
+pub use model::{ClusterModel, ModelError};
+#[doc(hidden)]
+pub use describe::write_node;
+pub use disk::Disk;
+#[doc(hidden)]
+pub use driver::Hosts;
+#[doc(hidden)]
+pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
+#[doc(hidden)]
+pub use expiry::expire;
+pub use dynamo_scenario::Kind;
+#[doc(hidden)]
+pub use memo::{Event, Handled};
+pub use observe::Seen;
+#[doc(hidden)]
+pub use reductions::abstraction::{Abstraction, PremiseError};
+#[doc(hidden)]
+pub use reductions::narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
+pub use packed::{Packed, PackedAction, PackedState};
+pub use plan::{Plan, client_of, request_id};
+#[doc(hidden)]
+pub use space::{DEVIATED, reached};
+pub use state::{
+    Client, Envelope, Host, Memory, Network, Nodes, Process, Run, State, Violated, Waiting,
+};
+#[doc(hidden)]
+pub use variant::Variant;
+#[doc(hidden)]
+pub use witness::Premise;

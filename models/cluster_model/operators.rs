@@ -1,0 +1,160 @@
+//! Models the operators who change the membership. Each operator gives a sequence of commands
+//! (*orders*). The next order is possible as soon as the contacted node would accept it. The model
+//! stages and commits a change in one step, because a staged plan has no effect before the commit.
+
+use crate::ClusterModel;
+use crate::action::Action;
+use crate::memo::Event;
+use crate::network;
+use crate::state::{Envelope, State};
+use dynamo_scenario::{Fault, Move, Order, Placement};
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::ring::Member;
+
+use crate::Disk;
+
+impl ClusterModel {
+    pub(crate) fn orders(&self, state: &State, actions: &mut Vec<Action>) {
+        let operators = 0..self.operators().len();
+        actions.extend(operators.filter_map(|operator| self.next_order(state, operator)));
+    }
+
+    pub(crate) fn next_order(&self, state: &State, operator: usize) -> Option<Action> {
+        let order = self.operators()[operator].get(usize::from(state.run.ordered[operator]))?;
+        let contact = NodeId(order.contact.into());
+        self.commands(state.up(contact)?, order)?;
+        Some(Action::Order { operator, node: contact, what: order.to_string() })
+    }
+
+    pub(crate) fn operators(&self) -> &[Vec<Order>] {
+        self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
+    }
+
+    /// Takes the next command (order) of an operator. Returns the node that receives the command,
+    /// and the event for that node. A command that declares a node down can finish requests that
+    /// were waiting for it.
+    pub(crate) fn order(&self, state: &mut State, operator: usize) -> (NodeId, Event) {
+        let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
+        state.run.ordered[operator] += 1;
+        let contact = NodeId(order.contact.into());
+        let commands = state.up(contact).and_then(|node| self.commands(node, order));
+        (contact, Event::Commands(commands.unwrap_or_default()))
+    }
+
+    /// Translates an operator's order into protocol commands. Returns `None` if `node` would refuse
+    /// one of the commands.
+    fn commands(&self, node: &Node<Disk>, order: &Order) -> Option<Vec<Command>> {
+        let mut commands = Vec::new();
+        obey(&mut node.clone(), order, &self.scenario().placement, &mut |node, command| {
+            node.check_command(&command).ok()?;
+            let _ = self.variant().handle(node, Input::Operator(command.clone()));
+            commands.push(command);
+            Some(())
+        })?;
+        Some(commands)
+    }
+
+    pub(crate) fn begins_gossips(&self, node: NodeId, peer: NodeId) -> bool {
+        let membership = self.scenario().membership.as_ref();
+        membership.is_some_and(|membership| membership.gossips(node.0, peer.0))
+    }
+
+    /// Whether gossip between `node` and `peer` can change anything. It can if the two nodes have
+    /// different ring layouts. It also can if one node has finished the current stage of a
+    /// membership change, and the other has not learned that yet.
+    pub(crate) fn gossip_matters(&self, state: &State, node: NodeId, peer: NodeId) -> bool {
+        let (Some(mine), Some(theirs)) = (state.up(node), state.up(peer)) else { return false };
+        digest(mine) != digest(theirs) || hears(mine, theirs) || hears(theirs, mine)
+    }
+
+    /// Whether a message that depends on the ring layout can still have an effect. Such a message
+    /// is either gossip, or a request that is accepted only if both nodes use the same layout (the
+    /// same *view*).
+    ///
+    /// A node never returns to an older view, unless its disk is lost or restored. So gossip is
+    /// useless once sender and receiver have the same layouts. A request is useless once both nodes
+    /// have a newer view than the request.
+    pub(crate) fn view_matters(&self, state: &State, envelope: &Envelope) -> bool {
+        let (Some(from), Some(to)) = (state.up(envelope.from), state.up(envelope.to)) else {
+            return true;
+        };
+        if self.faults()[Fault::DiskLoss] > 0 || self.faults().restored_disks {
+            return true;
+        }
+        if envelope.message.is_bound() {
+            return !envelope.view.is_before(&to.view()) || from.view().is_before(&to.view());
+        }
+        // Keep the message unless it is gossip that is no longer needed. Gossip is not needed if
+        // both nodes have the same ring layouts and can gossip again later.
+        let may_begin =
+            self.begins_gossips(from.id(), to.id()) || self.begins_gossips(to.id(), from.id());
+        if !network::is_gossip(&envelope.message) || !may_begin || digest(from) != digest(to) {
+            return true;
+        }
+        // If a peer refused a request because of a different ring layout, the sender retries once
+        // it learns that their layouts match. This gossip may tell it so. Keep the gossip if either
+        // node is waiting to retry.
+        let asks_again = |asker: &Node<Disk>, of: &Node<Disk>| {
+            asker.is_behind(of.id()) || asker.waits_for(of.id())
+        };
+        asks_again(to, from)
+            || asks_again(from, to)
+            || match &envelope.message {
+                Message::AnyLayout(AnyLayout::Gossip { digest: then, done, asks }) => {
+                    digest(to) == Some(*then)
+                        && ((*done && hears(to, from)) || (*asks && hears(from, to)))
+                }
+                _ => hears(from, to),
+            }
+    }
+}
+
+fn digest(node: &Node<Disk>) -> Option<LayoutHash> {
+    node.membership().map(|membership| membership.digest())
+}
+
+/// Whether the node `of` has finished the current stage of a membership change, and the node
+/// `hearer` is still waiting to be told so.
+fn hears(hearer: &Node<Disk>, of: &Node<Disk>) -> bool {
+    hearer.awaited().contains(&of.id()) && of.has_done()
+}
+
+/// Converts an operator's `order` to protocol commands, and passes each command to `tell`. Returns
+/// `None` if the node refuses a command.
+fn obey(
+    node: &mut Node<Disk>,
+    order: &Order,
+    placement: &Placement,
+    tell: &mut impl FnMut(&mut Node<Disk>, Command) -> Option<()>,
+) -> Option<()> {
+    match order.what[..] {
+        [Move::Down(other)] => return tell(node, Command::Down(NodeId(other.into()))),
+        [Move::Up(other)] => return tell(node, Command::Up(NodeId(other.into()))),
+        [Move::Abort] => return tell(node, Command::Abort),
+        _ => {}
+    }
+    tell(node, Command::Clear)?;
+    for part in &order.what {
+        let step = match *part {
+            Move::Join(joiner) => Step::Join(member(joiner.into(), placement)),
+            Move::Leave(leaver) => Step::Leave(NodeId(leaver.into())),
+            Move::Replace(old, new) => {
+                Step::Replace { old: NodeId(old.into()), new: member(new.into(), placement) }
+            }
+            Move::Replication(replication) => Step::Replication(replication),
+            Move::Down(_) | Move::Up(_) | Move::Abort => return None,
+        };
+        tell(node, Command::Stage(step))?;
+    }
+    let layout = plan(node.membership()?.current(), &node.staged()).ok()?;
+    tell(node, Command::Commit(LayoutHash::of_layout(&layout)))
+}
+
+fn member(id: u64, placement: &Placement) -> Member {
+    let (weight, zone) = (placement.weight(id), placement.zone(id).cloned());
+    Member { id: NodeId(id), name: format!("n{id}"), weight, zone, address: String::new() }
+}

@@ -1,0 +1,200 @@
+//! Caches for the model's possible actions, steps and property checks. Each thread has its own
+//! caches, so threads do not wait for each other.
+
+use super::parts::Packet;
+use super::steps::Change;
+use super::{PackedAction, PackedState};
+use crate::Violated;
+use std::cell::Cell;
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+
+/// A cache key. It holds either up to four numbers of interned state parts, or a sum of the hashes
+/// of such parts.
+pub(crate) type Key = u128;
+
+pub(crate) fn key(numbers: [u32; 4]) -> Key {
+    numbers.into_iter().fold(0, |key, number| key << 32 | u128::from(number))
+}
+
+/// Scrambles a number so that it can be added to a sum of hashes. Different numbers give different
+/// results, because multiplying by an odd constant is reversible.
+pub(crate) fn spread(number: u128) -> u128 {
+    number.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645)
+}
+
+/// A hash table with linear probing. It is used because memory latency limits the speed of the
+/// search. A lookup needs one memory access here, but two in the standard `HashMap`.
+pub(crate) struct Cache<A> {
+    /// The table's slots. Their number is a power of two, and at least half of them are empty.
+    slots: Vec<Option<([u64; 2], A)>>,
+    answers: usize,
+}
+
+/// The maximum number of entries in a cache. A full cache is cleared.
+const MOST_ANSWERS: usize = 1 << 22;
+
+impl<A: Copy> Cache<A> {
+    #[inline(always)]
+    pub(crate) fn answer(&mut self, key: Key, ask: impl FnOnce() -> A) -> A {
+        let key = halves(key);
+        match self.slots[self.place(key)] {
+            Some((_, answer)) => answer,
+            None => self.learn(key, ask),
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) fn get(&self, key: Key) -> Option<A> {
+        self.slots[self.place(halves(key))].map(|(_, answer)| answer)
+    }
+
+    /// Prefetches the slot of a key into the CPU cache.
+    #[inline(always)]
+    pub(crate) fn prefetch(&self, key: Key) {
+        std::hint::black_box(self.slots[self.first_place(halves(key))].map(|(key, _)| key[0]));
+    }
+
+    #[inline(always)]
+    fn first_place(&self, [low, high]: [u64; 2]) -> usize {
+        let [low, high] = [low ^ 0x243f_6a88_85a3_08d3, high ^ 0x9e37_79b9_7f4a_7c15];
+        let [low, high] = halves(u128::from(low) * u128::from(high));
+        ((low ^ high).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize & (self.slots.len() - 1)
+    }
+
+    /// Returns the index of the slot that holds `key`. If the key is absent, returns the empty slot
+    /// where it would be inserted.
+    #[inline(always)]
+    fn place(&self, key: [u64; 2]) -> usize {
+        let mut place = self.first_place(key);
+        while self.slots[place].as_ref().is_some_and(|(other, _)| *other != key) {
+            place = (place + 1) & (self.slots.len() - 1);
+        }
+        place
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn learn(&mut self, key: [u64; 2], ask: impl FnOnce() -> A) -> A {
+        let answer = ask();
+        self.keep(key, answer);
+        answer
+    }
+
+    #[inline(never)]
+    fn keep(&mut self, key: [u64; 2], answer: A) {
+        if self.answers >= MOST_ANSWERS {
+            *self = Cache::default();
+        } else if 2 * (self.answers + 1) > self.slots.len() {
+            let larger = Cache { slots: vec![None; (2 * self.slots.len()).max(64)], answers: 0 };
+            let old = std::mem::replace(self, larger).slots.into_iter().flatten();
+            old.for_each(|(key, answer)| self.keep(key, answer));
+        }
+        let place = self.place(key);
+        self.slots[place] = Some((key, answer));
+        self.answers += 1;
+    }
+}
+
+pub(crate) fn halves(number: u128) -> [u64; 2] {
+    [number as u64, (number >> 64) as u64]
+}
+
+impl<A: Copy> Default for Cache<A> {
+    fn default() -> Self {
+        Cache { slots: vec![None; 2], answers: 0 }
+    }
+}
+
+/// The start and end of one list in [`Lists`].
+#[derive(Clone, Copy)]
+pub(crate) struct List(u32, u32);
+
+/// Many short lists in one vector.
+pub(crate) struct Lists<T>(Vec<T>);
+
+impl<T: Copy> Lists<T> {
+    pub(crate) fn add(&mut self, items: impl IntoIterator<Item = T>) -> List {
+        let start = self.0.len() as u32;
+        self.0.extend(items);
+        List(start, self.0.len() as u32)
+    }
+
+    /// Appends a list to `to`, item by item: most lists are too short for `memcpy` to pay off.
+    #[inline(always)]
+    pub(crate) fn copy(&self, list: List, to: &mut Vec<T>) {
+        self.get(list).iter().for_each(|item| to.push(*item));
+    }
+
+    pub(crate) fn get(&self, List(start, end): List) -> &[T] {
+        &self.0[start as usize..end as usize]
+    }
+}
+
+impl<T> Default for Lists<T> {
+    fn default() -> Self {
+        Lists(Vec::new())
+    }
+}
+
+/// All caches of one thread. Aligned so that two threads never share a CPU cache line.
+#[derive(Default)]
+#[repr(align(128))]
+pub(crate) struct Caches {
+    pub(crate) client_actions: Cache<List>,
+    pub(crate) orders: Cache<List>,
+    pub(crate) node_actions: Cache<List>,
+    pub(crate) partitions: Cache<List>,
+    pub(crate) actions: Lists<PackedAction>,
+    pub(crate) has_work: Cache<bool>,
+    /// Caches the results of steps that depend on only one node's state. A stored `None` means that
+    /// the step also depends on other data, so the caller must look in `changes_in_scene`.
+    pub(crate) changes: Cache<Option<Change>>,
+    /// Caches the results of steps that depend on one node's state and on the scene (clients,
+    /// history and faults). A stored `None` means that the step cannot be cached.
+    pub(crate) changes_in_scene: Cache<Option<Change>>,
+    pub(crate) sent: Lists<Packet>,
+    pub(crate) orphans: Cache<Packet>,
+    pub(crate) is_before: Cache<bool>,
+    pub(crate) is_dead: Cache<bool>,
+    /// Caches the results of the `no-resurrection` check. Each entry has the interned number of the
+    /// updated scene (clients, history and faults), and whether the property holds.
+    pub(crate) resurrections: Cache<(u32, bool)>,
+    pub(crate) stores: Cache<Violated>,
+    pub(crate) abstraction: crate::reductions::abstraction::Cached,
+    /// Reusable buffers, to avoid allocations.
+    pub(crate) scratch: (Vec<PackedAction>, PackedState),
+}
+
+/// The number of `Caches` instances. Each thread normally has its own; any further threads must
+/// share.
+const SHARDS: usize = 64;
+
+/// A thread's caches are cleared when their lists reach this many items.
+const MOST_ITEMS: usize = 1 << 26;
+
+pub(crate) struct Shards([LazyLock<Box<Mutex<Caches>>>; SHARDS]);
+
+impl Shards {
+    /// Locks a free set of caches, preferably the one that this thread used last.
+    #[inline]
+    pub(crate) fn mine(&self) -> MutexGuard<'_, Caches> {
+        thread_local!(static LAST: Cell<usize> = const { Cell::new(0) });
+        let mut caches = self.0[LAST.get()].try_lock().unwrap_or_else(|_| {
+            let free = (0..SHARDS).find_map(|shard| Some((shard, self.0[shard].try_lock().ok()?)));
+            let wait = || (0, self.0[0].lock().unwrap_or_else(PoisonError::into_inner));
+            let (shard, caches) = free.unwrap_or_else(wait);
+            LAST.set(shard);
+            caches
+        });
+        if caches.actions.0.len() + caches.sent.0.len() >= MOST_ITEMS {
+            *caches = Caches::default();
+        }
+        caches
+    }
+}
+
+impl Default for Shards {
+    fn default() -> Self {
+        Shards(std::array::from_fn(|_| LazyLock::default()))
+    }
+}

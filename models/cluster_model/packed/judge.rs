@@ -1,0 +1,52 @@
+//! Checks the invariants about stored data in a state of the compact (*packed*) model. These
+//! invariants depend on the contents of the disks and on the history.
+
+use super::cache::Caches;
+use super::{Packed, PackedState};
+use dynamo_scenario::{Property, Subject};
+use crate::Violated;
+
+impl Packed {
+    pub(crate) fn false_of_stores(&self, caches: &mut Caches, state: &PackedState) -> Violated {
+        let judge = |is_judged: &dyn Fn(Property) -> bool| {
+            let mut whole = self.unpack(state);
+            whole.violated = Violated::default();
+            self.model.judge_anew(&mut whole, self.model.asked().filter(|it| is_judged(*it)));
+            whole.violated
+        };
+        // Cache all invariants except `unique-dots`. That invariant also reads the messages in
+        // flight, which are not part of the cache key.
+        let is_of_disks =
+            |it: Property| it.subject() == Subject::Stores && it != Property::UniqueDots;
+        let read = self.shown(state).wrapping_add(self.parts.scenes[state.scene].ghost);
+        let violated = caches.stores.answer(read, || judge(&is_of_disks));
+        match self.asks_unique_dots && self.dots_may_clash(state) {
+            true => violated.with(judge(&|it| it == Property::UniqueDots)),
+            false => violated,
+        }
+    }
+
+    fn dots_may_clash(&self, state: &PackedState) -> bool {
+        let in_flight = state.network.iter().map(|it| self.parts.envelopes[it.number].dots);
+        let all = self.hosts(state).map(|host| host.dots).chain(in_flight);
+        all.reduce(|all, dots| all.with(dots)).is_some_and(|all| all.may_clash())
+    }
+
+    /// Checks `no-resurrection` after a step, and records which values are gone now.
+    pub(crate) fn judge_resurrection(&self, caches: &mut Caches, state: &mut PackedState) {
+        let old = self.parts.scenes[state.scene].hash;
+        let (scene, holds) =
+            caches.resurrections.answer(self.shown(state).wrapping_add(old), || {
+                let mut whole = self.unpack_without_network(state);
+                let holds = self.model.no_resurrection(&mut whole);
+                (self.pack_scene(&whole), holds)
+            });
+        state.scene = scene;
+        state.sum = state.sum.wrapping_sub(old).wrapping_add(self.parts.scenes[scene].hash);
+        state.violated.judge(Property::NoResurrection, holds);
+    }
+
+    pub(crate) fn shown(&self, state: &PackedState) -> u128 {
+        self.hosts(state).fold(0, |sum, host| sum.wrapping_add(host.shown))
+    }
+}

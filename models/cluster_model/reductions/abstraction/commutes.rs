@@ -1,0 +1,121 @@
+//! Checks an assumption of the over-approximating model: the steps that it reorders must commute.
+//! That model delivers responses immediately, and ends a get as soon as the client has its answer.
+//! This module swaps each such step with the node's next step. Both orders must give the same
+//! messages, answers and node state.
+
+use super::Abstraction;
+use super::met::Met;
+use super::premises::{Checked, GoesOn, each, ensure};
+use super::roles::Role;
+use crate::search::Threads;
+use crate::hashed::fingerprint;
+use crate::memo::Event;
+use crate::{Host, network};
+use dynamo_protocol::door::{Effect, Timer};
+use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::message::Answer;
+use std::collections::BTreeSet;
+
+/// The result of some events at one host: its new state, and the sorted hashes of the messages and
+/// client answers that it sent.
+#[derive(Clone, PartialEq)]
+struct Outcome {
+    host: Host,
+    said: Vec<u64>,
+}
+
+impl Abstraction {
+    pub(super) fn steps_commute(&self, threads: (Threads, GoesOn<'_>), met: &Met) -> Checked {
+        let next = |host: u32| met.events.get(&host).into_iter().flatten();
+        let begin = |host: u32| Outcome {
+            host: Host::clone(&self.real.parts.hosts[host].host),
+            said: Vec::new(),
+        };
+        each::<_, ()>(threads, &Vec::from_iter(&met.hurried), |(before, answer, after), _| {
+            let before = begin(*before);
+            let early = self.then(&before, answer);
+            let errors =
+                next(*after).map(|event| self.answer_commutes((&before, &early), answer, event));
+            errors.filter_map(Result::err).min().map_or(Ok(()), Err)
+        })?;
+        let stragglers = met.pools.values().flat_map(|pool| &pool.stragglers);
+        let stragglers = Vec::from_iter(stragglers.copied().collect::<BTreeSet<_>>());
+        each::<_, ()>(threads, &stragglers, |&(_, host, settled), _| {
+            let (with, without) = (begin(host), begin(settled));
+            let get = self.straggler(&with.host);
+            let mut others = next(settled).filter(|event| request_of(event) != get);
+            let is_same = others.all(|event| self.then(&with, event) == self.then(&without, event));
+            ensure(is_same, || "an answered get changes other steps of its node".into())
+        })?;
+        Ok(())
+    }
+
+    /// Checks that a node gives the same result whether it handles `answer` or `event` first.
+    /// `before` is the node before both, and `early` is the node after only `answer`.
+    fn answer_commutes(
+        &self,
+        (before, early): (&Outcome, &Outcome),
+        answer: &Event,
+        event: &Event,
+    ) -> Checked {
+        let first = self.then(before, event);
+        // If both events belong to the same request, check only one case: two responses from
+        // different replicas, both before the quorum is reached. The model never swaps other events
+        // of one request, because a request cannot time out while a response is in flight.
+        if request_of(event) == request_of(answer) {
+            let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
+                return Ok(());
+            };
+            if one.from == other.from || !first.said.is_empty() || !early.said.is_empty() {
+                return Ok(());
+            }
+        }
+        let [one, other] =
+            [self.then(early, event), self.then(&first, answer)].map(|it| self.trusting_all(it));
+        let Event::Message(answer, _) = answer else { return Ok(()) };
+        ensure(one == other, || {
+            format!("an answer does not commute with the next step: {}", **answer)
+        })
+    }
+
+    /// Applies one more event to `before`. To match the over-approximating model, it ignores repair
+    /// messages, and ends gets that have already answered their client.
+    fn then(&self, before: &Outcome, event: &Event) -> Outcome {
+        let Some((host, effects)) = before.host.after(self.model().config(), event) else {
+            return before.clone();
+        };
+        let from = host.up().map(|node| node.id());
+        let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
+        let sent = sent
+            .filter(|packet| self.role(packet) != Role::Repair)
+            .map(|packet| packet.short_hash());
+        let answers = effects.0.iter().filter_map(|effect| match effect {
+            // The error says how many replicas responded. Leave that number out of the hash,
+            // because no client reads it.
+            Effect::Reply { id, answer: Answer::QuorumUnavailable { .. } } => Some(fingerprint(id)),
+            Effect::Reply { id, answer } => Some(fingerprint(&(id, answer))),
+            _ => None,
+        });
+        let mut said: Vec<u64> = before.said.iter().copied().chain(sent).chain(answers).collect();
+        said.sort_unstable();
+        Outcome { host: self.without_stragglers(&host, None).unwrap_or(host), said }
+    }
+
+    /// Fires all retry timers, so that the node suspects no peer. The caller compares two orders of
+    /// the same events, and this hides a harmless difference between them. A response ends a
+    /// suspicion only if it arrives after the suspicion began.
+    fn trusting_all(&self, outcome: Outcome) -> Outcome {
+        let retries = outcome.host.timers.iter().filter(|timer| matches!(timer, Timer::Retry(_)));
+        let retries: Vec<Event> = retries.copied().map(Event::Timer).collect();
+        retries.iter().fold(outcome, |outcome, retry| self.then(&outcome, retry))
+    }
+}
+
+pub(super) fn request_of(event: &Event) -> Option<RequestId> {
+    match event {
+        Event::Request(request, _) => Some(request.id),
+        Event::Message(envelope, _) => envelope.message.request(),
+        Event::Timer(Timer::Request(id) | Timer::Straggler(id)) => Some(*id),
+        _ => None,
+    }
+}

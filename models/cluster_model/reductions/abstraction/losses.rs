@@ -1,0 +1,143 @@
+//! Models lost messages in the over-approximating model, and decides which fault causes each loss.
+//!
+//! A message that stays in flight for ever has almost the same effect as a lost message. The only
+//! difference is that it blocks some steps: a timeout, a node's next request for its lost data, or
+//! the checker's last read. So this model loses a message only directly before such a step. The
+//! loss counts as a new fault unless an earlier fault explains it.
+//!
+//! This model does not track when a fault ends. After a crash, a lost disk or a full disk, the node
+//! may miss any message, except responses to its new requests. After a partition, any message
+//! between the two sides may be lost. All these messages may also still arrive. A one-way partition
+//! is treated as two-way, because in this model a lost request also represents a lost response
+//! (`answers.rs`). If faults follow zones, the cuts and lost disks are those of the real model.
+
+use super::roles::Role;
+use super::{AbstractState, Abstraction, cached};
+use dynamo_scenario::Fault;
+use crate::Kind;
+use crate::packed::cache::{Caches, key};
+use crate::packed::parts::Packet;
+
+/// Describes which messages may be lost because of earlier faults. Losing these messages does not
+/// use the fault budget again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Lossy {
+    /// The nodes that may miss messages, as a set of bits.
+    nodes: u8,
+    /// The pairs of nodes that a partition has separated: bit `8 * from + to`.
+    links: u64,
+}
+
+impl Lossy {
+    pub(super) fn bits(self) -> u128 {
+        u128::from(self.links) << 8 | u128::from(self.nodes)
+    }
+
+    #[must_use]
+    pub(super) fn with_node(self, node: u8) -> Lossy {
+        Lossy { nodes: self.nodes | 1 << node, ..self }
+    }
+
+    #[must_use]
+    fn with_partition(self, far_side: u8) -> Lossy {
+        let others = |node: u8| if far_side >> node & 1 == 1 { !far_side } else { far_side };
+        let links = u64::from_le_bytes(std::array::from_fn(|node| others(node as u8)));
+        Lossy { links: self.links | links, ..self }
+    }
+
+    pub(super) fn may_lose(self, packet: Packet, role: Role) -> bool {
+        packet.is_orphan
+            || (role != Role::Answer && self.nodes >> packet.to() & 1 == 1)
+            || self.links >> (8 * packet.from() + packet.to()) & 1 == 1
+    }
+}
+
+impl Abstraction {
+    pub(super) fn spend(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        fault: Fault,
+    ) -> AbstractState {
+        let ask = |_: &mut Caches| {
+            let mut whole = self.real.unpack_without_network(&state.real);
+            whole.spent[fault] += 1;
+            self.real.pack_scene(&whole)
+        };
+        let read = key([state.real.scene, fault as u32, 0, 0]);
+        let (mut after, scenes) = (state.clone(), &self.real.parts.scenes);
+        after.real.scene = cached(caches, |answers| &mut answers.scenes, read, ask);
+        let without = after.real.sum.wrapping_sub(scenes[state.real.scene].hash);
+        after.real.sum = without.wrapping_add(scenes[after.real.scene].hash);
+        after
+    }
+
+    /// Finds every way to remove `packets` from the network, and adds the resulting states to
+    /// `cleared`. Each state comes with a flag that says whether a message was lost. Most messages
+    /// can only be lost here. A copy for an owner can also be delivered, if its sender no longer
+    /// waits for the response (`is_owed`).
+    pub(super) fn clear(
+        &self,
+        caches: &mut Caches,
+        (mut state, loses): (AbstractState, bool),
+        packets: &[Packet],
+        cleared: &mut Vec<(AbstractState, bool)>,
+    ) {
+        let [packet, rest @ ..] = packets else { return cleared.push((state, loses)) };
+        let (packet, facts) = (*packet, self.facts(caches, *packet));
+        let is_owed = self.is_owed(&state, packet, facts);
+        // In two cases, removing the message costs no new fault. In the first, an earlier fault
+        // explains the loss. In the second, the message is a copy whose sender no longer waits for
+        // a response (`is_owed`), and the receiver suspects the sender. In a real run, that copy
+        // may have arrived before the suspicion began.
+        let is_free = state.lossy.may_lose(packet, facts.role)
+            || (is_owed && self.ends_suspicion(&state, packet));
+        if is_owed && !is_free {
+            let after = self.go(caches, &state, packet.action(Kind::Deliver));
+            let is_same = after.real.hosts == state.real.hosts;
+            self.clear(caches, (after, loses), rest, cleared);
+            if is_same {
+                return;
+            }
+        }
+        self.take(&mut state.real, packet);
+        if is_free {
+            return self.clear(caches, (state, true), rest, cleared);
+        }
+        for (fault, lossy) in self.explanations(&state, packet, facts.role) {
+            let after = AbstractState { lossy, ..self.spend(caches, &state, fault) };
+            self.clear(caches, (after, true), rest, cleared);
+        }
+    }
+
+    /// Returns the faults that could cause the loss of `packet`, within the remaining fault budget.
+    /// Each fault is paired with the set of messages that may be lost after it. For a crash, this
+    /// function covers only the lost messages. `steps.rs` models what a crash does to the node's
+    /// state.
+    fn explanations(
+        &self,
+        state: &AbstractState,
+        packet: Packet,
+        role: Role,
+    ) -> Vec<(Fault, Lossy)> {
+        let (left, lossy) = (self.left(state), state.lossy);
+        let mut all = Vec::new();
+        if left[Fault::Drop] > 0 {
+            all.push((Fault::Drop, lossy));
+        }
+        if left[Fault::Crash] > 0 && role != Role::Answer && !self.restores() {
+            all.push((Fault::Crash, lossy.with_node(packet.to())));
+        }
+        for fault in
+            [Fault::Partition, Fault::OneWayPartition].into_iter().filter(|it| left[*it] > 0)
+        {
+            let is_allowed = |far: &u8| {
+                fault == Fault::OneWayPartition || self.model().scenario().may_separate(*far)
+            };
+            let sides = (0..1u8 << self.nodes().end).step_by(2).filter(is_allowed);
+            let cuts = sides.filter(|far| (far >> packet.from() ^ far >> packet.to()) & 1 == 1);
+            all.extend(cuts.map(|far| (fault, lossy.with_partition(far))));
+        }
+        all
+    }
+}

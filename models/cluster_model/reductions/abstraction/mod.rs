@@ -1,0 +1,353 @@
+//! An over-approximation of the cluster model with far fewer states. It allows every real run and
+//! more, so a property that holds here also holds in the real model. A violation here is only a
+//! *candidate*: the caller must find a real run for it.
+//!
+//! Every step still calls the real protocol code. The abstraction changes only when steps happen,
+//! and which messages and timers are stored in the state:
+//!
+//! | file | in the real cluster | here |
+//! |---|---|---|
+//! | `silent.rs` | messages of anti-entropy and read repair; retries of suspects | any owner may merge any stored object, right before a step that sees the difference |
+//! | `answers.rs` | a request to a replica and its response are two steps | one step, if a later response would change nothing |
+//! | `chores.rs` | a handoff and a refill request each take several steps | one step |
+//! | `losses.rs` | nodes stay down, partitions begin and heal, messages get lost | a message is lost, and a fault is spent for it, when a timeout needs the loss |
+//! | `backups.rs` | any node takes backups at any time | only a backup that will be restored |
+//! | `judge.rs`, `available.rs` | properties are checked in each state | also in each combination of the postponed merges |
+//!
+//! Each of these files starts with an argument for its soundness. The arguments make assumptions
+//! (*premises*) about the protocol code. `premises.rs` checks them on the node states that the
+//! search has visited. **A `holds` verdict from the abstraction is valid only after
+//! [`Abstraction::check_premises`] has passed.**
+
+mod answers;
+mod available;
+mod backups;
+mod chores;
+mod commutes;
+mod judge;
+mod losses;
+mod met;
+pub(super) mod premises;
+mod progress;
+mod roles;
+mod silent;
+mod steps;
+mod stragglers;
+
+pub use premises::PremiseError;
+
+use crate::packed::cache::{Cache, Caches, Key, List, Lists, spread};
+use crate::packed::parts::Pool;
+use crate::packed::{Packed, PackedAction, PackedState};
+use crate::search::{Agreement, Known, Marks, Space};
+use dynamo_scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
+use crate::ahead::looks_ahead;
+use crate::{Action, ClusterModel, State, Violated};
+use dynamo_protocol::policy::Wrong;
+use losses::Lossy;
+use met::Met;
+use silent::Objects;
+use std::hash::{Hash, Hasher};
+use std::sync::Mutex;
+
+#[doc(hidden)]
+pub struct Abstraction {
+    real: Packed,
+    pools: Pool<Objects>,
+    met: Mutex<Met>,
+    /// The bit sets of nodes that are taken down to check `available-reads` and `available-writes`.
+    sets_down: Vec<u32>,
+    asks_convergence: bool,
+    /// Whether a coordinator can send a request to fallbacks after a timeout, while it still
+    /// accepts late responses from the owners.
+    has_fallbacks: bool,
+    /// Whether a consistency level counts some replicas and not others.
+    has_uneven_levels: bool,
+    /// Whether the checker's extra read at the end of a run also happens in runs with faults.
+    reads_after_faults: bool,
+}
+
+/// A state of the over-approximating model. It represents all real states that differ from `real`
+/// only by repair messages and by *silent steps*. In a silent step, a node merges an object in the
+/// background or stops suspecting a peer (`silent.rs`).
+#[derive(Clone, Debug)]
+pub struct AbstractState {
+    real: PackedState,
+    /// The interned number of the *pool*: the set of objects that owners may merge in the
+    /// background.
+    pool: u32,
+    lossy: Lossy,
+    /// The nodes with a backup that waits for its restore, as a set of bits.
+    backed_up: u8,
+    hash: u128,
+}
+
+/// A step of the over-approximating model. It combines one or more steps of the real model.
+#[derive(Clone, Copy, Debug)]
+pub struct AbstractStep {
+    /// The index of this step among the successors of its state.
+    place: usize,
+    /// The main real action of this step. `None` if the step only merges objects or loses messages.
+    lead: Option<PackedAction>,
+    /// Whether the step relies on a fault, a lost message or a background merge. The real cluster
+    /// may be unable to take such a step.
+    may_be_spurious: bool,
+}
+
+/// One thread's caches for the over-approximating model.
+#[derive(Default)]
+pub(crate) struct Cached {
+    hosts: Lists<u32>,
+    actions: Lists<PackedAction>,
+    imports: Cache<u32>,
+    closures: Cache<List>,
+    choices: Cache<List>,
+    settled: Cache<(u32, u32)>,
+    moves: Cache<List>,
+    roles: Cache<roles::Facts>,
+    scenes: Cache<u32>,
+    stores: Cache<(Violated, bool)>,
+    converges: Cache<bool>,
+    witnesses: Cache<available::Witness>,
+    noted: Cache<()>,
+}
+
+/// Looks up `key` in the cache that the closure `cache` selects. On a miss, calls `ask` and stores
+/// the result. Unlike with [`Cache::answer`], `ask` may itself use the caches.
+#[inline(always)]
+fn cached<A: Copy>(
+    caches: &mut Caches,
+    cache: impl Fn(&mut Cached) -> &mut Cache<A>,
+    key: Key,
+    ask: impl FnOnce(&mut Caches) -> A,
+) -> A {
+    cache(&mut caches.abstraction).get(key).unwrap_or_else(|| {
+        let answer = ask(caches);
+        cache(&mut caches.abstraction).answer(key, || answer)
+    })
+}
+
+impl Abstraction {
+    /// Returns the reason why this over-approximating model would be unsound for `scenario`.
+    /// Returns `None` if it can be used.
+    pub fn refusal(scenario: &Scenario) -> Option<&'static str> {
+        let reasons = [
+            (scenario.membership.is_some(), "the layout changes"),
+            (scenario.cluster.reap, "tombstones are reaped"),
+            (scenario.expiry.is_on(), "tombstones or hints expire"),
+            (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
+            (scenario.faults.unnoticed, "restarted nodes check their disks"),
+            (scenario.batches == Batches::Small, "batches are small"),
+            (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
+            (!scenario.setup.is_empty(), "the scenario has a setup"),
+        ];
+        reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
+    }
+
+    /// Builds the smaller, over-approximating version of `model`.
+    ///
+    /// # Errors
+    /// Returns the reason if the abstraction does not apply, see [`Abstraction::refusal`].
+    pub fn of(model: &ClusterModel) -> Result<Abstraction, &'static str> {
+        let scenario = model.scenario();
+        if let Some(reason) = Abstraction::refusal(scenario) {
+            return Err(reason);
+        }
+        if !model.variant().is_shipped() {
+            return Err("the nodes run a variant of the protocol");
+        }
+        if model.asked().any(|property| property == Property::Refines) {
+            return Err("`refines` is about the steps that the abstraction replaces");
+        }
+        if model.reached.is_some() {
+            return Err("the search continues a run");
+        }
+        let has_fallbacks = scenario.cluster.nodes > scenario.cluster.n && scenario.asks_sloppily();
+        Ok(Abstraction {
+            real: model.packed(),
+            pools: Pool::default(),
+            met: Mutex::default(),
+            sets_down: model.sets_down(&model.initial()),
+            asks_convergence: model.asked().any(Property::is_about_convergence),
+            has_fallbacks,
+            has_uneven_levels: scenario.levels().any(|it| it.has_zones() || it.owners.is_some()),
+            reads_after_faults: true,
+        })
+    }
+
+    /// Returns the property to check on this over-approximating model in place of `property`. Only
+    /// `converges` is replaced, by `can-converge`. If this model's assumptions hold, `can-converge`
+    /// here implies `converges` in the real model (see `judge.rs`).
+    pub fn stand_in(property: Property) -> Property {
+        if property == Property::Converges { Property::CanConverge } else { property }
+    }
+
+    /// Prepares the next search, which checks only the properties in `open`.
+    ///
+    /// The checker normally adds one read at the end of each run. To save states, this search omits
+    /// that read in runs with faults, unless the read matters. It matters if `regular` or
+    /// `linearizable` checks its answer, or if it can write through read repair. It also matters
+    /// for `no-resurrection` if deletes leave no tombstones.
+    pub fn judge_only(&mut self, open: &[Property]) {
+        self.reads_after_faults = open.contains(&Property::Regular)
+            || open.contains(&Property::Linearizable)
+            || self.model().config().policy().has(Wrong::DeletionRemoves)
+            || self.model().scenario().cluster.read_repair != ReadRepair::Off;
+    }
+
+    /// Summarises a counterexample of this over-approximating model. Returns the main real action
+    /// of each step, and the faults used. These actions are not a complete real run, but they guide
+    /// the search for one.
+    pub fn outline(&self, candidate: &[AbstractStep]) -> (Vec<Action>, FaultCounts) {
+        let step = |state, step| self.step(&state, step, &mut Marks::default());
+        let last = candidate.iter().fold(self.initial(), step);
+        let leads = candidate.iter().filter_map(|step| step.lead);
+        (leads.map(|action| self.real.unpack_action(action)).collect(), self.spent(&last))
+    }
+
+    /// Returns the real model, in its compact form. Use it to search for a real counterexample,
+    /// because its caches already contain most of the needed steps.
+    #[doc(hidden)] pub fn real(&self) -> &Packed {
+        &self.real
+    }
+
+    /// Returns the real states that the abstract `state` represents, without their messages. There
+    /// is one real state for each combination of background merges. Tests compare these states with
+    /// those of the full model.
+    pub fn combinations(&self, state: &AbstractState) -> Vec<State> {
+        let mut all = Vec::new();
+        self.in_all_combinations(&mut self.real.caches.mine(), state, &mut |_, real| {
+            all.push(self.real.unpack_without_network(real));
+            true
+        });
+        all
+    }
+
+    fn model(&self) -> &ClusterModel {
+        &self.real.model
+    }
+
+    fn nodes(&self) -> std::ops::Range<u8> {
+        0..self.model().scenario().cluster.nodes
+    }
+
+    fn left(&self, state: &AbstractState) -> FaultCounts {
+        self.real.parts.scenes[state.real.scene].left
+    }
+
+    /// The total for this kind of fault: how many have happened in the run, plus how many may still
+    /// happen.
+    fn in_all(&self, state: &AbstractState, fault: Fault) -> u8 {
+        self.spent(state)[fault] + self.left(state)[fault]
+    }
+
+    /// Whether every disk will accept and keep all writes from now on. Two conditions must hold:
+    /// the fault budget allows no further disk loss or restore, and this run has no full disk,
+    /// earlier or later.
+    fn disks_are_sound(&self, state: &AbstractState) -> bool {
+        self.amnesias(self.left(state)) + self.in_all(state, Fault::FullDisk) == 0
+    }
+
+    fn rehash(&self, state: &mut AbstractState) {
+        let faults = u128::from(state.backed_up) << 96 | state.lossy.bits() << 16;
+        let rest = self.pools[state.pool].hash.wrapping_add(spread(faults));
+        state.hash = state.real.fingerprint().wrapping_add(rest);
+    }
+}
+
+impl Hash for AbstractState {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        hasher.write_u128(self.hash);
+    }
+}
+
+impl Space for Abstraction {
+    type State = AbstractState;
+    type Action = AbstractStep;
+
+    fn initial(&self) -> AbstractState {
+        let real = self.real.initial();
+        let pool = self.pool_of(real.hosts[..self.nodes().len()].iter().copied(), &[]);
+        let mut state =
+            AbstractState { real, pool, lossy: Lossy::default(), backed_up: 0, hash: 0 };
+        self.rehash(&mut state);
+        state
+    }
+
+    fn fingerprint(&self, state: &AbstractState) -> u128 {
+        state.hash
+    }
+
+    fn actions(&self, state: &AbstractState) -> Vec<AbstractStep> {
+        let mut steps = Vec::new();
+        self.successors(state, &mut Marks::default(), &mut |step, _| steps.push(*step));
+        steps
+    }
+
+    fn step(&self, state: &AbstractState, step: &AbstractStep, _: &mut Marks) -> AbstractState {
+        let mut found = None;
+        self.successors(state, &mut Marks::default(), &mut |other, after| {
+            if other.place == step.place {
+                found = Some(after.clone());
+            }
+        });
+        found.unwrap_or_else(|| unreachable!("a state has the same steps each time"))
+    }
+
+    /// Calls `meet` with each successor of `state`. Does not record which protocol mechanisms the
+    /// steps use, because this over-approximation may use a mechanism that the real cluster never
+    /// reaches.
+    fn successors(
+        &self,
+        state: &AbstractState,
+        _: &mut Marks,
+        meet: &mut impl FnMut(&AbstractStep, &mut AbstractState),
+    ) {
+        let mut place = 0;
+        self.steps(&mut self.real.caches.mine(), state, &mut |lead, may_be_spurious, mut after| {
+            self.rehash(&mut after);
+            meet(&AbstractStep { place, lead, may_be_spurious }, &mut after);
+            place += 1;
+        });
+    }
+
+    fn violated(&self, state: &AbstractState) -> Violated {
+        let (of_stores, _) = self.false_of_stores(&mut self.real.caches.mine(), state);
+        state.real.violated.with(of_stores)
+    }
+
+    fn violated_ahead(&self, state: &AbstractState, open: &[Property], _: &mut Known) -> Violated {
+        let (mut violated, caches) = (Violated::default(), &mut *self.real.caches.mine());
+        for &property in open {
+            if looks_ahead(&property) {
+                violated.judge(property, self.is_available(caches, state, property));
+            } else if property == Property::CanConverge {
+                violated.judge(property, self.converges_at_rest(caches, state));
+            }
+        }
+        violated
+    }
+
+    fn is_fault(&self, step: &AbstractStep) -> bool {
+        step.may_be_spurious
+    }
+
+    fn kind(&self, step: &AbstractStep) -> u8 {
+        step.lead.map_or(crate::Kind::Exchange, |lead| lead.kind) as u8
+    }
+
+    fn bytes(&self) -> u64 {
+        self.real.bytes()
+    }
+
+    fn spent(&self, state: &AbstractState) -> FaultCounts {
+        self.real.spent(&state.real)
+    }
+
+    fn agreement(&self, state: &AbstractState) -> Agreement {
+        match self.comes_to_rest(&mut self.real.caches.mine(), state) {
+            true => Agreement::OnSomething,
+            false => Agreement::Apart,
+        }
+    }
+}

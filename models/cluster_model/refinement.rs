@@ -1,0 +1,65 @@
+//! Evaluates `refines`: gives each step of a node to the refinement check of `models/proofs/`.
+//!
+//! The check depends on only one node's step. So it adds no data to the model's states, and its
+//! result is cached together with that step.
+
+use crate::driver::Driver;
+use crate::memo::{Event, Handled};
+use crate::{Action, ClusterModel, Host, State};
+use dynamo_scenario::Property;
+use dynamo_proofs::refinement::{Deviation, Step};
+use dynamo_protocol::store::Store as _;
+
+impl ClusterModel {
+    /// Whether searches check `refines` (the code follows the proved model) even though the
+    /// scenario does not list that property. They skip it for a user's protocol variant or a
+    /// deliberate bug, because those differ from the proved model on purpose.
+    #[doc(hidden)] pub fn watches_refinement(&self) -> bool {
+        let scenario = self.scenario();
+        scenario.outside_the_proof().is_none()
+            && self.variant().is_shipped()
+            && scenario.cluster.policy.unsafe_choices().next().is_none()
+            && scenario.expect.iter().all(|(asked, _)| *asked != Property::Refines)
+    }
+
+    /// Runs the refinement check on `action`. Returns how the step deviates from the proved
+    /// abstract model, or `None` if that model allows the step.
+    pub(crate) fn deviation(&self, before: &State, action: &Action) -> Option<Deviation> {
+        let watch = &mut |_, _: &_| {};
+        let mut driver = Driver { checks_refinement: true, ..Driver::cached(watch) };
+        self.act(before, action, &mut before.clone(), &mut driver);
+        driver.deviation
+    }
+
+    /// Checks one node step against the proved abstract model. In the step, the host `before`
+    /// handled `event`, with the result `handled`.
+    pub(crate) fn refine(
+        &self,
+        before: &Host,
+        event: &Event,
+        handled: &Handled,
+    ) -> Option<Deviation> {
+        // Skip events that give the node no input, such as a crash or a flush.
+        let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
+        let memory =
+            |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
+        // The model simulates a backup by marking all writes after the backup as buffered. A real
+        // node would not buffer these writes, so do not report them as buffered to the refinement
+        // check. The proved model treats a restored backup as a lost disk instead.
+        let disk = handled.host.disk();
+        let buffered = (disk.has_buffered() && !disk.goes_back())
+            .then(|| disk.writes_since(&disk.after_crash()));
+        let step = Step {
+            settings: self.config().settings(),
+            node,
+            input: &input,
+            effects: &handled.effects,
+            memory: [&memory(before), &memory(&handled.host)],
+            records: &|name| before.disk().get(name),
+            writes: &disk.writes_since(before.disk()),
+            buffered: &Vec::from_iter(buffered.into_iter().flatten().map(|(name, _)| name)),
+            keys: self.plan().keys(),
+        };
+        step.check().err()
+    }
+}

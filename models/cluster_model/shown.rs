@@ -1,0 +1,230 @@
+//! Extracts and caches the parts of disks and messages that properties read.
+
+use crate::ClusterModel;
+use crate::disk::Disk;
+use crate::state::{Envelope, Host, State, Violated};
+use crate::table::{Table, shared};
+use crate::hashed::{Hashed, mixed};
+use dynamo_judge::small::{Ghost, Puts};
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Object;
+use smallvec::SmallVec;
+use std::sync::{Mutex, PoisonError};
+
+/// The data on one disk that the property checks need.
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) struct DiskSummary {
+    pub(crate) copies: Vec<Copy>,
+    /// The dots (write identifiers) in `copies`, each with the number of the put that it
+    /// identifies.
+    pub(crate) dots: Vec<(Dot, usize)>,
+    /// Whether the node has left the cluster. Then its copies cannot be read any more.
+    pub(crate) is_outside: bool,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+pub(crate) struct Copy {
+    /// The key, as an index into `Plan::keys`.
+    pub(crate) key: usize,
+    /// The puts whose values or tombstones this copy holds.
+    pub(crate) held: Puts,
+    /// The number of versions in this copy. It exceeds the size of `held` if a duplicated put has
+    /// created two versions.
+    pub(crate) siblings: usize,
+    /// If this copy is a hint, the owner to which it must be delivered.
+    home: Option<NodeId>,
+    object: Object,
+}
+
+/// The summary of each disk, n0 first. Equal summaries are interned, so most comparisons are by
+/// pointer.
+pub(crate) type Disks = SmallVec<[Hashed<DiskSummary>; 4]>;
+
+pub(crate) type Dot = usize;
+
+#[derive(Debug, Default)]
+pub(crate) struct Views {
+    hosts: Table<Hashed<Host>, Hashed<DiskSummary>>,
+    envelopes: Table<Hashed<Envelope>, Vec<(Dot, usize)>>,
+    shown: Table<Hashed<DiskSummary>, Hashed<DiskSummary>>,
+    held: Table<(Disks, u32), Puts>,
+    stores: Table<(Disks, Ghost), Violated>,
+    /// The write ids (dots) seen so far, as (key index, id as text). The position in this list is a
+    /// dot's interned number. The list is never cleared, because these numbers must stay valid. It
+    /// remains small.
+    dots: Mutex<Vec<(usize, String)>>,
+}
+
+impl Views {
+    fn number(&self, dot: (usize, String)) -> Dot {
+        let mut dots = self.dots.lock().unwrap_or_else(PoisonError::into_inner);
+        dots.iter().position(|known| *known == dot).unwrap_or_else(|| {
+            dots.push(dot);
+            dots.len() - 1
+        })
+    }
+
+    pub(crate) fn clear(&self) {
+        self.hosts.clear();
+        self.envelopes.clear();
+        self.shown.clear();
+        self.held.clear();
+        self.stores.clear();
+    }
+}
+
+impl ClusterModel {
+    pub(crate) fn disks(&self, state: &State) -> Disks {
+        state.nodes.iter().map(|host| self.disk(host)).collect()
+    }
+
+    pub(crate) fn disk(&self, host: &Hashed<Host>) -> Hashed<DiskSummary> {
+        self.views.hosts.answer(
+            host.short_hash(),
+            |other| other == host,
+            || {
+                let all = || objects(host.disk());
+                let copies = host.disk().records().filter_map(|it| self.copy(it)).collect();
+                let shown =
+                    DiskSummary { copies, dots: self.dots(all()), is_outside: is_outside(host) };
+                (host.clone(), shared(&self.views.shown, Hashed::new(shown)))
+            },
+        )
+    }
+
+    /// Calls `read` with the dots (write identifiers) that a message carries. Each dot is paired
+    /// with the number of the put that it identifies.
+    pub(crate) fn in_flight<R>(
+        &self,
+        envelope: &Hashed<Envelope>,
+        read: impl FnOnce(&[(Dot, usize)]) -> R,
+    ) -> R {
+        self.views.envelopes.read(
+            envelope.short_hash(),
+            |other| other == envelope,
+            || {
+                let objects = envelope.message.objects();
+                let dots = self.dots(objects.filter_map(|(key, object)| Some((key?, object))));
+                (envelope.clone(), dots)
+            },
+            |dots| read(dots),
+        )
+    }
+
+    /// Returns the violated invariants about stored data. Calls `judge` to compute them, unless the
+    /// result for the same disks and history is already cached.
+    pub(crate) fn stores(
+        &self,
+        disks: &Disks,
+        ghost: &Ghost,
+        judge: impl FnOnce() -> Violated,
+    ) -> Violated {
+        self.views.stores.answer(
+            mixed(hashes(disks).chain([ghost.called.0, ghost.acknowledged.0].map(u64::from))),
+            |(others, then)| others == disks && then == ghost,
+            || ((disks.clone(), ghost.clone()), judge()),
+        )
+    }
+
+    /// Merges the owners' copies and the hints, and returns the puts in the result. Skips the disks
+    /// in the bit set `removed`.
+    pub(crate) fn held_by(&self, disks: &Disks, removed: u32) -> Puts {
+        self.views.held.answer(
+            mixed(hashes(disks).chain([u64::from(removed)])),
+            |(others, then)| others == disks && *then == removed,
+            || {
+                let counts = |node: NodeId, copy: &Copy| {
+                    removed >> node.0 & 1 == 0 && self.is_in_place(node, copy)
+                };
+                ((disks.clone(), removed), self.merge_of(disks, counts))
+            },
+        )
+    }
+
+    /// Whether a copy counts as stored. It must be on an owner of its key, or be a hint for an
+    /// owner, because gets and handoffs look nowhere else. If the membership can change, every copy
+    /// counts, because it may still move to the owners. `converges` then checks that it does move.
+    fn is_in_place(&self, node: NodeId, copy: &Copy) -> bool {
+        let owners = self.config().ring().preference_list(&self.plan().keys()[copy.key]);
+        self.scenario().membership.is_some() || owners.contains_primary(copy.home.unwrap_or(node))
+    }
+
+    /// Merges, for each key, the copies that the filter `counts` accepts, and returns the puts in
+    /// the results. Skips nodes that have left the cluster.
+    pub(crate) fn merge_of(&self, disks: &Disks, counts: impl Fn(NodeId, &Copy) -> bool) -> Puts {
+        let objects = (0..self.plan().keys().len()).filter_map(|key| merge(disks, key, &counts));
+        objects.map(|object| self.puts_in(&object)).fold(Puts::default(), Puts::with)
+    }
+
+    /// Merges the owners' copies and the hints of `key` into one object.
+    pub(crate) fn merged(&self, disks: &Disks, key: usize) -> Option<Object> {
+        merge(disks, key, |node, copy| self.is_in_place(node, copy))
+    }
+
+    fn copy(&self, (name, record): (&RecordKey, &Record)) -> Option<Copy> {
+        let (key, home, object) = match (name, record) {
+            (RecordKey::Object(key), Record::Object(object)) => (key, None, object),
+            (RecordKey::Hint { home, key }, Record::Object(object)) => (key, Some(*home), object),
+            _ => return None,
+        };
+        let key = self.plan().keys().iter().position(|k| k == key)?;
+        let (held, siblings) = (self.puts_in(object), object.siblings().count());
+        Some(Copy { key, held, siblings, home, object: object.clone() })
+    }
+
+    pub(crate) fn puts_in(&self, object: &Object) -> Puts {
+        self.puts(object.siblings().map(|written| written.by))
+    }
+
+    /// Returns the dots (write identifiers) in `objects`. Each dot is paired with the number of the
+    /// put that it identifies.
+    pub(crate) fn dots<'a>(
+        &self,
+        objects: impl Iterator<Item = (&'a Key, &'a Object)>,
+    ) -> Vec<(Dot, usize)> {
+        let mut dots = Vec::new();
+        for (key, object) in objects {
+            let key = self.plan().keys().iter().position(|k| k == key).unwrap_or(0);
+            // Format the write's id (dot) with `Debug`. `Display` omits the node's incarnation, so
+            // different dots could look equal.
+            let named = object.dots().map(|(dot, by)| (format!("{dot:?}"), by));
+            let others =
+                object.versions().into_iter().map(|(version, written)| (version, written.by));
+            let others = others.filter(|_| !matches!(object, Object::Dotted(_)));
+            for (dot, by) in named.chain(others) {
+                let put = self.plan().put_of_request(by);
+                dots.extend(put.map(|put| (self.views.number((key, dot)), put)));
+            }
+        }
+        dots
+    }
+}
+
+/// Merges the copies of `key` that the filter `counts` accepts. Skips nodes that have left the
+/// cluster.
+fn merge(disks: &Disks, key: usize, counts: impl Fn(NodeId, &Copy) -> bool) -> Option<Object> {
+    let members = (0..).map(NodeId).zip(disks).filter(|(_, disk)| !disk.is_outside);
+    let all = members.flat_map(|(node, disk)| disk.copies.iter().map(move |it| (node, it)));
+    let mut objects = all.filter(|it| it.1.key == key && counts(it.0, it.1)).map(|it| &it.1.object);
+    let first = objects.next().cloned()?;
+    Some(objects.fold(first, |all, it| all.merge(it)))
+}
+
+fn hashes(disks: &Disks) -> impl Iterator<Item = u64> {
+    disks.iter().map(Hashed::short_hash)
+}
+
+/// Whether a node runs but has left the cluster. Its copies can then no longer be read.
+pub(crate) fn is_outside(host: &Host) -> bool {
+    host.up().is_some_and(|node| !node.is_member())
+}
+
+pub(crate) fn objects(disk: &Disk) -> impl Iterator<Item = (&Key, &Object)> {
+    disk.records().filter_map(|(name, record)| match (name, record) {
+        (RecordKey::Object(key) | RecordKey::Hint { key, .. }, Record::Object(object)) => {
+            Some((key, object))
+        }
+        _ => None,
+    })
+}

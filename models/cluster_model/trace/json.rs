@@ -1,0 +1,239 @@
+//! The trace file: a machine-readable trace that [`super::replay`] can run again.
+
+use super::{Lasso, Trace};
+use crate::{Action, Envelope, names_of};
+use dynamo_protocol::membership::Phase;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::CORE_VERSION;
+
+/// The version of the trace format that this crate writes and reads.
+pub const FORMAT: u8 = 2;
+
+/// The JSON form of a trace. Actions and nodes are identified by stable names instead of indexes,
+/// so that other versions of the program can read the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TraceFile {
+    /// The version of the file format, see [`FORMAT`].
+    pub format: u8,
+    /// The scenario that the trace belongs to.
+    pub scenario: ScenarioCopy,
+    /// The version of the protocol code that produced the trace.
+    pub core_version: String,
+    /// The property that is false at the end, if the trace is a counterexample.
+    pub property: Option<String>,
+    /// Where the run's endless cycle starts, and how long it is. Present only in a counterexample
+    /// of `converges`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasso: Option<Lasso>,
+    /// The protocol mechanisms that this trace was recorded to demonstrate, if any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reaches: Vec<String>,
+    /// All steps, including those of the scenario's setup.
+    pub steps: Vec<StepRecord>,
+}
+
+/// The scenario of a trace, embedded so that the file is self-contained.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ScenarioCopy {
+    /// The scenario's title.
+    pub title: String,
+    /// The scenario's [content hash](dynamo_scenario::Scenario::content_hash).
+    pub content_hash: String,
+    /// The text of the scenario file.
+    pub toml: String,
+}
+
+/// One step in a trace file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StepRecord {
+    /// The action in structured form. A replay uses it to find the same action among the possible
+    /// ones.
+    pub action: ActionName,
+    /// The action as text.
+    pub text: String,
+    /// A hash of each node's state after the step, in hexadecimal. The map's keys are the node
+    /// names.
+    pub digests: BTreeMap<String, String>,
+}
+
+/// The stable name of an action. It is unique among the actions that are possible in the same
+/// state.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
+pub enum ActionName {
+    Call { client: String, node: String, request: String },
+    FinalRead { node: String, key: String },
+    Deliver(MessageName),
+    Lose(MessageName),
+    Drop(MessageName),
+    Duplicate(MessageName),
+    Fire { node: String, timer: String, premature: bool },
+    Crash { node: String },
+    Recover { node: String },
+    LoseDisk { node: String },
+    Flush { node: String },
+    Partition { far_side: Vec<String> },
+    Heal,
+    GiveUp { client: String, node: String },
+    Order { operator: usize, node: String, order: String },
+    Fill { node: String },
+    Suspect { node: String, peer: String },
+    MakeRoom { node: String },
+    Repeat { client: String, node: String },
+    OneWayPartition { unheard: Vec<String> },
+    LoseAnswer { client: String, node: String, request: String },
+    Wipe { node: String },
+    ExpireTombstones { key: String },
+    ExpireHint { node: String, home: String, key: String },
+}
+
+/// The stable name of a message in flight.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MessageName {
+    pub from: String,
+    pub to: String,
+    /// The message as text.
+    pub message: String,
+    /// The complete message: its canonical encoding (postcard) in hexadecimal.
+    pub content: String,
+    /// Identifies the ring layout that the sender was using (postcard encoding, in hexadecimal).
+    /// Omitted if the layout has never changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view: Option<String>,
+    /// Whether the sender has crashed since it sent the message.
+    pub orphan: bool,
+    /// A bit set of the nodes whose timer for tombstone removal cannot fire until this message has
+    /// arrived or is lost. See [`Envelope::dying`]. Omitted if the set is empty.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub dying: u8,
+}
+
+fn is_zero(set: &u8) -> bool {
+    *set == 0
+}
+
+impl TraceFile {
+    /// Converts a trace to its file form.
+    pub fn of(trace: &Trace) -> TraceFile {
+        let scenario = trace.model.scenario();
+        let record = |step: &super::Step| StepRecord {
+            action: ActionName::of(&step.action),
+            text: step.text.clone(),
+            digests: (0..).zip(&step.digests).map(named).collect(),
+        };
+        let property = trace.property.filter(|_| trace.refutes());
+        TraceFile {
+            format: FORMAT,
+            scenario: ScenarioCopy {
+                title: scenario.title.clone(),
+                content_hash: scenario.content_hash(),
+                toml: scenario.to_toml(),
+            },
+            core_version: env!("CARGO_PKG_VERSION").into(),
+            property: property.map(|property| property.to_string()),
+            lasso: trace.lasso(),
+            reaches: trace.reaches().iter().map(|(mechanism, _)| mechanism.to_string()).collect(),
+            steps: trace.steps.iter().map(record).collect(),
+        }
+    }
+
+    /// Parses a trace file. It does not replay the steps.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn from_json(text: &str) -> Result<TraceFile, serde_json::Error> {
+        serde_json::from_str(text)
+    }
+
+    /// The file's content, as indented JSON.
+    pub fn to_json(&self) -> String {
+        let mut text = serde_json::to_string_pretty(self).expect("strings and numbers only");
+        text.push('\n');
+        text
+    }
+}
+
+impl ActionName {
+    pub fn of(action: &Action) -> ActionName {
+        let node = action.befalls().map_or(String::new(), |node| node.to_string());
+        match action {
+            Action::Call { client, node, what } => {
+                let (client, node) = (format!("c{client}"), node.to_string());
+                ActionName::Call { client, node, request: what.clone() }
+            }
+            Action::FinalRead { key, node } => {
+                ActionName::FinalRead { node: node.to_string(), key: key.to_string() }
+            }
+            Action::Deliver(envelope) => ActionName::Deliver(MessageName::of(envelope)),
+            Action::Lose(envelope) => ActionName::Lose(MessageName::of(envelope)),
+            Action::Drop(envelope) => ActionName::Drop(MessageName::of(envelope)),
+            Action::Duplicate(envelope) => ActionName::Duplicate(MessageName::of(envelope)),
+            Action::Fire { timer, premature, .. } => {
+                ActionName::Fire { node, timer: timer.to_string(), premature: *premature }
+            }
+            Action::Crash(_) => ActionName::Crash { node },
+            Action::Recover(_) => ActionName::Recover { node },
+            Action::LoseDisk(_) => ActionName::LoseDisk { node },
+            Action::Flush(_) => ActionName::Flush { node },
+            Action::Partition(far) => ActionName::Partition { far_side: names_of(*far) },
+            Action::OneWayPartition(set) => ActionName::OneWayPartition { unheard: names_of(*set) },
+            Action::LoseAnswer { client, node, what } => {
+                let (client, node) = (format!("c{client}"), node.to_string());
+                ActionName::LoseAnswer { client, node, request: what.clone() }
+            }
+            Action::Wipe(_) => ActionName::Wipe { node },
+            Action::Suspect { peer, .. } => ActionName::Suspect { node, peer: peer.to_string() },
+            Action::Fill(_) => ActionName::Fill { node },
+            Action::MakeRoom(_) => ActionName::MakeRoom { node },
+            Action::Repeat { client, .. } => {
+                ActionName::Repeat { client: format!("c{client}"), node }
+            }
+            Action::ExpireTombstones(key) => ActionName::ExpireTombstones { key: key.to_string() },
+            Action::ExpireHint { home, key, .. } => {
+                ActionName::ExpireHint { node, home: home.to_string(), key: key.to_string() }
+            }
+            Action::Heal => ActionName::Heal,
+            Action::Order { operator, what, .. } => {
+                ActionName::Order { operator: *operator, node, order: what.clone() }
+            }
+            Action::GiveUp { client, node } => {
+                ActionName::GiveUp { client: format!("c{client}"), node: node.to_string() }
+            }
+        }
+    }
+}
+
+impl MessageName {
+    fn of(envelope: &Envelope) -> MessageName {
+        let content = postcard::to_allocvec(&envelope.message).expect("encoding to memory");
+        let view = envelope.view;
+        let is_founding = view.version == 0 && view.phase == Phase::Settled;
+        let view = postcard::to_allocvec(&view).expect("encoding to memory");
+        MessageName {
+            from: envelope.from.to_string(),
+            to: envelope.to.to_string(),
+            message: envelope.message.to_string(),
+            content: hex(&content),
+            view: (!is_founding).then(|| hex(&view)),
+            orphan: envelope.orphan,
+            dying: envelope.dying,
+        }
+    }
+}
+
+/// Converts the hash of a node's state to an entry of the trace file: the node's name, and the hash
+/// in hexadecimal.
+pub(super) fn named((node, digest): (usize, &[u8; 32])) -> (String, String) {
+    (format!("n{node}"), hex(digest))
+}
+
+#[doc(hidden)] pub fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}

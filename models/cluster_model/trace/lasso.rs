@@ -1,0 +1,81 @@
+//! Recognises and describes *lassos*: runs that end in a cycle that repeats for ever.
+//! Counterexamples of `converges` have this form.
+
+use super::Trace;
+use crate::search::{fair_run, stem};
+use dynamo_scenario::Property;
+use serde::{Deserialize, Serialize};
+
+/// An infinite run in which the replicas never settle on the same data. It consists of some first
+/// steps (the stem), and then a cycle that repeats for ever.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Lasso {
+    /// The number of steps before the cycle.
+    pub stem: usize,
+    /// The number of steps in the cycle. It is 0 if the run simply ends, in a state where no
+    /// further step has to happen.
+    pub cycle: usize,
+}
+
+impl Trace {
+    /// If this trace is a counterexample of `converges`, returns the length of its final cycle and
+    /// the number of steps before that cycle. Returns `None` if the trace ends neither in a cycle
+    /// nor in a final state.
+    pub fn lasso(&self) -> Option<Lasso> {
+        self.property.filter(|property| *property == Property::Converges)?;
+        let states = Vec::from_iter((0..=self.steps.len()).map(|step| self.before(step)));
+        let actions = Vec::from_iter(self.steps.iter().map(|step| &step.action));
+        let stem = stem(&self.model, &states, &actions)?;
+        Some(Lasso { stem, cycle: self.steps.len() - stem })
+    }
+
+    /// Turns this counterexample of `can-converge` into a counterexample of `converges`. It
+    /// continues the run under fair scheduling until the run enters a cycle or ends.
+    #[doc(hidden)]
+    pub fn continued_to_lasso(mut self) -> Trace {
+        (self.property, self.ahead) = (Some(Property::Converges), Default::default());
+        fair_run(&self.model, self.last()).into_iter().flatten().for_each(|it| self.push(it));
+        self
+    }
+
+    /// If the trace ends in a cycle, returns the index of the cycle's first step, and a label to
+    /// print before that step.
+    #[doc(hidden)]
+    pub fn cycle_mark(&self) -> Option<(usize, String)> {
+        let lasso = self.lasso().filter(|lasso| lasso.cycle > 0)?;
+        Some((lasso.stem, format!("cycle: {} for ever", lasso.repeats())))
+    }
+
+    /// Explains why `converges` is false at the end of the trace. Returns `None` if no violation
+    /// can be shown.
+    pub(super) fn never_settles(&self) -> Option<String> {
+        let apart = |states: &[usize]| {
+            let all = states.iter().filter_map(|&step| self.model.disagreement(self.before(step)));
+            all.min().map(|why| why.words())
+        };
+        Some(match self.lasso() {
+            Some(Lasso { stem, cycle: 0 }) => {
+                format!("nothing has to happen any more, and {}", apart(&[stem])?)
+            }
+            Some(lasso) => format!(
+                "{} for ever; every message arrives and every timer fires, but again and again {}",
+                lasso.repeats(),
+                apart(&Vec::from_iter(lasso.stem..self.steps.len()))?
+            ),
+            None => {
+                fair_run(&self.model, self.last())?;
+                "a fair run without further faults follows, and does not end in agreement".into()
+            }
+        })
+    }
+}
+
+impl Lasso {
+    fn repeats(self) -> String {
+        match self.cycle {
+            1 => format!("step {} repeats", self.stem + 1),
+            _ => format!("steps {} to {} repeat", self.stem + 1, self.stem + self.cycle),
+        }
+    }
+}

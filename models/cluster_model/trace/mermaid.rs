@@ -1,0 +1,84 @@
+//! Draws a trace as a Mermaid sequence diagram.
+
+use super::reach::REACHED;
+use super::{Event, Step, Trace};
+use crate::{Action, Envelope};
+use std::fmt::Write;
+
+/// Formats the trace as a Mermaid `sequenceDiagram`. Each message is drawn at the step in which it
+/// arrives. Its label gives the number of the step that sent it.
+pub fn mermaid(trace: &Trace) -> String {
+    let mut text = String::from("sequenceDiagram\n");
+    let clients = (0..trace.clients()).map(|client| format!("c{client}"));
+    let nodes = (0..trace.nodes()).map(|node| format!("n{node}"));
+    let names: Vec<String> = clients.chain(nodes).collect();
+    let _ = writeln!(text, "    title {}", escaped(&trace.model.scenario().title));
+    for name in &names {
+        let _ = writeln!(text, "    participant {name}");
+    }
+    let cycle = trace.cycle_mark();
+    let all = format!("{},{}", names[0], names[names.len() - 1]);
+    for (number, step) in (1..).zip(&trace.steps) {
+        if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| stem + 1 == number) {
+            let _ = writeln!(text, "    loop {words}");
+        }
+        let _ = writeln!(text, "    {}", begin(trace, number, step));
+        for event in step.events.iter().filter_map(|event| consequence(event, &all)) {
+            let _ = writeln!(text, "    {event}");
+        }
+    }
+    text.extend(cycle.map(|_| "    end\n"));
+    let ending = std::iter::once(super::text::ending(trace)).chain(trace.why());
+    let ending: Vec<String> = ending.map(|line| escaped(&line)).collect();
+    let _ = writeln!(text, "    Note over {all}: {}", ending.join("<br/>"));
+    trace.model.readable(&text)
+}
+
+fn begin(trace: &Trace, number: usize, step: &Step) -> String {
+    if let Some((client, node, what)) = step.client_call(trace) {
+        return format!("c{client}->>{node}: {number} {}", escaped(&what));
+    }
+    let arrow = |envelope: &Envelope, arrow: &str, what: &str| {
+        let flight = step.flight.map(|flight| &trace.flights[flight]);
+        let sent = flight.map_or(String::new(), |flight| format!(", sent in {}", flight.sent + 1));
+        let message = escaped(&envelope.message.to_string());
+        format!("{}{arrow}{}: {number} {what}{message}{sent}", envelope.from, envelope.to)
+    };
+    let place = match &step.action {
+        Action::Deliver(envelope) => return arrow(envelope, "->>", ""),
+        Action::Duplicate(envelope) => return arrow(envelope, "->>", "FAULT duplicate "),
+        Action::Drop(envelope) => return arrow(envelope, "-x", "FAULT drop "),
+        Action::Lose(envelope) => return arrow(envelope, "-x", "lost "),
+        Action::GiveUp { client, .. } => format!("c{client}"),
+        action => match action.befalls() {
+            Some(node) => node.to_string(),
+            None => format!("n0,n{}", trace.nodes() - 1),
+        },
+    };
+    format!("Note over {place}: {number} {}", escaped(&step.text))
+}
+
+/// Returns the Mermaid line for an event. Only four kinds of event get a line: a changed copy, a
+/// new suspicion, an answer to a client, and the use of a mechanism. `all` holds the names of the
+/// first and last participants, for notes that span the whole diagram.
+fn consequence(event: &Event, all: &str) -> Option<String> {
+    match event {
+        Event::Holds { node, key, object } => {
+            Some(format!("Note over {node}: {}", escaped(&format!("{key} = {object}"))))
+        }
+        Event::Suspects { node, peer } => Some(format!("Note over {node}: suspects {peer}")),
+        Event::Answers { node, client, answer } => {
+            Some(format!("{node}-->>c{client}: {}", escaped(&answer.to_string())))
+        }
+        Event::Other(text) if text.starts_with(REACHED) => Some(format!("Note over {all}: {text}")),
+        _ => None,
+    }
+}
+
+fn escaped(text: &str) -> String {
+    let escape = |c: char| match c {
+        '#' | ';' | '<' | '>' | '%' => format!("#{};", u32::from(c)),
+        c => c.into(),
+    };
+    text.chars().map(escape).collect()
+}

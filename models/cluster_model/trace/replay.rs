@@ -1,0 +1,133 @@
+//! Replays a trace file on the protocol code. After each step, the hash (*digest*) of each node's
+//! state must equal the one in the file.
+
+use super::json::{ActionName, FORMAT, StepRecord, named};
+use super::{Trace, TraceFile, model_for};
+use dynamo_scenario::{Mechanism, Property, Scenario};
+use crate::ClusterModel;
+use std::collections::BTreeMap;
+
+/// The first difference between a replay and its file. Steps count from 1.
+#[derive(Debug, thiserror::Error)]
+pub enum Mismatch {
+    /// This version cannot read the file, or the file contradicts itself.
+    #[error("{0}")]
+    File(String),
+    /// The action is not possible in this state.
+    #[error("step {step}: `{text}` cannot happen there")]
+    Action {
+        /// The number of the step.
+        step: usize,
+        /// The action as text.
+        text: String,
+    },
+    /// A node's state differs from the one that the file records.
+    #[error("step {step}: {node} has the digest {found}, but the trace says {named}")]
+    Digest {
+        /// The number of the step.
+        step: usize,
+        /// The node's name.
+        node: String,
+        /// The hash of the node's state that the file records.
+        named: String,
+        /// The hash of the node's state in the replay.
+        found: String,
+    },
+}
+
+/// Replays the steps of a trace file on the protocol code, and returns the run. After each step,
+/// compares the hash of each node's state with the hash in the file.
+pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
+    let refused = |why: String| Err(Mismatch::File(why));
+    if file.format != FORMAT {
+        let format = file.format;
+        return refused(format!("the trace has format {format}, but this version reads {FORMAT}"));
+    }
+    let scenario = Scenario::parse(&file.scenario.toml, "the trace's scenario");
+    let scenario = scenario
+        .map_err(|error| Mismatch::File(format!("the trace's scenario is broken: {error}")))?;
+    let (named, found) = (&file.scenario.content_hash, scenario.content_hash());
+    if *named != found {
+        return refused(format!(
+            "the trace's scenario has the content hash {found}, but the trace was made of {named}"
+        ));
+    }
+    let property = file.property.as_ref().map(|name| name.parse::<Property>()).transpose();
+    let property = property.map_err(|problem| Mismatch::File(problem.to_string()))?;
+    let model = model_for(&scenario, property);
+    let model = model.map_err(|error| Mismatch::File(error.to_string()))?;
+    let replay = |model: &ClusterModel| {
+        let mut trace = Trace::founded(model, property);
+        for (step, record) in (1..).zip(&file.steps) {
+            replay_step(&mut trace, step, record)?;
+            if step == trace.model.setup().len() {
+                trace.end_setup();
+            }
+        }
+        Ok(trace)
+    };
+    // If the replay fails, retry with other rules for removing messages that have no effect. The
+    // file may come from a search that kept all messages, or from an earlier version that removed
+    // more, and whose clients forgot their contexts.
+    let earlier = model.clone().with_old_clients();
+    let others = [
+        model.clone().without_pruning(),
+        earlier.clone(),
+        earlier.clone().without_pruning(),
+        earlier.pruning_unchecked(),
+    ];
+    let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
+        others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
+    })?;
+    match property {
+        Some(property) if !trace.refutes() => refused(format!(
+            "after the last step {property} is not false, though the trace was kept for it"
+        )),
+        _ if file.lasso.is_some_and(|lasso| trace.lasso() != Some(lasso)) => {
+            refused("the steps are not the lasso that the trace names".into())
+        }
+        _ => reaching(trace, &file.reaches),
+    }
+}
+
+/// Checks that the replayed run uses each protocol mechanism that the trace file lists (`names`),
+/// and records them in the trace. Fails if one is missing.
+fn reaching(trace: Trace, names: &[String]) -> Result<Trace, Mismatch> {
+    let named: Result<Vec<Mechanism>, _> = names.iter().map(|name| name.parse()).collect();
+    let named = named.map_err(|problem| Mismatch::File(problem.to_string()))?;
+    let trace = trace.reaching(&named);
+    match named.iter().find(|&&named| trace.reaches().iter().all(|&(it, _)| it != named)) {
+        Some(missed) => Err(Mismatch::File(format!(
+            "no step reaches {missed}, though the trace was kept for it"
+        ))),
+        None => Ok(trace),
+    }
+}
+
+fn replay_step(trace: &mut Trace, step: usize, record: &StepRecord) -> Result<(), Mismatch> {
+    let actions = match trace.model.setup().get(step - 1) {
+        Some(action) => vec![action.clone()],
+        None => trace.model.clone().with_heartbeats().actions(trace.last()),
+    };
+    let action = actions.into_iter().find(|action| ActionName::of(action) == record.action);
+    let action = action.ok_or_else(|| Mismatch::Action { step, text: record.text.clone() })?;
+    trace.push(action);
+    let (text, found) = (&record.text, &trace.steps[step - 1].text);
+    if text != found {
+        let why = format!("step {step}: the text is `{text}`, but the action is `{found}`");
+        return Err(Mismatch::File(why));
+    }
+    let digests = (0..).zip(&trace.steps[step - 1].digests).map(named);
+    let digests: BTreeMap<String, String> = digests.collect();
+    if !digests.keys().eq(record.digests.keys()) {
+        let nodes = trace.nodes();
+        let why = format!("step {step}: the digests are not those of {nodes} nodes");
+        return Err(Mismatch::File(why));
+    }
+    for ((node, found), named) in digests.into_iter().zip(record.digests.values()) {
+        if *named != found {
+            return Err(Mismatch::Digest { step, node, named: named.clone(), found });
+        }
+    }
+    Ok(())
+}

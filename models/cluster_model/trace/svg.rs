@@ -1,0 +1,425 @@
+//! Draws a trace as an SVG picture. Time runs downwards. A message is an arrow from the step that
+//! sent it to the step in which it arrived.
+//!
+//! The column on the right describes each step beside its row. The arrows carry only the first word
+//! of their message, so that labels do not overlap.
+
+use super::{Event, Flight, Step, Trace};
+use crate::Action;
+use dynamo_protocol::ids::NodeId;
+
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use crate::compat::definitions;
+
+const MARGIN: f64 = 16.0;
+const HEAD: f64 = 76.0;
+
+/// The spacing of a diagram, in pixels.
+struct Sizes {
+    /// The distance between the vertical lines (lanes) of two neighbouring clients or nodes.
+    lane: f64,
+    /// The margin on both sides of the vertical lines: to the left of the first line, and between
+    /// the last line and the step texts.
+    side: f64,
+    /// The height of a line of text.
+    line: f64,
+    /// The distance from the top of a row to its arrow.
+    rise: f64,
+    /// The vertical distance between a step's arrow and the arrow of the answer sent in that step.
+    answer: f64,
+    /// The gap between two rows.
+    gap: f64,
+}
+
+const PAPER: Sizes =
+    Sizes { lane: 120.0, side: 60.0, line: 15.0, rise: 18.0, answer: 13.0, gap: 14.0 };
+
+/// The spacing for the web page's player, whose font is larger.
+const SCREEN: Sizes =
+    Sizes { lane: 120.0, side: 54.0, line: 20.0, rise: 25.0, answer: 18.0, gap: 18.0 };
+
+const CHAR: f64 = 7.3;
+const MAX_CHARS: usize = 96;
+
+pub(crate) const STYLE: &str = "\
+text{font:12px 'DejaVu Sans Mono',Menlo,Consolas,monospace;fill:#222}\
+.title{font-size:14px;font-weight:bold}.small{fill:#666}.name{font-weight:bold}\
+.word{font-size:11px;paint-order:stroke;stroke:#fff;stroke-width:4px}\
+.life{stroke:#999}.down{stroke:#d33;stroke-dasharray:2 4}\
+.m{stroke:#1a5fb4;fill:none}.call{stroke:#222;fill:none}.answer{stroke:#222;stroke-dasharray:5 3;fill:none}\
+.fault{stroke:#c01c28;fill:none}.lost{stroke:#888;fill:none}.open{stroke:#9bb;stroke-dasharray:2 3;fill:none}\
+.cross{stroke:#c01c28;stroke-width:2.5;fill:none}.clock{stroke:#8a5a00;fill:#fff6dd}\
+.bad,text.wrong{fill:#c01c28;font-weight:bold}path.wrong{stroke:#c01c28;stroke-width:2.5}.box{fill:#eef;stroke:#557}.client{fill:#f4f4f4;stroke:#777}";
+
+/// The trace as a complete SVG document.
+pub fn diagram(trace: &Trace) -> String {
+    Picture::new(trace, false).draw()
+}
+
+/// Like [`diagram`], but without the step texts, for the web page's trace player. The page must
+/// supply the styles and the arrow [`heads`].
+///
+/// Each symbol and message is in an SVG group whose `data-step` is the step in which it happens,
+/// counted from 1. For a message, `data-sent` is the step that sent it. Each step also has a
+/// rectangle of class `row`.
+#[doc(hidden)]
+pub fn played(trace: &Trace) -> String {
+    Picture::new(trace, true).draw()
+}
+
+#[doc(hidden)]
+pub fn heads() -> String {
+    let heads = [("m", "#1a5fb4"), ("call", "#222"), ("fault", "#c01c28")].map(|(id, color)| {
+        format!(
+            "<marker id=\"head-{id}\" viewBox=\"0 0 10 10\" refX=\"9\" refY=\"5\" \
+             markerUnits=\"userSpaceOnUse\" markerWidth=\"10\" markerHeight=\"10\" orient=\"auto\">\
+             <path d=\"M0 1L10 5L0 9z\" fill=\"{color}\" stroke=\"none\"/></marker>\n"
+        )
+    });
+    heads.concat()
+}
+
+struct Picture<'t> {
+    trace: &'t Trace,
+    out: String,
+    /// The y coordinate of each step's arrow, and of the end.
+    rows: Vec<f64>,
+    ending: Vec<String>,
+    width: f64,
+    /// Whether the picture is for the web page's trace player (see [`played`]), not a standalone
+    /// file.
+    is_played: bool,
+    sizes: &'static Sizes,
+}
+
+impl<'t> Picture<'t> {
+    fn new(trace: &'t Trace, is_played: bool) -> Picture<'t> {
+        let sizes = if is_played { &SCREEN } else { &PAPER };
+        let (mut y, mut rows, mut longest) = (HEAD + sizes.rise, Vec::new(), 0);
+        for step in &trace.steps {
+            rows.push(y);
+            let lines = if is_played { Vec::new() } else { lines(step) };
+            let text = sizes.line * lines.len().max(1) as f64;
+            let answer = if answer(step).is_some() { sizes.answer + 1.5 * sizes.line } else { 0.0 };
+            y += text.max(answer) + sizes.gap;
+            let length = |line: &String| line.chars().count().min(MAX_CHARS) + 5;
+            longest = lines.iter().map(length).max().unwrap_or(0).max(longest);
+        }
+        rows.push(y);
+        let (mut ending, mut below) = (Vec::new(), 0);
+        if !is_played {
+            ending.push(super::text::ending(trace));
+            ending.extend(trace.summary());
+            let heads = [&trace.model.scenario().title, &subtitle(trace)];
+            let heads = heads.map(|text| text.chars().count());
+            below =
+                ending.iter().map(|line| line.chars().count() + 4).chain(heads).max().unwrap_or(0);
+        }
+        let lanes = (trace.clients() + trace.nodes()) as f64;
+        let beside = 2.0 * sizes.side + sizes.lane * (lanes - 1.0) + CHAR * longest as f64;
+        let width = 2.0 * MARGIN + beside.max(8.4 * below as f64);
+        Picture { trace, out: String::new(), rows, ending, width, is_played, sizes }
+    }
+
+    fn draw(mut self) -> String {
+        let trace = self.trace;
+        self.frame();
+        self.lifelines();
+        if self.is_played {
+            self.row_rectangles();
+        }
+        self.cycle();
+        for flight in &trace.flights {
+            self.flight(flight);
+        }
+        for (place, step) in trace.steps.iter().enumerate() {
+            self.group(place, place, |picture| picture.marks(place, step));
+            if !self.is_played {
+                self.words(place, step);
+            }
+        }
+        if !self.is_played {
+            self.ending();
+        }
+        self.out + "</svg>\n"
+    }
+
+    /// Returns the x coordinate of a client's or node's vertical line (lane). The clients come
+    /// first, then the nodes.
+    fn lane(&self, lane: usize) -> f64 {
+        MARGIN + self.sizes.side + self.sizes.lane * lane as f64
+    }
+
+    fn node(&self, node: NodeId) -> f64 {
+        self.lane(self.trace.clients() + node.0 as usize)
+    }
+
+    fn end_y(&self) -> f64 {
+        self.rows[self.rows.len() - 1]
+    }
+
+    fn frame(&mut self) {
+        let below = 24.0 + self.sizes.line * 1.3 * self.ending.len() as f64 + MARGIN;
+        let (top, below) = if self.is_played { (HEAD - 24.0, 0.0) } else { (0.0, below) };
+        let (width, height) = (self.width, self.end_y() + below - top);
+        let title = &self.trace.model.scenario().title;
+        self.add(&format!(
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" width=\"{width:.0}\" \
+             height=\"{height:.0}\" viewBox=\"0 {top:.0} {width:.0} {height:.0}\">\n\
+             <title>{}</title>",
+            escaped(title)
+        ));
+        if !self.is_played {
+            self.add(&format!("<style>{STYLE}</style>\n{}", heads().trim_end()));
+            self.add("<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>");
+            self.text("title", MARGIN, 22.0, "start", title);
+            self.text("small", MARGIN, 40.0, "start", &subtitle(self.trace));
+        }
+    }
+
+    /// Draws the name of each client and node, with its vertical lifeline below. A node's lifeline
+    /// is dashed while the node is down.
+    fn lifelines(&mut self) {
+        let (trace, last) = (self.trace, self.end_y());
+        for client in 0..trace.clients() {
+            let x = self.lane(client);
+            self.head("client", x, &format!("c{client}"));
+            self.line("life", (x, HEAD), (x, last), None);
+        }
+        for node in (0..trace.nodes() as u64).map(NodeId) {
+            let x = self.node(node);
+            self.head("box", x, &node.to_string());
+            let (mut from, mut class) = (HEAD, "life");
+            for (place, step) in trace.steps.iter().enumerate() {
+                let next = if step.after.up(node).is_some() { "life" } else { "down" };
+                if next != class {
+                    let y = self.rows[place];
+                    self.line(class, (x, from), (x, y), None);
+                    (from, class) = (y, next);
+                }
+            }
+            self.line(class, (x, from), (x, last), None);
+        }
+    }
+
+    fn head(&mut self, class: &str, x: f64, name: &str) {
+        let (left, top) = (x - 22.0, HEAD - 20.0);
+        self.add(&format!("<rect class=\"{class}\" x=\"{left:.1}\" y=\"{top:.1}\" width=\"44\" height=\"20\" rx=\"4\"/>"));
+        self.text("name", x, HEAD - 6.0, "middle", name);
+    }
+
+    /// If the run ends in a cycle that repeats for ever, draws a frame around the cycle's steps.
+    fn cycle(&mut self) {
+        let Some((stem, words)) = self.trace.cycle_mark() else { return };
+        let top = self.rows[stem] - self.sizes.rise;
+        let (width, height) = (self.width - MARGIN, self.end_y() - top - self.sizes.gap / 2.0);
+        self.add(&format!(
+            "<rect class=\"cycle\" x=\"{:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" \
+             rx=\"8\" fill=\"none\" stroke=\"#c01c28\" stroke-dasharray=\"6 4\"/>",
+            MARGIN / 2.0
+        ));
+        self.text("word wrong", MARGIN, top - 3.0, "start", &words);
+    }
+
+    /// Draws a rectangle behind each step, so that the player can highlight it.
+    fn row_rectangles(&mut self) {
+        for number in 1..self.rows.len() {
+            let (y, end, width) = (self.rows[number - 1], self.rows[number], self.width);
+            let (top, height) = (y - self.sizes.rise, end - y);
+            self.add(&format!(
+                "<rect class=\"row\" data-row=\"{number}\" x=\"0\" y=\"{top:.1}\" \
+                 width=\"{width:.0}\" height=\"{height:.1}\"/>"
+            ));
+        }
+    }
+
+    /// Calls `draw`. For the web page's trace player, also wraps the output in an SVG group with
+    /// two attributes. `sent` is the step that sent the message, and `step` is the step in which
+    /// the player shows it.
+    fn group(&mut self, sent: usize, step: usize, draw: impl FnOnce(&mut Self)) {
+        if !self.is_played {
+            return draw(self);
+        }
+        let (sent, step) = (sent + 1, step + 1);
+        self.add(&format!("<g data-sent=\"{sent}\" data-step=\"{step}\">"));
+        draw(self);
+        self.out.push_str("</g>\n");
+    }
+
+    /// Draws a message, with one arrow for each time that it arrives or is lost. If neither
+    /// happens, draws a short line from the sender.
+    fn flight(&mut self, flight: &Flight) {
+        let start = (self.node(flight.from), self.rows[flight.sent]);
+        let to = self.node(flight.to);
+        if flight.ends.is_empty() {
+            let tip = (start.0 + (to - start.0) * 0.3, (start.1 + 26.0).min(self.end_y()));
+            self.group(flight.sent, flight.sent, |picture| picture.line("open", start, tip, None));
+        }
+        for &step in &flight.ends {
+            let y = self.rows[step];
+            let (class, head, reach) = match self.trace.steps[step].action {
+                Action::Duplicate(_) => ("fault", Some("fault"), 1.0),
+                Action::Drop(_) => ("fault", None, 0.6),
+                Action::Lose(_) => ("lost", None, 0.85),
+                _ => ("m", Some("m"), 1.0),
+            };
+            let tip = (start.0 + (to - start.0) * reach, y);
+            let (shift, anchor) = if to > start.0 { (-12.0, "end") } else { (12.0, "start") };
+            self.group(flight.sent, step, |picture| {
+                picture.line(class, start, tip, head);
+                if head.is_none() {
+                    picture.cross(tip);
+                }
+                let text = flight.message.to_string();
+                let kind = text.split([' ', ',']).next().unwrap_or_default();
+                picture.text("word", tip.0 + shift, y - 6.0, anchor, kind);
+            });
+        }
+    }
+
+    /// Draws the call, the answer, the fault or the timer of a step.
+    fn marks(&mut self, place: usize, step: &Step) {
+        let y = self.rows[place];
+        if let Some((client, node, what)) = step.client_call(self.trace) {
+            let (from, to) = (self.lane(client), self.node(node));
+            self.line("call", (from, y), (to, y), Some("call"));
+            self.text("word", from + 10.0, y - 5.0, "start", first_word(&what));
+        }
+        if let Some((node, client, word)) = answer(step) {
+            let (from, to) = (self.node(node), self.lane(client));
+            let y = y + self.sizes.answer;
+            // Highlight the last answer if that answer violates the property.
+            let is_wrong = place + 2 == self.rows.len() && self.trace.breaks_an_answer();
+            let (class, head) =
+                if is_wrong { ("answer wrong", "fault") } else { ("answer", "call") };
+            self.line(class, (from, y), (to, y), Some(head));
+            let words = if is_wrong { "word wrong" } else { "word" };
+            self.text(words, to + 10.0, y + 0.8 * self.sizes.line, "start", &word);
+        }
+        match &step.action {
+            Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
+                self.cross((self.node(*node), y))
+            }
+            Action::Recover(node) => {
+                let x = self.node(*node);
+                self.add(&format!("<circle class=\"restart\" cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"5\" fill=\"#26a269\"/>"));
+            }
+            Action::Fire { node, timer, .. } => {
+                let (x, top) = (self.node(*node), y - 5.0);
+                let right = x + 4.0;
+                self.add(&format!(
+                    "<g class=\"clock\"><circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"8\"/>\
+                     <path d=\"M{x:.1} {top:.1}V{y:.1}H{right:.1}\" fill=\"none\"/></g>"
+                ));
+                let name = first_word(&timer.to_string()).to_owned();
+                // The rightmost node has no space on its right, so put its label on the left.
+                let is_last = node.0 as usize + 1 == self.trace.nodes();
+                let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
+                self.text("word", x, top, anchor, &name);
+            }
+            Action::GiveUp { client, .. } => self.cross((self.lane(*client), y)),
+            _ => {}
+        }
+    }
+
+    /// Writes the text of a step beside its row.
+    fn words(&mut self, place: usize, step: &Step) {
+        let x = self.lane(self.trace.clients() + self.trace.nodes() - 1) + self.sizes.side;
+        let mut y = self.rows[place] + 4.0;
+        self.text("small", x + 3.0 * CHAR, y, "end", &(place + 1).to_string());
+        for (number, line) in lines(step).iter().enumerate() {
+            let class = match number {
+                0 if step.action.is_fault() => "bad",
+                0 => "name",
+                _ if line.starts_with("now false") => "bad",
+                _ if line.starts_with(super::reach::REACHED) => "name",
+                _ => "small",
+            };
+            self.text(class, x + 4.0 * CHAR, y, "start", line);
+            y += self.sizes.line;
+        }
+    }
+
+    fn ending(&mut self) {
+        let (mut y, is_bad) = (self.end_y(), self.trace.refutes());
+        if is_bad {
+            let width = self.width - 2.0 * MARGIN;
+            self.add(&format!("<rect x=\"{MARGIN}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"3\" fill=\"#c01c28\"/>"));
+        }
+        y += 20.0;
+        for (place, line) in std::mem::take(&mut self.ending).iter().enumerate() {
+            let is_loud = is_bad && (place == 0 || line.starts_with("because"));
+            self.text(if is_loud { "bad" } else { "small" }, MARGIN, y, "start", line);
+            y += self.sizes.line * 1.3;
+        }
+    }
+
+    /// Adds an element on a line of its own.
+    fn add(&mut self, element: &str) {
+        self.out.push_str(element);
+        self.out.push('\n');
+    }
+
+    fn line(&mut self, class: &str, from: (f64, f64), to: (f64, f64), head: Option<&str>) {
+        let head = head.map_or(String::new(), |id| format!(" marker-end=\"url(#head-{id})\""));
+        let ((x, y), (to_x, to_y)) = (from, to);
+        self.add(&format!(
+            "<path class=\"{class}\" d=\"M{x:.1} {y:.1}L{to_x:.1} {to_y:.1}\"{head}/>"
+        ));
+    }
+
+    fn cross(&mut self, (x, y): (f64, f64)) {
+        let (left, right, top, bottom) = (x - 5.0, x + 5.0, y - 5.0, y + 5.0);
+        self.add(&format!(
+            "<path class=\"cross\" d=\"M{left:.1} {top:.1}L{right:.1} {bottom:.1}\
+             M{left:.1} {bottom:.1}L{right:.1} {top:.1}\"/>"
+        ));
+    }
+
+    /// Writes a text. A long text is shortened; the full text appears as a tooltip.
+    fn text(&mut self, class: &str, x: f64, y: f64, anchor: &str, text: &str) {
+        let text = &self.trace.model.readable(text);
+        let mut shown = escaped(text);
+        if text.chars().count() > MAX_CHARS && class != "title" {
+            let short: String = text.chars().take(MAX_CHARS - 1).collect();
+            shown = format!("{}…<title>{shown}</title>", escaped(&short));
+        }
+        self.add(&format!("<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\" text-anchor=\"{anchor}\">{shown}</text>"));
+    }
+}
+
+/// Returns the lines to print beside a step: its text, then the events that no arrow shows.
+fn lines(step: &Step) -> Vec<String> {
+    let is_shown = |event: &&Event| !matches!(event, Event::Sends { .. } | Event::Coordinates(_));
+    let events = step.events.iter().filter(is_shown).map(Event::to_string);
+    std::iter::once(step.text.clone()).chain(events).collect()
+}
+
+/// If the step answers a client, returns the answering node, the client's index, and a short label
+/// for the answer.
+fn answer(step: &Step) -> Option<(NodeId, usize, String)> {
+    step.events.iter().find_map(|event| match event {
+        Event::Answers { node, client, answer } => {
+            let text = answer.to_string();
+            let word = text.split([':', '{', '(']).next().unwrap_or_default().trim();
+            Some((*node, *client, word.to_string()))
+        }
+        _ => None,
+    })
+}
+
+fn subtitle(trace: &Trace) -> String {
+    match trace.property {
+        Some(property) => format!("{property}: {}", property.meaning()),
+        None => trace.length().to_string(),
+    }
+}
+
+fn first_word(text: &str) -> &str {
+    text.split(' ').next().unwrap_or_default()
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}

@@ -1,0 +1,66 @@
+//! Prints a trace as text for people.
+
+use super::Trace;
+use crate::numbers::counted;
+use dynamo_scenario::Property;
+use std::fmt::Write;
+
+/// The trace as text: a header, then each step on a numbered line with its events below, then the
+/// ending.
+pub fn text(trace: &Trace) -> String {
+    let mut text = String::new();
+    let scenario = trace.model.scenario();
+    let _ = writeln!(text, "{}", scenario.title);
+    let nodes = counted(scenario.cluster.nodes.into(), "node");
+    let _ = writeln!(text, "cluster   {}", scenario.cluster.line(&nodes));
+    if let Some(placement) = trace.model.placement() {
+        let _ = writeln!(text, "key       {placement}");
+    }
+    if let Some(property) = trace.property {
+        let _ = writeln!(text, "property  {property}: {}", property.meaning());
+    }
+    for (place, (mechanism, step)) in trace.reaches().iter().enumerate() {
+        let head = if place == 0 { "reaches" } else { "" };
+        let _ =
+            writeln!(text, "{head:9} {mechanism} in step {}: {}", step + 1, mechanism.meaning());
+    }
+    if trace.property == Some(Property::Converges) {
+        let _ = writeln!(text, "fairness  {}", trace.model.fairness());
+    }
+    let _ = writeln!(text, "length    {}", trace.length());
+    match trace.model.setup().len() {
+        0 => {}
+        steps => {
+            let _ = writeln!(text, "setup     the first {steps} of them, the same in every trace");
+        }
+    }
+    for write in &scenario.past {
+        let _ = writeln!(text, "before    {write}");
+    }
+    text.push('\n');
+    let width = trace.steps.len().to_string().len();
+    let cycle = trace.cycle_mark();
+    for (number, step) in (1..).zip(&trace.steps) {
+        if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| stem + 1 == number) {
+            let _ = writeln!(text, "{:-<width$}  {words}", "");
+        }
+        let _ = writeln!(text, "{number:>width$}  {}", step.text);
+        for event in &step.events {
+            let _ = writeln!(text, "{:width$}      {event}", "");
+        }
+    }
+    let _ = writeln!(text, "\n{}", ending(trace));
+    for line in trace.summary() {
+        let _ = writeln!(text, "  {line}");
+    }
+    trace.model.readable(&text)
+}
+
+pub(super) fn ending(trace: &Trace) -> String {
+    let length = counted(trace.steps.len(), "action");
+    match (trace.property, trace.reached()) {
+        (Some(property), _) if trace.refutes() => format!("After {length} {property} is false."),
+        (_, Some(mechanisms)) => format!("After {length} the run has reached {mechanisms}."),
+        _ => format!("After {length}:"),
+    }
+}

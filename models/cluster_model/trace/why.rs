@@ -1,0 +1,195 @@
+//! Explains in one sentence why a property is false at the end of a trace. This is not possible for
+//! every kind of violation.
+
+use super::{Event, Step, Trace};
+use dynamo_scenario::{Fault, Property};
+use crate::{Action, Host, Puts, State};
+use dynamo_protocol::store::{Record, RecordKey};
+
+impl Trace {
+    /// Returns the closing lines of a trace. They list each node's copies, the acknowledged writes,
+    /// and the reason why the property is false.
+    pub fn summary(&self) -> Vec<String> {
+        let last = self.last();
+        let mut lines: Vec<String> = (0..self.nodes()).map(|node| holdings(last, node)).collect();
+        let acknowledged = self.names(last.run.ghost.acknowledged);
+        let acknowledged = if acknowledged.is_empty() { "nothing" } else { &acknowledged };
+        lines.push(format!("acknowledged: {acknowledged}"));
+        lines.extend(self.why().map(|why| format!("because {why}")));
+        lines
+    }
+
+    /// Explains in one sentence why the property is false at the end of the trace. Returns `None`
+    /// if the property is not false, or if there is no short explanation.
+    pub fn why(&self) -> Option<String> {
+        let property = self.property.filter(|_| self.refutes())?;
+        match property {
+            Property::NoLostWrite => Some(self.loss(self.model.lost(self.last(), 0))),
+            Property::DurableF => self.danger(),
+            Property::NoLostItem => self.item(self.model.lost_item(self.last())?, "was added"),
+            Property::NoReturnedItem => {
+                self.item(self.model.returned_item(self.last())?, "was removed")
+            }
+            Property::NoSiblings => {
+                self.model.rivals(self.last()).map(|rivals| match rivals.len() {
+                    1 => format!(
+                        "{} succeeded over a write that its client had not read",
+                        self.names(rivals)
+                    ),
+                    _ => format!("{} succeeded without seeing each other", self.names(rivals)),
+                })
+            }
+            Property::NoResurrection if !self.last().run.ghost.revived.is_empty() => {
+                let back = self.names(self.last().run.ghost.revived);
+                Some(format!(
+                    "{back} was deleted, a replica has no tombstone any more, and a get has returned it"
+                ))
+            }
+            Property::NoResurrection => {
+                let gone = self.before(self.steps.len().checked_sub(1)?).run.ghost.gone;
+                let back = self.names(gone.shared(self.model.held(self.last())));
+                Some(format!("{back} was overwritten and gone, and is back"))
+            }
+            _ if property.is_about_continuations() => self.ahead().map(str::to_string),
+            Property::OnlyMerges => Some("the last step has taken a version from a copy".into()),
+            Property::Refines => {
+                let last = self.steps.len().checked_sub(1)?;
+                let deviation =
+                    self.model.deviation(self.before(last), &self.steps[last].action)?;
+                Some(format!("the last step is not one of models/proofs/dynamo.ivy: {deviation}"))
+            }
+            Property::NoFalseFailure => Some(match self.model.setup().is_empty() {
+                true => "a request failed before any fault".into(),
+                false => "a request failed before any fault after the setup".into(),
+            }),
+            _ => self.steps.last().and_then(|step| self.wrong_answer(property, step)),
+        }
+    }
+
+    /// Returns a sentence that lists the acknowledged puts that were lost, and the values that
+    /// their keys still have.
+    fn loss(&self, lost: Puts) -> String {
+        let plan = self.model.plan();
+        let of_keys = (0..plan.keys().len()).map(|key| plan.puts_of(key));
+        let of_keys = of_keys.filter(|puts| !puts.shared(lost).is_empty());
+        let left = self.model.held(self.last()).shared(of_keys.fold(Puts::default(), Puts::with));
+        let lost = self.names(lost);
+        match left.is_empty() {
+            true => format!("{lost} was acknowledged, and no copy of it is left"),
+            false => format!(
+                "{lost} was acknowledged, but when the copies are merged only {} is left",
+                self.names(left)
+            ),
+        }
+    }
+
+    /// Returns a sentence that explains why a shopping cart is wrong. `add` is the number of the
+    /// put that added the item. `fate` is "was added" or "was removed". The sentence also lists the
+    /// items that the merged cart really contains.
+    fn item(&self, add: usize, fate: &str) -> Option<String> {
+        let item = self.model.plan().step_of(add).edit.as_ref()?.item();
+        let cart = self.model.cart_of(self.last(), add);
+        let items = Vec::from_iter(cart.items()).join(", ");
+        let items = if items.is_empty() { "nothing" } else { &items };
+        Some(format!("{item} {fate}, but when the copies are merged the cart holds {items}"))
+    }
+
+    /// Describes a minimal set of disks whose loss would lose an acknowledged write.
+    fn danger(&self) -> Option<String> {
+        let lost = |removed| self.model.lost(self.last(), removed);
+        let mut removals = self.model.removals(self.last());
+        let removed = removals.find(|&removed| !lost(removed).is_empty())?;
+        let without = |removed: u32, node: usize| removed & !(1 << node);
+        let needed = (0..self.nodes()).fold(removed, |removed, node| {
+            let fewer = without(removed, node);
+            if lost(fewer).is_empty() { removed } else { fewer }
+        });
+        let holders = (0..self.nodes()).filter(|node| needed >> node & 1 == 1);
+        let holders: Vec<String> = holders.map(|node| format!("n{node}")).collect();
+        let writes = self.names(lost(needed));
+        let too = if self.last().spent[Fault::DiskLoss] > 0 { " too" } else { "" };
+        Some(match &holders[..] {
+            [] => self.loss(lost(0)),
+            [one] => {
+                format!("now only {one} holds {writes}; if its disk is lost{too}, {writes} is gone")
+            }
+            all => format!(
+                "now only {} hold {writes}; if their disks are lost{too}, {writes} is gone",
+                all.join(" and ")
+            ),
+        })
+    }
+
+    /// Describes what is wrong with the answer of the last step.
+    fn wrong_answer(&self, property: Property, step: &Step) -> Option<String> {
+        let (client, answer) = step.events.iter().find_map(|event| match event {
+            Event::Answers { client, answer, .. } => Some((*client, answer)),
+            _ => None,
+        })?;
+        let before = self.before(self.steps.len() - 1);
+        let key = self.key_read(before, client, &step.action)?;
+        let returned = self.model.returned(answer);
+        let covered = step.after.run.ghost.covered_by(returned);
+        let memory =
+            before.run.clients[client].memory.get(&(key as u8)).cloned().unwrap_or_default();
+        let missing =
+            |puts: Puts| Some(self.names(puts.without(covered))).filter(|names| !names.is_empty());
+        match property {
+            Property::ReadYourWrites => missing(memory.own)
+                .map(|names| format!("c{client} was told earlier that its {names} is stored")),
+            Property::MonotonicReads => {
+                missing(memory.read).map(|names| format!("c{client} had read {names} before"))
+            }
+            Property::Regular => {
+                let waiting = before.run.clients[client].waiting.as_ref();
+                let of_key = self.model.plan().puts_of(key);
+                let now = before.run.ghost.acknowledged.shared(of_key);
+                let acknowledged = waiting.map_or(now, |waiting| waiting.acknowledged);
+                let old = step.after.run.ghost.overwritten_by(acknowledged).shared(returned);
+                missing(acknowledged)
+                    .map(|names| format!("{names} was acknowledged before the get began"))
+                    .or_else(|| Some(format!("{} had been overwritten before", self.names(old))))
+            }
+            _ => None,
+        }
+    }
+
+    /// The key that a client has just read, as an index into the plan's keys.
+    fn key_read(&self, before: &State, client: usize, action: &Action) -> Option<usize> {
+        let plan = self.model.plan();
+        let script = &before.run.clients[client];
+        match (&script.waiting, action) {
+            (Some(waiting), _) => Some(usize::from(waiting.key)),
+            (None, Action::FinalRead { key, .. }) => plan.keys().iter().position(|k| k == key),
+            (None, _) => Some(plan.key(plan.step(client, usize::from(script.done))?)),
+        }
+    }
+
+    fn names(&self, puts: Puts) -> String {
+        let names: Vec<String> = puts.iter().map(|put| self.model.plan().put_name(put)).collect();
+        names.join(", ")
+    }
+}
+
+/// The copies and hints of a node, such as `n0 holds k = v1 {n0:1}`.
+fn holdings(state: &State, node: usize) -> String {
+    let host = &state.nodes[node];
+    let copies = copies(host);
+    let copies = if copies.is_empty() { "nothing".into() } else { copies.join("; ") };
+    let down = if host.up().is_none() { " (down)" } else { "" };
+    format!("n{node}{down} holds {copies}")
+}
+
+/// Lists the contents of a node's disk as text. A copy looks like `k = v1 {n0:1}`, and a hint like
+/// `for n2: k = v1 {n0:1}`.
+#[doc(hidden)]
+pub fn copies(host: &Host) -> Vec<String> {
+    let copies = host.disk().records().filter_map(|(name, record)| match (name, record) {
+        (RecordKey::Object(key), Record::Object(object)) => Some(format!("{key} = {object}")),
+        (RecordKey::Hint { home, key }, Record::Object(object)) => {
+            Some(format!("for {home}: {key} = {object}"))
+        }
+        _ => None,
+    });
+    copies.collect()
+}

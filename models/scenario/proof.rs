@@ -1,0 +1,25 @@
+//! Decides whether the proofs cover a scenario.
+
+use super::{Scenario, Step};
+use dynamo_proofs::refinement::Outside;
+
+impl Scenario {
+    /// Returns the reason why the proofs in `models/proofs/` do not cover this scenario. Returns
+    /// `None` if they cover it.
+    pub fn outside_the_proof(&self) -> Option<Outside> {
+        Outside::ALL.iter().copied().find(|feature| self.has(*feature))
+    }
+
+    #[doc(hidden)] pub fn has(&self, feature: Outside) -> bool {
+        let of_step =
+            |it: &Step| Outside::of_request(&self.cluster, it.is_put(), it.quorum);
+        match feature {
+            Outside::LayoutChange => self.membership.is_some(),
+            Outside::UnnoticedBackup => self.faults.hides_restores(),
+            Outside::Levels => self.clients.iter().flatten().find_map(of_step).is_some(),
+            Outside::Expiry => self.expiry.is_on(),
+            _ => Outside::of(&self.cluster) == Some(feature),
+        }
+    }
+}
+
