@@ -3,7 +3,7 @@
 #![cfg(feature = "lab")]
 
 use dynamo::measure::{Options, Report, run};
-use dynamo_shell::latency::{Latency, Spec};
+use dynamo_latency::{Delay, Latency};
 use serde_json::Value;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -47,7 +47,7 @@ fn one_replica_of_three_is_sometimes_stale() {
 
 #[test]
 fn latency_is_injected_between_nodes_only() {
-    let each = |ms| Latency::All(Spec::Constant(ms));
+    let each = |ms| Latency::All(Delay::Constant(ms));
     // A write and its acknowledgement take at least twice the injected latency.
     let report = measured((1, 2), each(20.0), &[0.0], 50);
     assert!(report.put.quantile(0.01).ms > 39.9);

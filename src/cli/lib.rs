@@ -220,7 +220,7 @@ const MAX_TEXT_BYTES: u64 = 256 << 20;
 
 #[cfg(feature = "lab")]
 fn read(file: &Path) -> anyhow::Result<String> {
-    dynamo_shell::text::read(file, MAX_TEXT_BYTES)
+    dynamo_text::read(file, MAX_TEXT_BYTES)
 }
 
 fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {

@@ -8,6 +8,7 @@
 use crate::processes::Processes;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use dynamo_latency::Latency;
 use dynamo_node::carrier::be_punctual;
 use dynamo_node::client::{Client, Read};
 use dynamo_node::config::{MAX_TIMEOUT_MS, NodeConfig};
@@ -15,7 +16,6 @@ use dynamo_node::faults::FaultConfig;
 use dynamo_node::local::{MAX_LOCAL_NODES, Plan};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::settings::{self, DurabilityMode, ReadRepair, Settings};
-use dynamo_shell::latency::Latency;
 use dynamo_sim::pbs::{Histogram, Quorum};
 use std::net::SocketAddr;
 use std::path::Path;

@@ -67,7 +67,7 @@ fn carry(inbox: &Receiver<(Instant, SocketAddr, Vec<u8>)>, socket: &UdpSocket) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use dynamo_shell::latency::{Delay, Draws, stream};
+    use dynamo_latency::{Delay, Draws, stream};
     use std::time::Duration;
 
     /// Sends `count` datagrams at intervals of `gap`, and returns how late each arrived.

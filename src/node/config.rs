@@ -17,7 +17,6 @@ use dynamo_shell::delays::Lengths;
 use dynamo_shell::file::{self, BadFile};
 use dynamo_shell::gossip::Pace;
 use dynamo_shell::node::About;
-use dynamo_shell::text;
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -162,7 +161,7 @@ impl NodeConfig {
     #[inline]
     pub fn read_allowing(file: &Path, remote: bool) -> Result<NodeConfig, BadFile> {
         let bad = |problem| BadFile { place: file.display().to_string(), problem };
-        let text = text::read(file, text::MAX_BYTES)
+        let text = dynamo_text::read(file, dynamo_text::MAX_BYTES)
             .map_err(|error| bad(format!("{}; check --config", error.root_cause())))?;
         let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
         let text = with_plain_ids(&text);

@@ -6,10 +6,9 @@
 //! datagrams the message takes (`carrier.rs`).
 
 use anyhow::{Result, anyhow, ensure};
+use dynamo_latency::{Delay, Draws, Latency, stream};
 use dynamo_protocol::ids::NodeId;
 use dynamo_shell::counters::Counters;
-use dynamo_shell::latency::Latency;
-use dynamo_shell::latency::{Delay, Draws, stream};
 use dynamo_shell::leg::Leg;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -228,7 +227,6 @@ fn default_reorder_ms() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use dynamo_shell::latency::Spec;
 
     fn from() -> SocketAddr {
         SocketAddr::from(([127, 0, 0, 1], 9))
@@ -338,7 +336,7 @@ mod tests {
     #[test]
     fn messages_over_the_longest_latency_are_dropped() {
         let of = |ms: f64| {
-            let latency = Some(Latency::All(Spec::Constant(ms)));
+            let latency = Some(Latency::All(Delay::Constant(ms)));
             let config = FaultConfig { latency, ..FaultConfig::default() };
             let mut faults = Faults::new(config, NodeId(0), Instant::now()).unwrap();
             faults.latency(Leg::Write, Instant::now())

@@ -1,7 +1,6 @@
 //! Deprecated names from earlier releases. The modules that used to define them re-export them.
 
 use crate::gossip::GossipClock;
-use crate::latency::Legs;
 use crate::log::files::Files;
 use crate::log::{Generation, Log};
 use crate::timers::Timers;
@@ -12,24 +11,17 @@ use std::ops::Add;
 use std::time::Duration;
 
 #[doc(hidden)]
-#[deprecated(note = "use `anyhow::Error`")]
-pub type BadDelay = anyhow::Error;
+#[deprecated(note = "use the crate `dynamo-latency`")]
+pub mod latency {
+    pub use dynamo_latency::{Delay as Spec, *};
+    pub type BadDelay = anyhow::Error;
+    pub type EachLeg = Legs;
+}
 
 #[doc(hidden)]
-#[deprecated(note = "use `latency::Legs`")]
-pub type EachLeg = Legs;
-
-#[doc(hidden)]
-impl Legs {
-    #[deprecated(note = "use the field `local`")]
-    pub fn has_local_coordinators(&self) -> bool {
-        self.local
-    }
-
-    #[deprecated(note = "use the field `remote`")]
-    pub fn remote(&self) -> Option<f64> {
-        self.remote
-    }
+#[deprecated(note = "use the crate `dynamo-text`")]
+pub mod text {
+    pub use dynamo_text::*;
 }
 
 #[doc(hidden)]

@@ -15,9 +15,8 @@
 //! | `counters`, `metrics` | counts of the core's events; all metrics for Prometheus |
 //! | `log` | the store: an append-only log |
 //! | `trees` | a store whose Merkle trees are in memory |
-//! | `latency`, `leg` | distributions of network latency, for each leg of a request |
+//! | `leg` | the four legs of a request, each of which can have its own latency |
 //! | `cluster`, `file` | the table `[cluster]`, and files that contain it |
-//! | `text` | reads text files that users supply |
 //! | `moment` | points in time |
 #![warn(missing_docs)]
 
@@ -39,8 +38,6 @@ pub mod file;
 #[doc(hidden)]
 pub mod gossip;
 #[doc(hidden)]
-pub mod latency;
-#[doc(hidden)]
 pub mod leg;
 #[doc(hidden)]
 pub mod log;
@@ -53,13 +50,14 @@ mod names;
 pub mod node;
 mod recent;
 #[doc(hidden)]
-pub mod text;
-#[doc(hidden)]
 pub mod timers;
 #[doc(hidden)]
 pub mod trees;
 #[doc(hidden)]
 pub mod wire;
 
+#[doc(hidden)]
+#[allow(deprecated)]
+pub use compat::{latency, text};
 #[doc(hidden)]
 pub use node::Shell;

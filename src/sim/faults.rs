@@ -5,7 +5,7 @@ use super::load::exponential;
 use super::network::{pick, uniform};
 use super::setup::{Crashes, Event, Faults, Setup};
 use anyhow::Result;
-use dynamo_shell::latency::Draws;
+use dynamo_latency::Draws;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 /// The distributions of the durations of random faults: one for each kind of fault, in the order of

@@ -4,9 +4,9 @@
 use super::network::{pick, uniform};
 use super::setup::{Choice, Setup};
 use anyhow::Result;
+use dynamo_latency::{Draws, math};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::ring::Ring;
-use dynamo_shell::latency::{self, Draws, math};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde::{Deserialize, Serialize};
 
@@ -66,7 +66,7 @@ impl Keys {
     /// Creates a generator for the key distribution of `setup.load`. Different values of `stream`
     /// give independent sequences for the same seed.
     pub fn new(setup: &Setup, seed: u64, stream: u64) -> Result<Keys> {
-        Ok(Keys { load: Load::new(setup)?, random: latency::stream(seed, stream) })
+        Ok(Keys { load: Load::new(setup)?, random: dynamo_latency::stream(seed, stream) })
     }
 
     /// Draws a random key, and returns its number.
@@ -176,7 +176,7 @@ fn chosen(shares: &[f64], random: &mut Xoshiro256PlusPlus) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use dynamo_shell::latency::stream;
+    use dynamo_latency::stream;
 
     fn load(text: &str) -> Load {
         let head = "nodes = 3\n[cluster]\nn = 3\nr = 2\nw = 2\n[load]\n";

@@ -4,8 +4,7 @@
 use super::queue::Time;
 use super::setup::{Link, Setup};
 use anyhow::Result;
-use dynamo_shell::latency::Draws;
-use dynamo_shell::latency::Latency;
+use dynamo_latency::{Draws, Latency};
 use dynamo_shell::leg::Leg;
 use rand_xoshiro::Xoshiro256PlusPlus;
 

@@ -3,10 +3,10 @@
 
 use super::load::Contact;
 pub use dynamo_judge::Property;
+use dynamo_latency::Delay;
+pub use dynamo_latency::Latency;
 use dynamo_shell::cluster::ClusterTable;
 use dynamo_shell::delays::Lengths;
-pub use dynamo_shell::latency::Latency;
-use dynamo_shell::latency::Spec;
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
@@ -89,7 +89,7 @@ pub struct Network {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mbit: Option<f64>,
     /// The one-way latency between a client and a node, for requests and for answers.
-    pub client: Spec,
+    pub client: Delay,
     /// Overrides of latency and loss for particular links, in one direction each. The first entry
     /// that matches a link applies.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -119,10 +119,10 @@ pub struct Link {
 pub struct Machines {
     /// The processing time of one datagram. A node processes all waiting datagrams, then commits,
     /// and then answers.
-    pub processing: Spec,
+    pub processing: Delay,
     /// How long the disk needs for a commit. After a crash during a commit, either all of its
     /// writes survive or none.
-    pub commit: Spec,
+    pub commit: Delay,
     /// The largest difference between a node's clock and the true time, in either direction.
     pub clock_skew_ms: u64,
     /// The capacity of a node's send queue for large messages, in KiB. The node refuses requests
@@ -149,7 +149,7 @@ pub struct Load {
     pub rate: Option<f64>,
     /// How long a client waits between an answer and its next request. It applies only if `rate` is
     /// not set.
-    pub think: Spec,
+    pub think: Delay,
     /// Whether the clients work in rounds: a client continues only when all clients are done.
     pub batches: bool,
     /// How long the clients send requests.
@@ -246,7 +246,7 @@ pub struct Every {
     /// The mean time between two of these faults. The times are exponentially distributed.
     pub every_ms: f64,
     /// How long the fault lasts.
-    pub lasts: Spec,
+    pub lasts: Delay,
 }
 
 /// Nodes crash and start again.
@@ -256,7 +256,7 @@ pub struct Crashes {
     /// The mean time between two crashes. The times are exponentially distributed.
     pub every_ms: f64,
     /// How long a node is down.
-    pub lasts: Spec,
+    pub lasts: Delay,
     /// The maximum number of nodes that are down at the same time.
     #[serde(default = "one")]
     pub at_a_time: u32,
@@ -275,7 +275,7 @@ pub struct Partitions {
     /// The mean time between two partitions. The times are exponentially distributed.
     pub every_ms: f64,
     /// How long the fault lasts.
-    pub lasts: Spec,
+    pub lasts: Delay,
     /// The probability that a partition blocks messages in only one direction.
     #[serde(default)]
     pub one_way: f64,
@@ -288,7 +288,7 @@ pub struct Slowness {
     /// The mean time between two of these faults. The times are exponentially distributed.
     pub every_ms: f64,
     /// How long the fault lasts.
-    pub lasts: Spec,
+    pub lasts: Delay,
     /// The additional time that a slow node needs for each input.
     pub extra_ms: f64,
 }
@@ -327,7 +327,7 @@ pub struct Event {
 impl Faults {
     /// Returns one entry for each kind of repeating random fault: the mean time between two faults,
     /// and the distribution of their duration.
-    pub(super) fn repeated(&self) -> [Option<(f64, &Spec)>; 4] {
+    pub(super) fn repeated(&self) -> [Option<(f64, &Delay)>; 4] {
         [
             self.crashes.as_ref().map(|fault| (fault.every_ms, &fault.lasts)),
             self.partitions.as_ref().map(|fault| (fault.every_ms, &fault.lasts)),
@@ -339,8 +339,8 @@ impl Faults {
 
 impl Default for Network {
     fn default() -> Network {
-        let latency = Latency::All(Spec::Uniform { low: 1.0, high: 10.0 });
-        let (loss, duplicate, client) = (0.0, 0.0, Spec::Constant(0.0));
+        let latency = Latency::All(Delay::Uniform { low: 1.0, high: 10.0 });
+        let (loss, duplicate, client) = (0.0, 0.0, Delay::Constant(0.0));
         let (mbit, links) = (None, Vec::new());
         Network { latency, loss, stays_lossy: false, duplicate, mbit, client, links }
     }
@@ -349,8 +349,8 @@ impl Default for Network {
 impl Default for Machines {
     fn default() -> Machines {
         Machines {
-            processing: Spec::Constant(0.0),
-            commit: Spec::Constant(0.0),
+            processing: Delay::Constant(0.0),
+            commit: Delay::Constant(0.0),
             clock_skew_ms: 0,
             queue_kib: QUEUE_BYTES >> 10,
             flush_ms: 1_000,
@@ -364,7 +364,7 @@ impl Default for Load {
         Load {
             clients: 5,
             rate: None,
-            think: Spec::Exponential { rate: 0.05 },
+            think: Delay::Exponential { rate: 0.05 },
             batches: false,
             duration_ms: 10_000,
             requests: None,

@@ -4,7 +4,7 @@ use super::setup::{self, Event, Faults, Load, Machines, Network, Property, Setup
 use super::simulation::Simulation;
 use super::world::Prepared;
 use anyhow::Result;
-use dynamo_shell::latency::Spec;
+use dynamo_latency::Delay;
 
 /// Each smaller setup is tried with this many seeds. One seed is not enough: a change of the setup
 /// alters all random choices, so the original seed rarely fails again.
@@ -114,7 +114,7 @@ const CHANGES: [&Change; 14] = [
     &|s| load(s, |l| l.clients -= 1),
     &|s| network(s, |n| n.loss = 0.0),
     &|s| network(s, |n| n.duplicate = 0.0),
-    &|s| network(s, |n| n.latency = setup::Latency::All(Spec::Constant(1.0))),
+    &|s| network(s, |n| n.latency = setup::Latency::All(Delay::Constant(1.0))),
     &|s| Some(Setup { machines: Machines::default(), ..s.clone() }),
     &|s| Some(Setup { nodes: s.nodes - 1, ..s.clone() }),
     &|s| load(s, |l| l.mix.delete = 0.0),

@@ -10,7 +10,7 @@ use dynamo_protocol::config::Config;
 use dynamo_protocol::level::{Count, Level};
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Replication;
-use dynamo_shell::{file, latency};
+use dynamo_shell::file;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -58,7 +58,7 @@ impl Simulation {
     /// Reads and checks a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Simulation> {
-        let text = latency::read(path)?;
+        let text = dynamo_latency::read(path)?;
         let fits = |setup: &Setup| setup.cluster.check(&setup.members());
         let (mut setup, changes) = file::parse_with_extra(path, &text, Some("changes"), fits)?;
         setup.folder = path.parent().unwrap_or(Path::new("")).into();

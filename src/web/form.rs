@@ -1,10 +1,10 @@
 //! Renders form fields, and the form in which a user describes a cluster to the checker.
 
 use crate::{Query, Refusal};
+use dynamo_latency::NAMES;
 use dynamo_models::promises::words::MOST_FAULTS;
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_protocol::settings::SETTINGS;
-use dynamo_shell::latency::NAMES;
 use maud::{Markup, html};
 
 /// A form field: its name, its label, its control, and its default value.

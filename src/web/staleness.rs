@@ -2,7 +2,6 @@
 
 use crate::promises::DELAYS;
 use crate::{Query, Refusal};
-use dynamo_shell::latency;
 use dynamo_sim::pbs::{Histogram, Outcome, Quorum, Study};
 use maud::{Markup, html};
 use std::num::NonZeroUsize;
@@ -26,7 +25,7 @@ pub(crate) fn curve(query: &Query) -> Result<Markup, Refusal> {
     let cluster = query.cluster()?;
     let name = query.get("delays").unwrap_or(DELAYS);
     let refused = |error: &dyn std::fmt::Display| Refusal::of("delays", format!("{error}."));
-    let legs = latency::Legs::named(name)
+    let legs = dynamo_latency::Legs::named(name)
         .ok_or_else(|| refused(&format!("the delays {name:?} are unknown")))?;
     let quorum = Quorum::new(cluster.n.into(), cluster.r.into(), cluster.w.into());
     let quorum = quorum.map_err(|error| refused(&error))?;

@@ -7,7 +7,7 @@ use clap::Args;
 use comfy_table::presets;
 use dynamo_lab::measure::{Options, Probe, Report, run as measure};
 use dynamo_lab::report::numbers::{ms, share};
-use dynamo_shell::latency::Latency;
+use dynamo_latency::Latency;
 use dynamo_sim::pbs::{CONFIDENCE, Histogram, Legs, Outcome, Quorum, Study, wilson};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};

@@ -5,7 +5,6 @@ use super::{allow_many_files, fail, tell};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_node::wire::resolve;
 use dynamo_resp::{Gateway, Settings};
-use dynamo_shell::text;
 use std::net::{SocketAddr, TcpListener};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -86,7 +85,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
 }
 
 fn password(file: PathBuf) -> Result<String> {
-    let text = text::read(&file, text::MAX_BYTES)?;
+    let text = dynamo_text::read(&file, dynamo_text::MAX_BYTES)?;
     let first = text.lines().next().map(str::trim).filter(|line| !line.is_empty());
     first
         .map(Into::into)

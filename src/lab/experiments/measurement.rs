@@ -5,7 +5,7 @@ use super::{BOOK, Figure, Plot};
 use crate::report::Sheet;
 use crate::report::numbers::{interval, ms, share};
 use anyhow::{Context as _, Result, bail, ensure};
-use dynamo_shell::latency::{self, Latency};
+use dynamo_latency::Latency;
 use dynamo_sim::pbs::{self, Histogram, Legs, Quorum, Study, wilson};
 use dynamo_sim::{Contact, Event, Outcome, Probe, Seeds, Setup, Shard, sweep};
 use std::collections::BTreeMap;
@@ -266,7 +266,7 @@ impl<'a> Measurement<'a> {
         let known = self.raced.iter().position(|(known, _)| known == setup);
         if known.is_none() {
             let legs = match &setup.network.latency {
-                Latency::Legs(name) => latency::legs(name)?,
+                Latency::Legs(name) => dynamo_latency::legs(name)?,
                 each => {
                     let [w, a, r, s] = each.legs("".as_ref())?;
                     Legs::new(w, a, r, s, None)?

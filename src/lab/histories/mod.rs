@@ -22,7 +22,6 @@ use anyhow::{Context as _, Result};
 use caveats::{Cause, Caveats};
 use data::Data;
 use dynamo_judge::clients::{Event, Store};
-use dynamo_shell::text;
 use entry::Entry;
 use kind::Kind;
 use records::Records;
@@ -68,7 +67,7 @@ impl History {
     pub fn read(mut input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = Vec::new();
         input.read_to_end(&mut bytes).context("it cannot be read")?;
-        let mut records = Records::new(text::decode(bytes)?)?;
+        let mut records = Records::new(dynamo_text::decode(bytes)?)?;
         let (mut notes, mut caveats) = (Vec::new(), Caveats::default());
         let mut entries = entries(&mut records, &mut caveats)?;
         if records.is_cut_off {

@@ -9,6 +9,7 @@ mod load;
 
 use crate::processes::{Adjust, Processes, examine};
 use anyhow::{Context as _, Result, ensure};
+use dynamo_latency::{Delay, Latency};
 use dynamo_node::client::{Client, Key, Read};
 use dynamo_node::config::{MAX_TIMEOUT_MS, NodeConfig};
 use dynamo_node::faults::FaultConfig;
@@ -18,7 +19,6 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Membership;
 use dynamo_protocol::message::{Answer, Operation};
 use dynamo_shell::gossip::Pace;
-use dynamo_shell::latency::{Latency, Spec};
 use dynamo_sim::live::LatestRing;
 use dynamo_web::cluster::{Change, Finished, NodeState, Plan, Reply, Running, Snapshot};
 use load::LoadState;
@@ -135,7 +135,7 @@ pub fn start(plan: &Plan, stop: &AtomicBool) -> Result<Box<dyn Running>> {
 fn adjust(plan: &Plan) -> Adjust {
     let (latency, gossips) = (plan.setup.network.latency.clone(), plan.gossips);
     Box::new(move |config: &mut NodeConfig| {
-        let none = Latency::All(Spec::Constant(0.0));
+        let none = Latency::All(Delay::Constant(0.0));
         let latency = Some(latency.clone()).filter(|latency| *latency != none);
         config.faults =
             latency.map(|latency| FaultConfig { latency: Some(latency), ..FaultConfig::default() });

@@ -2,6 +2,7 @@
 //! nodes start within milliseconds, so a test can try thousands of damaged disks.
 
 use anyhow::{Result, anyhow};
+use dynamo_latency::stream;
 use dynamo_node::config::NodeConfig;
 use dynamo_node::disk::DiskError;
 use dynamo_node::local::Plan;
@@ -18,7 +19,6 @@ use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::driver::{Commit, Driver as _, InMemory};
-use dynamo_shell::latency::stream;
 use dynamo_shell::node::Now;
 use dynamo_shell::wire::codec::Datagram;
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};

@@ -3,7 +3,7 @@
 
 use super::files::Files;
 use super::{Commit, Failure, Generation, Log};
-use crate::latency::stream;
+use dynamo_latency::stream;
 use dynamo_protocol::ids::{ClientId, Key, NodeId};
 use dynamo_protocol::membership::Step;
 use dynamo_protocol::store::{Record, RecordKey};

@@ -18,7 +18,7 @@ mod trial;
 #[allow(deprecated)]
 pub use crate::compat::BadStudy;
 
-pub use dynamo_shell::latency::{Delay, Legs};
+pub use dynamo_latency::{Delay, Legs};
 pub use histogram::{Histogram, RELATIVE_ERROR, SMALLEST_MS};
 pub use interval::{CONFIDENCE, Proportion, Quantile, wilson};
 

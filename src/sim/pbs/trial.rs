@@ -8,7 +8,7 @@
 //! each trial has a threshold for t: the smallest W[i] - R[i] among these R replicas, minus w_t.
 
 use super::{Outcome, Quorum};
-use dynamo_shell::latency::{Delay, LANES, Legs, stream, uniform};
+use dynamo_latency::{Delay, LANES, Legs, stream, uniform};
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 type Lanes = [f64; LANES];

@@ -109,7 +109,7 @@ fn load(query: &Query, watched: &mut Watched) -> Result<(), Refusal> {
         _ => dynamo_sim::Choice::Uniform,
     };
     let mix = Mix { get: gets, put: 100.0 - gets, update: 0.0, blind: 0.0, delete: 0.0 };
-    let think = dynamo_shell::latency::Spec::Constant(0.0);
+    let think = dynamo_latency::Delay::Constant(0.0);
     let load = Load { clients, choice, mix, think, contact: Contact::Random, ..Load::default() };
     let started = watched.cluster.load(&load, count.into());
     started.map_err(|why| Refusal::new(format!("Not started: {why}.")))

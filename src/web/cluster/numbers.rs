@@ -2,7 +2,7 @@
 //! exports all requests as a file.
 
 use super::{Finished, Plan, Snapshot};
-use dynamo_shell::latency::{Latency, Legs};
+use dynamo_latency::{Latency, Legs};
 use dynamo_sim::AGES_MS;
 use dynamo_sim::pbs::{Histogram, Quorum, Study};
 use maud::{Markup, html};

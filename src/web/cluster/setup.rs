@@ -5,9 +5,9 @@
 use crate::form::Control::{Choice, Number, Text};
 use crate::form::Field;
 use crate::{Query, Refusal};
+use dynamo_latency::{Delay, Latency};
 use dynamo_protocol::settings::{Quorum, Settings};
 use dynamo_shell::delays::Lengths;
-use dynamo_shell::latency::{Latency, Spec};
 use dynamo_sim::{Load, Network, Setup};
 use maud::{Markup, html};
 
@@ -58,8 +58,8 @@ impl Plan {
         let timeout_ms = u64::from(number("timeout")?) * 1_000;
         let latency = f64::from(number("latency")?);
         let latency = match query.get("random-latency") {
-            Some("on") => Spec::Uniform { low: 0.0, high: latency },
-            _ => Spec::Constant(latency),
+            Some("on") => Delay::Uniform { low: 0.0, high: latency },
+            _ => Delay::Constant(latency),
         };
         let (gossips, usual) = (query.get("gossip") != Some("off"), Lengths::DEFAULT);
         let setup = Setup {

@@ -8,7 +8,6 @@ use clap::Args;
 use comfy_table::presets;
 use dynamo_lab::experiments::{self, Lab};
 use dynamo_lab::report::numbers::{interval, ms, share};
-use dynamo_shell::latency;
 use dynamo_sim::pbs::{CONFIDENCE, Outcome, Quantile, Quorum, Study, closed};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
@@ -102,7 +101,7 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
         return table_4(&args);
     };
     let quorum = Quorum::new(args.n, args.r, args.w)?;
-    let legs = latency::legs(name)?;
+    let legs = dynamo_latency::legs(name)?;
     let sources: BTreeSet<_> =
         [&legs.w, &legs.a, &legs.r, &legs.s].iter().flat_map(|it| it.sources()).collect();
     let (legs, name) = match args.local {

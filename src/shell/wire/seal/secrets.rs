@@ -1,7 +1,6 @@
 //! The secrets of a cluster, and their file format. Each line holds one secret: its role, then 64
 //! hexadecimal digits.
 
-use crate::text;
 use anyhow::{Context as _, Result, bail, ensure};
 use std::fmt;
 use std::path::Path;
@@ -64,7 +63,7 @@ impl Secrets {
     }
 
     pub fn read(file: &Path) -> Result<Secrets> {
-        let secrets = Secrets::parse(&text::read(file, text::MAX_BYTES)?);
+        let secrets = Secrets::parse(&dynamo_text::read(file, dynamo_text::MAX_BYTES)?);
         secrets.with_context(|| format!("{} is not a file of `dynamo secrets`", file.display()))
     }
 

@@ -1,8 +1,8 @@
 //! Draws tiny scenarios, and the times of the requests and faults of a run.
 
+use dynamo_latency::stream;
 use dynamo_models::scenario::{Fault, Scenario};
 use dynamo_protocol::ids::NodeId;
-use dynamo_shell::latency::stream;
 use dynamo_sim::Event;
 use dynamo_sim::scripted::KEY;
 use rand_xoshiro::Xoshiro256PlusPlus;

@@ -5,7 +5,6 @@ use super::aggregates;
 use super::heading::Layout;
 use super::number::{Marks, Number, symbol, unit};
 use super::rows::rows;
-use crate::text;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -28,7 +27,7 @@ pub(super) fn read(path: &Path) -> Result<(Vec<f64>, String)> {
         Some((file, column)) if !path.exists() => (Path::new(file), Some(column)),
         _ => (path, None),
     };
-    described(&text::read(file, MAX_BYTES)?, column)
+    described(&dynamo_text::read(file, MAX_BYTES)?, column)
         .map_err(|error| anyhow!("{}{error}", file.display()))
 }
 

@@ -2,6 +2,7 @@
 //! file. They are used by `dynamo pbs`, `dynamo simulate` and a node's `[faults]` table.
 
 mod aggregates;
+mod compat;
 mod delay;
 mod heading;
 pub mod math;
@@ -10,12 +11,9 @@ mod number;
 mod random;
 mod rows;
 
-#[allow(deprecated)]
-pub use crate::compat::{BadDelay, EachLeg};
-pub use delay::{Delay, Delay as Spec, Draws, Part};
+pub use delay::{Delay, Draws, Part};
 pub use random::{LANES, stream, uniform};
 
-use crate::text;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_protocol::names::nearest;
 use serde::{Deserialize, Serialize};
@@ -149,7 +147,7 @@ fn from_file(path: &Path) -> Result<Legs> {
 
 /// Reads a text file. Error messages include the file's path.
 pub fn read(path: &Path) -> Result<String> {
-    text::read(path, text::MAX_BYTES)
+    dynamo_text::read(path, dynamo_text::MAX_BYTES)
 }
 
 /// The latency of messages, as written in a configuration file.
