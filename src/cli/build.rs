@@ -7,7 +7,11 @@ mod engine;
 use std::path::{Path, PathBuf};
 
 fn main() {
+    let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("Cargo names it"));
     if std::env::var_os("CARGO_FEATURE_PAGE").is_none() {
+        let empty = folder.join("empty");
+        std::fs::write(&empty, []).expect("Cargo has created the folder");
+        println!("cargo::rustc-env=DYNAMO_ENGINE={}", empty.display());
         return println!("cargo::rerun-if-changed=build.rs");
     }
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
@@ -17,7 +21,6 @@ fn main() {
     for source in ["src", "models", "Cargo.lock"] {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
     }
-    let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("Cargo names it"));
     match engine::build(&root, &folder) {
         Ok(module) => println!("cargo::rustc-env=DYNAMO_ENGINE={}", module.display()),
         Err(error) => println!("cargo::error={error}"),

@@ -18,6 +18,20 @@ mod signals;
 mod store;
 mod unused;
 
+/// A production build has none of the lab's subcommands.
+#[cfg(not(feature = "lab"))]
+mod lab {
+    #[derive(clap::Subcommand)]
+    pub(super) enum Ask {}
+    pub(super) type Test = Ask;
+
+    impl Ask {
+        pub(super) fn run(self) -> anyhow::Result<std::process::ExitCode> {
+            match self {}
+        }
+    }
+}
+
 use anyhow::Context as _;
 use clap::{FromArgMatches as _, Parser, Subcommand};
 use comfy_table::{ContentArrangement, Table, presets};
@@ -41,7 +55,6 @@ struct Cli {
 /// The subcommands, in the order in which `dynamo --help` lists them within its sections.
 #[derive(Subcommand)]
 enum Verb {
-    #[cfg(feature = "lab")]
     #[command(flatten)]
     Ask(lab::Ask),
     Cluster(store::cluster::ClusterArgs),
@@ -58,7 +71,6 @@ enum Verb {
     Admin(store::admin::AdminArgs),
     Ring(store::ring::RingArgs),
     Bench(store::bench::BenchArgs),
-    #[cfg(feature = "lab")]
     #[command(flatten)]
     Test(lab::Test),
     Completions(completions::CompletionsArgs),
@@ -67,7 +79,6 @@ enum Verb {
 impl Verb {
     fn run(self) -> anyhow::Result<ExitCode> {
         match self {
-            #[cfg(feature = "lab")]
             Verb::Ask(verb) => verb.run(),
             Verb::Cluster(args) => store::cluster::run(args),
             Verb::Node(args) => store::node::run(args),
@@ -83,7 +94,6 @@ impl Verb {
             Verb::Status(args) => store::status::run(args),
             Verb::Admin(args) => store::admin::run(args),
             Verb::Ring(args) => store::ring::run(args),
-            #[cfg(feature = "lab")]
             Verb::Test(verb) => verb.run(),
             Verb::Completions(args) => completions::run(args),
         }
@@ -212,15 +222,6 @@ fn say_bytes(bytes: &[u8]) -> anyhow::Result<()> {
 /// Prints a line on standard error, or nothing if standard error is closed.
 fn tell(text: impl Display) {
     let _ = writeln!(std::io::stderr(), "{text}");
-}
-
-/// The maximum size of a trace file or result file that a command reads, in bytes.
-#[cfg(feature = "lab")]
-const MAX_TEXT_BYTES: u64 = 256 << 20;
-
-#[cfg(feature = "lab")]
-fn read(file: &Path) -> anyhow::Result<String> {
-    dynamo_text::read(file, MAX_TEXT_BYTES)
 }
 
 fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {

@@ -12,7 +12,9 @@ use std::collections::BTreeMap;
 /// `IS_CHECKED` is true, the defaults are instead strict quorums and no anti-entropy, because
 /// anti-entropy makes a model check take minutes.
 #[derive(Default)]
-pub(crate) struct SettingFlags<const IS_CHECKED: bool = false>(BTreeMap<&'static str, Given>);
+pub(crate) struct SettingFlags<const IS_CHECKED: bool = false>(
+    pub(crate) BTreeMap<&'static str, Given>,
+);
 
 impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
     /// The default settings. R and W are placeholders here: they default to a majority of N.
@@ -21,20 +23,9 @@ impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
         false => Settings::new(3, 2, 2),
     };
 
-    #[cfg(feature = "lab")]
-    pub(crate) fn keys(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.0.keys().copied()
-    }
-
     /// Returns `settings`, overridden by the flags that the user gave.
     pub(crate) fn over(&self, settings: Settings, nodes: Option<u32>) -> anyhow::Result<Settings> {
         Ok(settings.with(nodes, |key| self.0.get(key).cloned())?)
-    }
-
-    /// Formats the flags that the user gave, each preceded by a space.
-    #[cfg(feature = "lab")]
-    pub(crate) fn words(&self) -> String {
-        self.0.iter().map(|(key, value)| format!(" --{key} {value}")).collect()
     }
 
     /// Returns the value of the flag `--n`. Falls back to the argument `n` if the flag is missing

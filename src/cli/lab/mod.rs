@@ -26,10 +26,12 @@ mod trace;
 mod web;
 
 use super::{INTERRUPTED, heed_interruptions, is_interrupted};
-use super::{fail, read, say, tell, write};
+use super::{fail, say, tell, write};
+use crate::settings::SettingFlags;
 use clap::Subcommand;
 use dynamo_models::explore::{Limits, ProcessMemory};
 use std::num::NonZeroUsize;
+use std::path::Path;
 use std::process::ExitCode;
 
 /// Subcommands that search for counterexamples or run simulations.
@@ -116,4 +118,22 @@ fn interruptible() -> Limits {
 
 fn cores() -> NonZeroUsize {
     std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN)
+}
+
+/// The maximum size of a trace file or result file that a command reads, in bytes.
+const MAX_TEXT_BYTES: u64 = 256 << 20;
+
+fn read(file: &Path) -> anyhow::Result<String> {
+    dynamo_text::read(file, MAX_TEXT_BYTES)
+}
+
+impl<const IS_CHECKED: bool> SettingFlags<IS_CHECKED> {
+    fn keys(&self) -> impl Iterator<Item = &'static str> + '_ {
+        self.0.keys().copied()
+    }
+
+    /// Formats the flags that the user gave, each preceded by a space.
+    fn words(&self) -> String {
+        self.0.iter().map(|(key, value)| format!(" --{key} {value}")).collect()
+    }
 }

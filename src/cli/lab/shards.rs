@@ -88,7 +88,7 @@ impl Part {
 }
 
 pub(super) fn merge(args: MergeArgs) -> anyhow::Result<ExitCode> {
-    let texts = args.files.iter().map(|file| crate::read(file));
+    let texts = args.files.iter().map(|file| super::read(file));
     let texts = texts.collect::<anyhow::Result<Vec<String>>>()?;
     let is_answer = |line: &str| line.contains("\"scenario\":") || line.contains("\"promises\":[");
     if !texts.iter().flat_map(|text| text.lines().next()).any(is_answer) {

@@ -83,17 +83,15 @@ pub(crate) fn run(args: WebArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The WebAssembly module that answers the web page's queries, if this build embeds it.
-#[cfg(feature = "page")]
-const ENGINE: Option<&[u8]> = Some(include_bytes!(env!("DYNAMO_ENGINE")));
-#[cfg(not(feature = "page"))]
-const ENGINE: Option<&[u8]> = None;
+/// The WebAssembly module that answers the web page's queries. It is empty without the feature
+/// `page`.
+const ENGINE: &[u8] = include_bytes!(env!("DYNAMO_ENGINE"));
 
 /// Writes the web page to `file` with the WebAssembly engine embedded, so that it needs no server.
 fn write(file: &Path) -> anyhow::Result<ExitCode> {
     let module = match ENGINE {
-        Some(module) => module.into(),
-        None => built()?,
+        [] => built()?,
+        module => module.into(),
     };
     super::write(file, page(Engine::Module(&module)))?;
     say(format_args!("Open {} in a browser.\n", file.display()))?;

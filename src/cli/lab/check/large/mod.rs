@@ -1,6 +1,9 @@
 //! `--spill` and `--workers`: searches that store their states on disk. Such a search is shared
 //! among threads, or among processes on many machines.
 
+#[cfg(feature = "workers")]
+mod team;
+
 use super::progress::Meters;
 use super::{CheckArgs, OnReport};
 use crate::lab::INCONCLUSIVE;
@@ -11,7 +14,7 @@ use dynamo_lab::report::suite::{Checked, Named};
 use dynamo_models::check::{Check, CheckError, Report};
 use dynamo_models::explore::{MOST_WORKERS, SpillError, Stopped, Team};
 use std::io::ErrorKind::StorageFull;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 #[derive(Args, Default)]
@@ -30,7 +33,7 @@ pub(super) struct Large {
 }
 
 #[derive(Clone)]
-#[cfg_attr(not(feature = "workers"), expect(dead_code))]
+#[allow(dead_code, reason = "only the module `team` reads the path")]
 enum Workers {
     Here(usize),
     Listed(PathBuf),
@@ -136,67 +139,19 @@ let report = check.progress(|progress| meter.show(progress)).run();
             Some(workers) => self.in_team(workers, folder, |team| check(Some(team))),
         }
     }
+}
 
-    #[cfg(feature = "workers")]
-    fn in_team<T>(
-        &self,
-        workers: &Workers,
-        folder: &Path,
-        work: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
-    ) -> anyhow::Result<T> {
-        use dynamo_workers::{Children, Hosts};
-        let (mut team, children) = match (workers, self.worker) {
-            // Give the child processes this process's temporary folder. This process deletes it, so
-            // even a killed child leaves no files behind.
-            (Workers::Here(count), None) => {
-                let spill = ["--spill".as_ref(), folder.as_os_str()];
-                Children::start(*count, if self.spill.is_none() { &spill } else { &[] })?
-            }
-            (Workers::Here(_), Some(index)) => (Children::join(index)?, Children::default()),
-            (Workers::Listed(file), index) => {
-                let hosts = Hosts::read(file)?;
-                let index =
-                    index.context("say which line of the file this process is: --worker I")?;
-                (hosts.join(index, &mut waiting())?, Children::default())
-            }
-        };
-        let result = work(&mut team);
-        match &result {
-            Ok(_) => team.finish(),
-            Err(error)
-                if matches!(error.downcast_ref(), Some(CheckError::Spill(SpillError::Lost))) => {}
-            Err(_) => return result,
-        }
-        let has_failed = children.wait().contains(&BAD_USAGE.into());
-        anyhow::ensure!(!has_failed, "a worker has failed, and has said why");
-        result
-    }
-
-    #[cfg(not(feature = "workers"))]
+#[cfg(not(feature = "workers"))]
+impl Large {
     fn in_team<T>(
         &self,
         _: &Workers,
-        _: &Path,
+        _: &std::path::Path,
         _: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         anyhow::bail!(
             "this build has no --workers: build with `cargo build --release --features workers`, or use \
              --spill FOLDER, which takes all cores of this machine"
         )
-    }
-}
-
-/// Returns a callback for use while this worker waits for other workers. Every ten seconds it
-/// prints which workers are missing. After Ctrl-C it returns an error.
-#[cfg(feature = "workers")]
-fn waiting() -> impl FnMut(&str) -> anyhow::Result<()> {
-    let mut told = std::time::Instant::now();
-    move |whom| {
-        anyhow::ensure!(!super::is_interrupted(), "interrupted while waiting for {whom}");
-        if told.elapsed().as_secs() >= 10 {
-            tell(format_args!("waiting for {whom}"));
-            told = std::time::Instant::now();
-        }
-        Ok(())
     }
 }

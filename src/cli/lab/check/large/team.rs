@@ -1,0 +1,58 @@
+//! Connects this process to the other workers of a search.
+
+use super::{Large, Workers};
+use crate::{BAD_USAGE, is_interrupted, tell};
+use anyhow::Context as _;
+use dynamo_models::check::CheckError;
+use dynamo_models::explore::{SpillError, Team};
+use dynamo_workers::{Children, Hosts};
+use std::path::Path;
+
+impl Large {
+    pub(super) fn in_team<T>(
+        &self,
+        workers: &Workers,
+        folder: &Path,
+        work: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let (mut team, children) = match (workers, self.worker) {
+            // Give the child processes this process's temporary folder. This process deletes it, so
+            // even a killed child leaves no files behind.
+            (Workers::Here(count), None) => {
+                let spill = ["--spill".as_ref(), folder.as_os_str()];
+                Children::start(*count, if self.spill.is_none() { &spill } else { &[] })?
+            }
+            (Workers::Here(_), Some(index)) => (Children::join(index)?, Children::default()),
+            (Workers::Listed(file), index) => {
+                let hosts = Hosts::read(file)?;
+                let index =
+                    index.context("say which line of the file this process is: --worker I")?;
+                (hosts.join(index, &mut waiting())?, Children::default())
+            }
+        };
+        let result = work(&mut team);
+        match &result {
+            Ok(_) => team.finish(),
+            Err(error)
+                if matches!(error.downcast_ref(), Some(CheckError::Spill(SpillError::Lost))) => {}
+            Err(_) => return result,
+        }
+        let has_failed = children.wait().contains(&BAD_USAGE.into());
+        anyhow::ensure!(!has_failed, "a worker has failed, and has said why");
+        result
+    }
+}
+
+/// Returns a callback for use while this worker waits for other workers. Every ten seconds it
+/// prints which workers are missing. After Ctrl-C it returns an error.
+fn waiting() -> impl FnMut(&str) -> anyhow::Result<()> {
+    let mut told = std::time::Instant::now();
+    move |whom| {
+        anyhow::ensure!(!is_interrupted(), "interrupted while waiting for {whom}");
+        if told.elapsed().as_secs() >= 10 {
+            tell(format_args!("waiting for {whom}"));
+            told = std::time::Instant::now();
+        }
+        Ok(())
+    }
+}
