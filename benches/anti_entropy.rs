@@ -2,19 +2,11 @@
 //! disk. Prints the bytes sent to find one differing key, and the time to update the tree. Run
 //! `cargo bench --bench anti_entropy`.
 
-#[path = "../src/protocol/tests/common/mod.rs"]
-#[allow(dead_code)]
-mod common;
-#[path = "../src/protocol/tests/merkle/replica.rs"]
-#[allow(dead_code)]
-mod replica;
-mod shared;
-
+use dynamo_fixtures::replica::{RANGE, Replica, Traffic, differences, exchange};
+use dynamo_harness::bench::{sized, time};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::store::{Durability, RecordKey};
-use replica::{RANGE, Replica, Traffic, differences, exchange};
-use shared::{sized, time};
 
 const SIZES: [u64; 5] = [100, 1_000, 10_000, 100_000, 1_000_000];
 

@@ -11,13 +11,11 @@
 //! limits. Second, the actor model is checked, which takes longest. Third, the engines' speeds are
 //! measured in several rounds, in which Stateright checks no property.
 
-mod shared;
-
+use dynamo_harness::bench::is_short;
 use dynamo_models::explore::{Exploration, Limits};
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use dynamo_models::stateright::{ActorEncoding, Order, run};
 use dynamo_models::world::ClusterModel;
-use shared::is_short;
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::process::Command;

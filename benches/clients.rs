@@ -4,20 +4,16 @@
 //! The environment variable `DYNAMO` selects a different binary for the nodes. `CLIENT` selects one
 //! for the gateway and the command-line client. The client library always comes from this build.
 
-mod shared;
-#[path = "../tests/support/mod.rs"]
-mod support;
-
+use dynamo_harness::bench::sized;
+use dynamo_harness::{Cluster, Running};
 use dynamo_node::client::{Client, Key, Read, Value};
 use dynamo_node::local::Plan;
-use shared::sized;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
-use support::{Cluster, Running};
 
 const VALUE: &str = match str::from_utf8(&[b'v'; 100]) {
     Ok(text) => text,
@@ -43,7 +39,7 @@ fn main() {
 }
 
 fn program(variable: &str) -> PathBuf {
-    std::env::var_os(variable).unwrap_or(support::DYNAMO.into()).into()
+    std::env::var_os(variable).unwrap_or(env!("CARGO_BIN_EXE_dynamo").into()).into()
 }
 
 fn start(nodes: u16) -> Cluster {
@@ -58,10 +54,10 @@ fn command(nodes: &[SocketAddr]) -> Command {
 }
 
 fn gateway(cluster: &Cluster) -> (Running, SocketAddr) {
-    let address = support::free_tcp_address();
+    let address = dynamo_harness::free_tcp_address();
     let mut command = command(&cluster.addresses());
     let running = command.args(["resp", "--listen", &address.to_string()]).spawn().map(Running);
-    support::wait_until("the gateway", || TcpStream::connect(address).is_ok());
+    dynamo_harness::wait_until("the gateway", || TcpStream::connect(address).is_ok());
     (running.expect("a gateway"), address)
 }
 

@@ -1,7 +1,6 @@
 //! The cost of encoding and decoding messages. Run `cargo bench --bench codec`.
 
-mod shared;
-
+use dynamo_harness::bench::time;
 use dynamo_node::wire::codec::{self, Frame, Header};
 use dynamo_node::wire::fragments::{Fragments, Limits};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
@@ -10,7 +9,6 @@ use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Stamp, Versioning, Written,
 };
-use shared::time;
 use std::time::{Duration, Instant};
 
 const LIMITS: Limits = Limits {

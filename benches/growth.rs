@@ -6,8 +6,7 @@
 //! An iteration that syncs takes at least as long as the disk's sync, however small the store is.
 //! So read the table for how the times grow, not for their absolute values.
 
-mod shared;
-
+use dynamo_harness::bench::sized;
 use dynamo_node::disk::Disk;
 use dynamo_node::local::Plan;
 use dynamo_protocol::config::Config;
@@ -21,7 +20,6 @@ use dynamo_protocol::settings::{DurabilityMode as Mode, Settings};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Incarnation, Object, Stamp};
 use dynamo_shell::trees::WithTrees;
-use shared::sized;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

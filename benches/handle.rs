@@ -2,18 +2,13 @@
 //! bytes. The cluster has N=3 and R=W=2, and the disk is in memory. Run
 //! `cargo bench --bench handle`.
 
-#[path = "../src/protocol/tests/common/mod.rs"]
-#[allow(dead_code)]
-mod common;
-mod shared;
-
-use common::*;
+use dynamo_fixtures::*;
+use dynamo_harness::bench::time;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::versions::Object;
-use shared::time;
 
 /// Measures how long `host` needs to handle `input`. Each repetition uses a fresh copy of `host`.
 fn step(name: &str, host: &Host, input: Input) {

@@ -8,8 +8,7 @@
 //! clusters take turns under the same load, one with journals and one without. The bench prints the
 //! ratio of their throughputs, and then the speed of re-executing the journals.
 
-mod shared;
-
+use dynamo_harness::bench::sized;
 use dynamo_journal::run::{Event, Run};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::caller::Caller;
@@ -19,7 +18,6 @@ use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::settings::Settings;
 use hdrhistogram::Histogram;
-use shared::sized;
 use std::collections::HashMap;
 use std::io::BufReader;
 use std::net::SocketAddr;

@@ -5,18 +5,14 @@
 //! Runs real processes on this machine with N=3 and R=W=2. The two compared methods alternate
 //! within a round, so that other load on the machine affects them equally.
 
-mod shared;
-#[path = "../tests/support/mod.rs"]
-mod support;
-
+use dynamo_harness::bench::{is_short, sized};
+use dynamo_harness::{Cluster, wait_until};
 use dynamo_node::client::{Client, Read};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_shell::gossip::Pace;
 use hdrhistogram::Histogram;
-use shared::{is_short, sized};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
-use support::{Cluster, wait_until};
 
 /// The number of requests in a round, for each operation and each routing method.
 const REQUESTS: usize = 5000;

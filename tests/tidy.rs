@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const MAX_FILE_LINES: usize = 450;
 const MAX_FUNCTION_LINES: usize = 75;
@@ -114,6 +114,12 @@ fn banned_words(source: &Source) -> Vec<String> {
     BANNED_IN_CORE.iter().flat_map(at).collect()
 }
 
+/// Whether `text` has the attribute `path`, alone or at the end of a `cfg_attr`.
+fn has_path_attribute(text: &str) -> bool {
+    let code: String = bare(text).split_whitespace().collect();
+    code.contains("#[path") || code.contains(",path=)]")
+}
+
 fn too_long(source: &Source) -> Vec<String> {
     let mut wrong = Vec::new();
     let lines = source.lines.len();
@@ -146,28 +152,22 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// All Rust sources in `folder` except tests.
-fn sources(folder: &str) -> Vec<Source> {
-    let mut found = Vec::new();
-    let mut folders = vec![root().join(folder)];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).expect("a folder of ours") {
-            let path: PathBuf = entry.expect("an entry").path();
-            if path.is_dir() && !path.ends_with("tests") {
-                folders.push(path);
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
-                let text = fs::read_to_string(&path).expect("UTF-8");
-                let name = path.strip_prefix(root()).expect("below the root");
-                found.push(Source::of(&name.to_string_lossy(), &text));
-            }
+/// The paths and texts of all Rust files at or below `path`.
+fn files(path: &Path) -> Vec<(String, String)> {
+    match fs::read_dir(root().join(path)) {
+        Ok(entries) => entries.flat_map(|it| files(&path.join(it.unwrap().file_name()))).collect(),
+        Err(_) if path.extension().is_some_and(|extension| extension == "rs") => {
+            vec![(path.display().to_string(), fs::read_to_string(root().join(path)).unwrap())]
         }
+        Err(_) => Vec::new(),
     }
-    found
 }
 
+/// All Rust sources except tests.
 fn all_sources() -> Vec<Source> {
-    let mut all = sources("src");
-    all.extend(sources("models"));
+    let all = ["src", "models"].map(Path::new).into_iter().flat_map(files);
+    let all = all.filter(|(path, _)| !path.contains("/tests/"));
+    let all = Vec::from_iter(all.map(|(path, text)| Source::of(&path, &text)));
     assert!(all.iter().any(|source| source.path == "src/protocol/node/mod.rs"));
     all
 }
@@ -223,7 +223,23 @@ fn src_holds_only_crates_and_a_module_with_a_folder_is_its_mod_rs() {
     demand_none(wrong);
 }
 
+#[test]
+fn the_file_tree_is_the_module_tree() {
+    let folders = ["benches", "examples", "models", "reports", "src", "tests"].map(Path::new);
+    let wrong = folders.into_iter().flat_map(files).filter(|(_, text)| has_path_attribute(text));
+    demand_none(
+        wrong.map(|(path, _)| format!("{path}: remove #[path], and move the module")).collect(),
+    );
+}
+
 // The following tests show that each rule can fail.
+
+#[test]
+fn a_path_attribute_is_found() {
+    assert!(has_path_attribute("#[path = \"a.rs\"] mod b;"));
+    assert!(has_path_attribute("#[cfg_attr(unix, path = \"a.rs\")] mod b;"));
+    assert!(!has_path_attribute("let path = 1; // #[path = \"a.rs\"]"));
+}
 
 #[test]
 fn a_banned_word_in_the_core_is_found() {

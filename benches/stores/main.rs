@@ -9,9 +9,6 @@
 //! `SET` and `WAIT 1`). Values have 100 bytes. Gets return the latest value, except that Redis asks
 //! only one server. The reported CPU time is that of the servers, without the clients.
 
-#[path = "../shared/mod.rs"]
-mod shared;
-
 mod dynamo;
 mod etcd;
 mod lines;
@@ -19,9 +16,9 @@ mod raw;
 mod redis;
 mod servers;
 
+use dynamo_harness::bench::sized;
 use hdrhistogram::Histogram;
 use servers::Servers;
-use shared::sized;
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -1,9 +1,6 @@
 //! The build script. If the feature `page` is on, it compiles the WebAssembly engine of the offline
 //! web page, so that the program can embed it.
 
-#[path = "lab/web/engine.rs"]
-mod engine;
-
 use std::path::{Path, PathBuf};
 
 fn main() {
@@ -21,7 +18,7 @@ fn main() {
     for source in ["src", "models", "Cargo.lock"] {
         println!("cargo::rerun-if-changed={}", root.join(source).display());
     }
-    match engine::build(&root, &folder) {
+    match dynamo_sources::wasm::build(&root, &folder) {
         Ok(module) => println!("cargo::rustc-env=DYNAMO_ENGINE={}", module.display()),
         Err(error) => println!("cargo::error={error}"),
     }

@@ -7,6 +7,9 @@
 //! part, a crate `dynamo-NAME` has `links = "dynamo-NAME"` in its manifest and calls [`announce`]
 //! in its build script.
 
+#[doc(hidden)]
+pub mod wasm;
+
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 use xxhash_rust::xxh3::Xxh3;

@@ -13,7 +13,7 @@
 //! | `<!-- not compared: REASON -->` | the block is not run |
 //! | `<!-- slow -->` | the block is run only if `THOROUGH` is set, as in `.ci/thorough` |
 //! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
-//! | `<!-- quotes PATH -->` | the block is the whole text of this file |
+//! | `<!-- quotes PATH -->` | the block is the whole text of this file, with or without its tests |
 //!
 //! A command that ends with ` &` keeps running in the background. The test replaces the ports 7400
 //! to 7409 in a page by other ports, so that it does not disturb a cluster that you are running.
@@ -21,15 +21,11 @@
 #![cfg(feature = "lab")]
 #![allow(unreachable_pub, reason = "a test has no users")]
 
-#[path = "../../examples/cart.rs"]
-#[allow(dead_code, reason = "an example has a `main` of its own")]
-mod cart;
 mod own;
 mod page;
 mod reader;
 mod reference;
 
-use crate::support::Cluster;
 use dynamo::report::topics::TOPICS;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_protocol::settings::SETTINGS;
@@ -74,7 +70,8 @@ fn quoted_files_are_quoted_whole() {
         for block in blocks(&page) {
             let Some(path) = block.mark("quotes ") else { continue };
             let text = fs::read_to_string(root().join(path)).unwrap();
-            let is_whole = block.lines.join("\n") + "\n" == text;
+            let rest = text.strip_prefix(&(block.lines.join("\n") + "\n"));
+            let is_whole = rest.is_some_and(|it| it.is_empty() || it.starts_with("\n#[test]"));
             assert!(is_whole, "{name}:{}: copy {path} into this block", block.line);
         }
     }
@@ -264,15 +261,6 @@ fn is_place(text: &str) -> bool {
     let folders =
         ["src/", "models/", "tests/", "benches/", "docs/", "reports/", "deploy/", "examples/"];
     folders.iter().any(|folder| text.starts_with(folder)) && !text.contains([' ', '*'])
-}
-
-#[test]
-fn the_client_program_adds_to_a_cart() {
-    let cluster = Cluster::start(3, 3, 2, 2);
-    let add = |node, item| cart::change(&mut cluster.client(node), |it| it.add(item)).unwrap();
-    assert_eq!(add(0, "pears"), "pears");
-    assert_eq!(add(1, "apples"), "apples, pears");
-    assert_eq!(cart::change(&mut cluster.client(2), |it| it.remove("pears")).unwrap(), "apples");
 }
 
 #[test]

@@ -1,7 +1,6 @@
 //! Tests of the core through its public interface.
 
 mod cart;
-mod common;
 mod membership;
 mod merkle;
 mod node;

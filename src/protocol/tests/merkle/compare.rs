@@ -1,5 +1,5 @@
-use super::replica::{RANGE, Replica};
 use super::{hash, keys_under};
+use dynamo_fixtures::replica::{RANGE, Replica};
 use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::limits::MAX_KEY_BYTES;
 use dynamo_protocol::merkle::{
@@ -148,7 +148,7 @@ fn object(value: &str, counter: u64) -> Object {
     let actor = Actor { node: NodeId(1), incarnation: Incarnation(1), epoch: Epoch(1) };
     let new = NewVersion::new(Dot { actor, counter }, Stamp(0));
     let scheme = Versioning::Dotted;
-    let written = Written { by: crate::common::id(1), value: Some(Value::from(value)) };
+    let written = Written { by: dynamo_fixtures::id(1), value: Some(Value::from(value)) };
     scheme.put(&scheme.empty_object(), &scheme.empty_context(), NodeId(1), new, written)
 }
 

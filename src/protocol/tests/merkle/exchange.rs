@@ -1,5 +1,5 @@
 use super::cases;
-use super::replica::{Copy, RANGE, Replica, differences, exchange};
+use dynamo_fixtures::replica::{Copy, RANGE, Replica, differences, exchange};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::root;
 use proptest::collection::btree_map;

@@ -3,7 +3,6 @@
 mod compare;
 mod exchange;
 mod path;
-mod replica;
 mod tree;
 
 use dynamo_protocol::ids::Key;

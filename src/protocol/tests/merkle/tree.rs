@@ -1,5 +1,5 @@
 use super::{cases, hash, keys_under};
-use crate::common::Disk;
+use dynamo_fixtures::Disk;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::{
     self, Hash, LEAF_MAX, Path, TreeNode, Trees, leaf_after, node, root, roots,

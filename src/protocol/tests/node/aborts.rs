@@ -2,7 +2,7 @@
 //! after it was declared down.
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::NodeId;

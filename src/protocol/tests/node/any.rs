@@ -2,7 +2,7 @@
 //! boxed, because their nested types would take minutes to compile and need a large stack.
 
 use super::town::{Town, layout, member};
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Ambient, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::limits::{MAX_ROOTS, REAP_BATCH};

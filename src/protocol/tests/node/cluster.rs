@@ -1,7 +1,7 @@
 //! Random runs of a small cluster with severe faults: lost disks, lost buffers, and messages that
 //! arrive very late.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::message::{Answer, Message};

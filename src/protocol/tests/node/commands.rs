@@ -1,7 +1,7 @@
 //! The commands of operators: which ones a node accepts, and why it refuses the others.
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Ignored, Input, Start};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Membership, Stage, Step};

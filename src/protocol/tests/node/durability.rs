@@ -1,7 +1,7 @@
 //! Tests which writes survive a crash (paper §6.1), and which records a node may trust after a
 //! crash.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::DurabilityMode::{self, Buffered, Durable, OneDurable};
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::NodeId;

@@ -2,7 +2,7 @@
 //! version claims to replace a write that its coordinator has not seen (museum bugs A2, A3, A4 and
 //! A16).
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::Note;
 use dynamo_protocol::store::{Durability, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Object};

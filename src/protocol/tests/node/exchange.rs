@@ -1,7 +1,7 @@
 //! Anti-entropy between two owners, message by message (paper §4.7).
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Ignored, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::limits::{MAX_BATCH_BYTES, MAX_ROOTS};

@@ -1,7 +1,7 @@
 //! Tests a put at a node that does not own the key (paper §4.5, museum bugs A9 and A10).
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;

@@ -1,6 +1,6 @@
 //! Tests the steps of a get, including read repair (paper §4.5, §5).
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::ReadRepair;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;

@@ -2,7 +2,7 @@
 //! even without these rules, so the rules need their own tests.
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal, Request};

@@ -1,6 +1,6 @@
 //! Tests hinted handoff (paper §4.6; museum bugs D1 to D4 and A16).
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::limits::{HANDOFF_BATCH, MAX_BATCH_BYTES};

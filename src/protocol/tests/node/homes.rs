@@ -1,7 +1,7 @@
 //! Tests that an owner and the fallback that replaces it count as one replica. After the handoff
 //! only the owner holds the object, so the two give only one copy.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal, SameLayout};
 use dynamo_protocol::settings::{DurabilityMode, Quorum};

@@ -2,7 +2,7 @@
 
 use super::moves::*;
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Membership};

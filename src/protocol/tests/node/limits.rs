@@ -1,6 +1,6 @@
 //! Tests each limit of a node, with an input exactly at the limit and one just beyond it.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Ignored, Input, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::limits::*;

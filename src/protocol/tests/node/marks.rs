@@ -2,7 +2,7 @@
 //! rollback counter (`mark`) with the values that its neighbours have stored.
 
 use super::town::Town;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};

@@ -1,7 +1,7 @@
 //! Tests how nodes gossip about cluster layouts.
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::limits::MAX_LAYOUT_LEAD;

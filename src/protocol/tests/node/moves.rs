@@ -2,7 +2,7 @@
 //! that it loses.
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::Quorum;
 use dynamo_protocol::door::{Delay, Effect, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};

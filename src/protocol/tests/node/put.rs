@@ -1,6 +1,6 @@
 //! A put that an owner of its key coordinates (paper §4.5).
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};

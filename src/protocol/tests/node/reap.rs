@@ -1,7 +1,7 @@
 //! Tests the removal (reaping) of tombstones. Every node must confirm in three rounds that it holds
 //! no other version of the key (museum bugs B1 to B12).
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::Hash;

@@ -2,7 +2,7 @@
 //! it.
 
 use super::reap::{reaping, tombstone};
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Ignored, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};

@@ -1,6 +1,6 @@
 //! Tests how a node fetches its data from the other owners (refills) after it has lost its disk.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Ignored, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::limits::{MAX_KEY_BYTES, MAX_PAGE_BYTES, MAX_PAGE_OBJECTS, MAX_PAGE_RECORDS};

@@ -1,7 +1,7 @@
 //! Changes of N, R and W.
 
 use super::town::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Command, CommandError, Membership, Step};

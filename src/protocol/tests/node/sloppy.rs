@@ -1,7 +1,7 @@
 //! Tests which nodes a request is sent to when some nodes do not answer, and whose answers count
 //! towards the quorum (paper §4.6).
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Delay, Effect, Ignored, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal, Request, SameLayout};

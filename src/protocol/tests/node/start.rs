@@ -2,7 +2,7 @@
 //! from an old backup.
 
 use super::town;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};

@@ -1,7 +1,7 @@
 //! Tests starting a node that has many records. The node processes indexes, write counters and
 //! client sessions in batches, so that no single step takes long.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::limits::SWEEP_BATCH;

@@ -2,7 +2,7 @@
 //! and disk behaves exactly like the original.
 
 use super::any::*;
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::settings::{DurabilityMode, Settings};

@@ -1,7 +1,7 @@
 //! Test support: a small cluster whose membership can change, and the messages in flight between
 //! its nodes.
 
-use crate::common::*;
+use dynamo_fixtures::*;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{Key, NodeId};

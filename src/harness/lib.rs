@@ -1,5 +1,6 @@
-//! Clusters of real processes for the tests of the whole system.
-#![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
+//! Clusters of real processes for the tests and benchmarks of the whole system.
+
+pub mod bench;
 
 use dynamo_node::client::{Bulk, Client, Key, Read, Secrets};
 use dynamo_node::config::NodeConfig;
@@ -16,7 +17,12 @@ use std::process::{Child, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-pub const DYNAMO: &str = env!("CARGO_BIN_EXE_dynamo");
+/// The command `dynamo`, which Cargo builds one folder above the running test or benchmark.
+fn program() -> PathBuf {
+    let built = || Some(std::env::current_exe().ok()?.parent()?.with_file_name("dynamo"));
+    let program = std::env::var_os("CARGO_BIN_EXE_dynamo").map(PathBuf::from).or_else(built);
+    program.filter(|it| it.exists()).expect("the command is missing: run `cargo build` first")
+}
 
 /// How long a test waits for a condition. The limit is generous because the machine may be busy.
 pub const PATIENCE: Duration = Duration::from_secs(60);
@@ -67,8 +73,7 @@ impl Cluster {
     fn try_start(plan: &Plan, change: &dyn Fn(&mut Cluster)) -> Option<Cluster> {
         let folder = tempfile::tempdir().unwrap();
         let (configs, _) = plan.on_free_ports(folder.path()).unwrap();
-        let mut cluster =
-            Cluster { folder, processes: Vec::new(), configs, program: DYNAMO.into() };
+        let mut cluster = Cluster { folder, processes: Vec::new(), configs, program: program() };
         change(&mut cluster);
         let nodes = usize::from(plan.nodes);
         for node in 0..nodes {
@@ -116,7 +121,7 @@ impl Cluster {
     /// A `dynamo` command that talks to these nodes and runs in their folder.
     pub fn command(&self, words: &str) -> Command {
         let nodes = Vec::from_iter(self.addresses().iter().map(ToString::to_string)).join(",");
-        let mut command = Command::new(DYNAMO);
+        let mut command = Command::new(program());
         command.args(words.split(' ')).current_dir(self.folder()).stdin(Stdio::null());
         command.env("DYNAMO_NODES", nodes).env_remove("DYNAMO_SECRETS");
         command
@@ -186,7 +191,7 @@ impl Cluster {
 
     /// Runs `dynamo admin` at `node`. Returns the exit code and the whole output.
     pub fn admin(&self, node: usize, arguments: &[&str]) -> (Option<i32>, String) {
-        let output = Command::new(env!("CARGO_BIN_EXE_dynamo"))
+        let output = Command::new(program())
             .arg("admin")
             .args(arguments)
             .args(["--node", &self.address(node).to_string()])
@@ -320,7 +325,7 @@ impl Drop for Running {
 
 /// Runs a node that should refuse to start. Returns its exit code and error output.
 pub fn refused(config: &Path, flags: &[&str]) -> (Option<i32>, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_dynamo"))
+    let output = Command::new(program())
         .args(["node", "--until-stdin-ends", "--config"])
         .arg(config)
         .args(flags)

@@ -1,24 +1,23 @@
 //! Helpers for all benches. `cargo test --benches` runs each bench in its shortest form, so that it
 //! keeps working.
-#![allow(dead_code, reason = "each bench uses its own part")]
 
 use std::hint::black_box;
 use std::time::Instant;
 
 /// Whether the bench should run in its short form, because `cargo test` started it and not
 /// `cargo bench`.
-pub(crate) fn is_short() -> bool {
+pub fn is_short() -> bool {
     !std::env::args().any(|argument| argument == "--bench")
 }
 
 /// Returns `usual` under `cargo bench`, and `short` under `cargo test`.
-pub(crate) fn sized<T>(usual: T, short: T) -> T {
+pub fn sized<T>(usual: T, short: T) -> T {
     if is_short() { short } else { usual }
 }
 
 /// Measures `step` in many batches, and prints its median time. The time to create inputs and to
 /// drop results is excluded.
-pub(crate) fn time<I, O>(name: &str, mut input: impl FnMut() -> I, mut step: impl FnMut(I) -> O) {
+pub fn time<I, O>(name: &str, mut input: impl FnMut() -> I, mut step: impl FnMut(I) -> O) {
     const STEPS: usize = 100;
     let mut batches: Vec<f64> = (0..sized(2_000, 2))
         .map(|_| {

@@ -1,7 +1,5 @@
 //! `dynamo web`: serves the page of `dynamo-web` to this machine, and answers its queries.
 
-mod engine;
-
 use super::{INTERRUPTED, interruptible, say};
 use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
@@ -105,7 +103,8 @@ fn built() -> anyhow::Result<Vec<u8>> {
          repository"
     );
     let folder = std::env::var_os("CARGO_TARGET_DIR").map_or("target".into(), PathBuf::from);
-    let module = engine::build(Path::new("."), &folder).map_err(anyhow::Error::msg)?;
+    let module =
+        dynamo_sources::wasm::build(Path::new("."), &folder).map_err(anyhow::Error::msg)?;
     fs::read(&module).with_context(|| format!("cannot read {}", module.display()))
 }
 

@@ -1,5 +1,5 @@
-//! Builds the WebAssembly engine of the offline page. Used by `build.rs` for the feature `page`,
-//! and by `dynamo web --output` in a clone.
+//! Builds the WebAssembly engine of the offline page. Used by `src/cli/build.rs` for the feature
+//! `page`, and by `dynamo web --output` in a clone.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,7 +7,7 @@ use std::process::Command;
 const TARGET: &str = "wasm32-unknown-unknown";
 
 /// Compiles the WebAssembly module in the repository at `root`, and returns the path of the result.
-pub(crate) fn build(root: &Path, target_folder: &Path) -> Result<PathBuf, String> {
+pub fn build(root: &Path, target_folder: &Path) -> Result<PathBuf, String> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
     cargo.args(["build", "--package", "dynamo-wasm", "--profile", "wasm", "--target", TARGET]);
     cargo.arg("--target-dir").arg(target_folder).current_dir(root);
