@@ -4,7 +4,6 @@
 use crate::format::{ABSENT, END, FULL, NEXT, PRESENT, ROOM, SAME, encode};
 use crate::known::{RecordCache, weight};
 use crate::recorder::{KNOWN_BYTES, MAX_KNOWN_RECORD, append};
-use crate::replay::Mismatch;
 use dynamo_protocol::door::Effects;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::Hash;
@@ -241,4 +240,32 @@ impl Store for RecordedStore {
         let answer = tape.byte().filter(|answer| [ROOM, FULL].contains(answer));
         tape.or_note(answer) == Some(FULL)
     }
+}
+
+/// How a recorded step differs from its re-execution.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Mismatch {
+    /// The recorded node and the re-executed core produced different messages, answers or writes.
+    Outcome,
+    /// The recorded node and the re-executed core made different reads from the store.
+    Questions,
+    /// The store returned content that differs from what was last written or read.
+    Store {
+        /// The record.
+        name: RecordKey,
+        /// The record's content when it was last written or read.
+        known: Content,
+        /// The content that the store returned this time.
+        answer: Content,
+    },
+    /// After this step, the recorded node and the re-executed core have different in-memory state.
+    Memory,
+    /// The node restarted with a store that had lost a synced commit, and the node did not detect
+    /// the loss.
+    OldStore {
+        /// The last durable commit before the restart.
+        durable: u64,
+        /// The store's last commit after the restart.
+        found: u64,
+    },
 }

@@ -1,11 +1,26 @@
 //! A hook that passes each re-executed step to an external check, such as the comparison with the
 //! proved model. This crate is part of a production node, so it must not depend on that check.
 
-use crate::replay::Step;
+use crate::answers::Content;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::Input;
+use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey};
+
+/// One input, with the effects and writes that the core produces for it.
+#[derive(Debug)]
+pub struct Step {
+    /// The input's sequence number. The first input after the node's process starts has number 1.
+    pub number: u64,
+    /// When the event-loop iteration that handled the input ended, in microseconds since 1970.
+    pub time_us: u64,
+    /// The input that the node handled.
+    pub input: Input,
+    /// The effects that the core returns for the input.
+    pub effects: Effects,
+    /// The records written, in order.
+    pub writes: Vec<(RecordKey, Content)>,
+}
 
 /// A step that matches the journal, with the state around it.
 pub struct Replayed<'a> {

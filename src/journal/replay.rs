@@ -1,9 +1,11 @@
 //! Re-executes a node from its journal, step by step. Memory use does not grow with the length of
 //! the journal.
 
+pub use crate::answers::Mismatch;
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use crate::compat::What;
+pub use crate::observer::Step;
 
 use crate::answers::{Content, RecordedStore};
 use crate::format::{Checkpoint, Header, TURN_BYTES};
@@ -12,27 +14,12 @@ use crate::observer::{Observer, Replayed};
 use crate::recorder::KNOWN_BYTES;
 use crate::segment::{SkipReason, Turn};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Effects, Input, Start};
+use dynamo_protocol::door::{Input, Start};
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::RecordKey;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
-
-/// One input, with the effects and writes that the core produces for it.
-#[derive(Debug)]
-pub struct Step {
-    /// The input's sequence number. The first input after the node's process starts has number 1.
-    pub number: u64,
-    /// When the event-loop iteration that handled the input ended, in microseconds since 1970.
-    pub time_us: u64,
-    /// The input that the node handled.
-    pub input: Input,
-    /// The effects that the core returns for the input.
-    pub effects: Effects,
-    /// The records written, in order.
-    pub writes: Vec<(RecordKey, Content)>,
-}
 
 /// A step at which the recorded node and the re-executed core differ.
 #[derive(Debug)]
@@ -45,34 +32,6 @@ pub struct Difference {
     pub pending: [Vec<RequestId>; 2],
     /// The records that the step has read from the store.
     pub reads: Vec<(RecordKey, Content)>,
-}
-
-/// How a recorded step differs from its re-execution.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Mismatch {
-    /// The recorded node and the re-executed core produced different messages, answers or writes.
-    Outcome,
-    /// The recorded node and the re-executed core made different reads from the store.
-    Questions,
-    /// The store returned content that differs from what was last written or read.
-    Store {
-        /// The record.
-        name: RecordKey,
-        /// The record's content when it was last written or read.
-        known: Content,
-        /// The content that the store returned this time.
-        answer: Content,
-    },
-    /// After this step, the recorded node and the re-executed core have different in-memory state.
-    Memory,
-    /// The node restarted with a store that had lost a synced commit, and the node did not detect
-    /// the loss.
-    OldStore {
-        /// The last durable commit before the restart.
-        durable: u64,
-        /// The store's last commit after the restart.
-        found: u64,
-    },
 }
 
 /// A node that is re-executed from its journal.

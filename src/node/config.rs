@@ -5,7 +5,7 @@
 //! the nodes store those on their disks.
 
 use super::faults::FaultConfig;
-use super::hosts::{self, UNRESOLVED};
+use super::host_names::{self, UNRESOLVED};
 use crate::wire::resolve;
 use crate::wire::seal::{Role, Secrets};
 use anyhow::{Result, anyhow, bail, ensure};
@@ -166,7 +166,7 @@ impl NodeConfig {
         let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
         let text = with_plain_ids(&text);
         let mut config = file::parse(file, &text, fits)?;
-        config.hosts = hosts::in_file(&text).chain(config.hosts).collect();
+        config.hosts = host_names::in_file(&text).chain(config.hosts).collect();
         config.allow_remote |= remote;
         config.check().map_err(|error| bad(error.to_string()))?;
         // Resolve paths against the configuration file's folder. If they were relative to the
@@ -307,7 +307,7 @@ impl NodeConfig {
     fn check_addresses(&self) -> Result<()> {
         for (name, host) in &self.hosts {
             ensure!(
-                hosts::has_port(host),
+                host_names::has_port(host),
                 "{host:?} in [hosts] is not an address; write {name} = \"HOST:PORT\""
             );
         }
@@ -346,7 +346,7 @@ fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()> {
 /// Parses the address of a member: IP address or host name, and a port.
 fn address<'de, D: Deserializer<'de>>(from: D) -> Result<SocketAddr, D::Error> {
     let text = String::deserialize(from)?;
-    let unresolved = |why| hosts::has_port(&text).then_some(UNRESOLVED).ok_or(why);
+    let unresolved = |why| host_names::has_port(&text).then_some(UNRESOLVED).ok_or(why);
     resolve(&text).or_else(unresolved).map_err(D::Error::custom)
 }
 

@@ -10,6 +10,7 @@
 //! So a node also asks later, and restarts its core if the majority has a different layout.
 
 use super::config::{JoinerConfig, NodeConfig};
+use super::host_names::UNRESOLVED;
 use super::recording::RecordedDisk;
 use super::wire::caller::{Caller, PING_TIMEOUT};
 use super::wire::seal::Secrets;
@@ -19,13 +20,10 @@ use dynamo_protocol::membership::Membership;
 use dynamo_shell::Shell;
 use mio::Waker;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs as _};
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
-
-/// The address of a member whose host name does not resolve. The kernel sends nothing to port 0.
-pub(super) const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// The interval between two lookups of a host name. At the same interval, the node asks the
 /// cluster's initial members for their initial layout.
@@ -34,24 +32,6 @@ const EVERY: Duration = Duration::from_secs(3);
 /// The addresses in the cluster's initial layout, by node id. Only members with a host name are
 /// listed.
 pub(super) type Founding = BTreeMap<u64, SocketAddr>;
-
-pub(super) fn has_port(host: &str) -> bool {
-    let parts = host.rsplit_once(':').filter(|(name, _)| !name.is_empty() && !name.contains(':'));
-    let is_name = parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok_and(|port| port > 0));
-    is_name || host.parse::<SocketAddr>().is_ok()
-}
-
-/// Parses the text of a configuration file. Returns `(member name, host name)` for each member
-/// whose address is a host name.
-#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + use<> {
-    let mut file: toml::Table = text.parse().unwrap_or_default();
-    let founders = file.get("nodes").and_then(|nodes| nodes.as_array().cloned());
-    founders.into_iter().flatten().chain(file.remove("joiner")).filter_map(|member| {
-        let (name, host) = (member.get("name")?.as_str()?, member.get("address")?.as_str()?);
-        host.parse::<SocketAddr>().is_err().then(|| (name.into(), host.into()))
-    })
-}
 
 /// State shared between the lookup threads and the event loop. The threads stop when it is dropped.
 #[derive(Debug, Default)]

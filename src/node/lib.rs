@@ -13,7 +13,7 @@
 //! | `watermark` | notices a store that is older than what the node has acknowledged |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
 //! | `socket`, `sources`, `wire` | sockets of nodes and clients |
-//! | `hosts` | resolves the host names of members again |
+//! | `hosts`, `host_names` | resolves the host names of members again |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
 //! | [`client`] | the client library (the crate `dynamo-client`) |
 //! | [`config`], `local` | the configuration file; a cluster of child processes on one machine |
@@ -32,6 +32,7 @@ mod files;
 mod format;
 mod founding;
 mod gather;
+mod host_names;
 mod hosts;
 #[doc(hidden)]
 pub mod local;

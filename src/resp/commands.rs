@@ -3,13 +3,11 @@
 
 use crate::Gateway;
 use crate::line::Line;
-use crate::pipeline::Width;
 use crate::scan::{self, Scanner};
 use crate::store::{Access, Action, Store};
-use crate::wire::{Command, Reply};
+use crate::width::Width;
+use crate::wire::{Command, Outcome, Reply};
 use std::sync::atomic::Ordering::Relaxed;
-
-pub(crate) type Outcome<T = Reply> = Result<T, String>;
 
 /// The Redis version that the gateway reports. Some client libraries choose their commands by this
 /// version.

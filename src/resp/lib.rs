@@ -11,7 +11,7 @@
 //! | `pauses` | notices a pause of the process |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | lists all commands, and implements those that concern the connection |
-//! | `pipeline` | decides which commands run concurrently |
+//! | `pipeline`, `width` | decide which commands run concurrently |
 //! | `store` | gets and puts, contexts and siblings |
 //! | `order` | decides which sibling `GET` shows |
 //! | `writes` | orders slow writes of one key across connections |
@@ -27,6 +27,7 @@ mod scan;
 mod store;
 #[cfg(feature = "tls")]
 mod tls;
+mod width;
 mod wire;
 mod writes;
 

@@ -1,9 +1,9 @@
 //! The `SCAN` command. A Redis cursor is a number, but a scan of the cluster resumes at a key. So
 //! the gateway remembers the key for each cursor number.
 
-use crate::commands::{Outcome, is, usage};
+use crate::commands::{is, usage};
 use crate::store::shown;
-use crate::wire::Reply;
+use crate::wire::{Outcome, Reply};
 use crate::{Gateway, Settings};
 use dynamo_client::{Bulk, Key, Span};
 use dynamo_protocol::limits::MAX_KEY_BYTES;

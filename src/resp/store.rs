@@ -14,11 +14,10 @@
 //! only if no later write of the key has overtaken it.
 
 use crate::Gateway;
-use crate::commands::Outcome;
 use crate::line::{Line, Peer};
 use crate::order::{Timestamp, latest};
-use crate::pipeline::Width;
-use crate::wire::Reply;
+use crate::width::Width;
+use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};

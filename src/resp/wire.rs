@@ -173,6 +173,9 @@ impl Reply {
     }
 }
 
+/// A result whose error is the text of an error reply.
+pub(crate) type Outcome<T = Reply> = std::result::Result<T, String>;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -58,7 +58,7 @@ mod sweep;
 mod world;
 
 pub use judge::{Judgement, judgement};
-pub use load::{Contact, Keys};
+pub use load::Keys;
 pub use outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violation};
 pub use refinement::{Deviation, Refine, Refinement};
 pub use setup::*;

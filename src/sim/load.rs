@@ -2,27 +2,12 @@
 //! requests.
 
 use super::network::{pick, uniform};
-use super::setup::{Choice, Setup};
+use super::setup::{Choice, Contact, Setup};
 use anyhow::Result;
 use dynamo_latency::{Draws, math};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::ring::Ring;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use serde::{Deserialize, Serialize};
-
-/// The node that a client sends its request to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Contact {
-    /// A random node, as if a load balancer chose it (paper §6.4, server-driven coordination).
-    Random,
-    /// A random owner of the key, as if the client knew the ring (client-driven coordination).
-    Owner,
-    /// The first node of the key's preference list.
-    First,
-    /// Always the node with this number.
-    Node(u32),
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Task {

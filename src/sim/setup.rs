@@ -1,7 +1,6 @@
 //! The file format of `dynamo simulate`: cluster, network, machines, clients and faults. All times
 //! are in milliseconds. `models/simulations/faults.toml` is an example with most of the keys.
 
-use super::load::Contact;
 pub use dynamo_judge::Property;
 use dynamo_latency::Delay;
 pub use dynamo_latency::Latency;
@@ -174,6 +173,20 @@ pub struct Load {
     /// and get the key. The results can be compared with the PBS staleness model.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub probes_ms: Vec<f64>,
+}
+
+/// The node that a client sends its request to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub enum Contact {
+    /// A random node, as if a load balancer chose it (paper §6.4, server-driven coordination).
+    Random,
+    /// A random owner of the key, as if the client knew the ring (client-driven coordination).
+    Owner,
+    /// The first node of the key's preference list.
+    First,
+    /// Always the node with this number.
+    Node(u32),
 }
 
 /// How clients choose a key.

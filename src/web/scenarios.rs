@@ -1,7 +1,6 @@
 //! Embeds the scenarios of `dynamo check` and of the known bugs (the museum) in the page. Also
 //! renders each scenario with its verdicts.
 
-use crate::run::reaching;
 use crate::{Query, Refusal, Work};
 use dynamo_models::check::{Judgement, Report, Verdict, check};
 use dynamo_models::numbers::grouped;
@@ -160,4 +159,11 @@ fn examples(name: &str, report: &Report) -> Markup {
             p { a.go href={ "#" (link(demanded)) } { "Search one run with all of these" } }
         }
     }
+}
+
+/// Returns a link to the shortest run in which these protocol mechanisms occur, in the scenario of
+/// `link`.
+pub(crate) fn reaching(link: Query, mechanisms: &[Mechanism]) -> Query {
+    let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
+    link.with("reaches", names.join("."))
 }

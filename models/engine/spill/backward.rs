@@ -6,40 +6,14 @@
 //! state in a run. The search sweeps up and down the layers, starting at the deepest, until nothing
 //! changes. The remaining states cannot reach the goal.
 
-use super::ledger::{Ledger, Phase};
+use super::ledger::{Ledger, Phase, Sweep};
 use super::owner::{Inbox, Outbox, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, Path};
 use super::segments::{Writer, encode};
 use super::{Halt, Worker};
 use crate::property::PropertyKind;
 use crate::{Goal, Marks, Space};
-use serde::{Deserialize, Serialize};
 use std::ops::ControlFlow::{Break, Continue};
-
-/// The position of the reachability check: the breadth-first layer to examine next, and the
-/// direction. The check goes both up and down, because steps lead to deeper and to shallower
-/// states.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct Sweep {
-    depth: usize,
-    goes_deeper: bool,
-}
-
-impl From<usize> for Sweep {
-    fn from(depth: usize) -> Sweep {
-        Sweep { depth, goes_deeper: false }
-    }
-}
-
-impl Sweep {
-    fn next(self, deepest: usize) -> Sweep {
-        match self.goes_deeper {
-            true if self.depth < deepest => Sweep { depth: self.depth + 1, ..self },
-            false if self.depth > 0 => Sweep { depth: self.depth - 1, ..self },
-            goes_deeper => Sweep { goes_deeper: !goes_deeper, ..self },
-        }
-    }
-}
 
 /// Examines the next breadth-first layer for states that can reach the goal. Skips the layers in
 /// which nothing new can be found. If all layers are skipped, the search ends. If this call is

@@ -3,14 +3,10 @@
 //! So workers can use one shared file system, or separate ones.
 
 use super::SpillError;
-use super::ledger::Ledger;
-use super::paths::CHUNK;
-use super::segments::encode;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// The folder in which a search on disk keeps its files.
 #[derive(Clone, Debug)]
@@ -35,6 +31,10 @@ pub(super) struct Sizes {
     /// limits.
     pub(super) pass_queries: u64,
 }
+
+/// The maximum number of states in a chunk. A chunk is the unit in which workers store and expand
+/// states.
+pub(super) const CHUNK: u64 = 1 << 16;
 
 const USUAL: Sizes = Sizes {
     pause: Duration::from_secs(1),
@@ -75,13 +75,12 @@ impl Spill {
 }
 
 pub(super) struct Folder {
-    path: PathBuf,
+    pub(super) path: PathBuf,
     pub(super) sizes: Sizes,
     _lock: File,
 }
 
-const LOCK: &str = "lock";
-const LEDGER: &str = "ledger-";
+pub(super) const LOCK: &str = "lock";
 
 impl Folder {
     pub(super) fn open(spill: &Spill, index: usize, size: usize) -> Result<Folder, SpillError> {
@@ -100,54 +99,11 @@ impl Folder {
         self.path.join(name)
     }
 
-    fn names(&self) -> Result<Vec<String>, SpillError> {
+    pub(super) fn names(&self) -> Result<Vec<String>, SpillError> {
         let name =
             |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into());
         let names = fs::read_dir(&self.path).and_then(|entries| entries.map(name).collect());
         names.map_err(io("read", &self.path))
-    }
-
-    /// Lists the checkpoints in this folder. Each is identified by the number of breadth-first
-    /// levels that the search had completed.
-    pub(super) fn checkpoints(&self) -> Result<Vec<u32>, SpillError> {
-        let levels = |name: &String| name.strip_prefix(LEDGER)?.parse().ok();
-        Ok(self.names()?.iter().filter_map(levels).collect())
-    }
-
-    pub(super) fn load(&self, levels: u32) -> Result<Ledger, SpillError> {
-        let path = self.path(&format!("{LEDGER}{levels}"));
-        let bytes = fs::read(&path).map_err(io("read", &path))?;
-        let whole = bytes.split_last_chunk().filter(|(it, sum)| xxh3_64(it).to_le_bytes() == **sum);
-        whole.and_then(|(it, _)| postcard::from_bytes(it).ok()).ok_or(SpillError::Damaged(path))
-    }
-
-    /// Writes `ledger` as a checkpoint file. The write is atomic: after a crash, the file is either
-    /// complete or absent.
-    pub(super) fn save(&self, ledger: &Ledger) -> Result<(), SpillError> {
-        let (draft, path) = (self.path("draft"), self.path(&format!("{LEDGER}{}", ledger.levels)));
-        let mut bytes = encode(ledger);
-        bytes.extend(xxh3_64(&bytes).to_le_bytes());
-        let save = || {
-            let mut file = File::create(&draft)?;
-            file.write_all(&bytes)?;
-            file.sync_all()?;
-            fs::rename(&draft, &path)?;
-            if cfg!(unix) { File::open(&self.path)?.sync_all() } else { Ok(()) }
-        };
-        save().map_err(io("write", &path))
-    }
-
-    /// Removes all files that the checkpoint `ledger` does not need. Old checkpoint files are
-    /// removed first, so that a crash cannot leave a checkpoint that refers to a missing file.
-    pub(super) fn keep_only(&self, ledger: &Ledger) -> Result<(), SpillError> {
-        let own = format!("{LEDGER}{}", ledger.levels);
-        let segment_lists = ledger.segment_lists();
-        let needed: Vec<&String> =
-            segment_lists.flat_map(|list| &list.file).chain([&own]).collect();
-        let mut names = self.names()?;
-        names.retain(|name| name != LOCK && !needed.contains(&name));
-        names.sort_by_key(|name| !name.starts_with(LEDGER));
-        names.iter().try_for_each(|name| self.remove(name))
     }
 
     pub(super) fn remove(&self, name: &str) -> Result<(), SpillError> {

@@ -1,8 +1,7 @@
 //! Processes one breadth-first level of the search on disk. It checks the states of one depth,
 //! computes their successors, and writes the new ones to disk.
 
-use super::backward::Sweep;
-use super::ledger::{Counts, Findings, Layer, Ledger, Phase};
+use super::ledger::{Counts, Findings, Layer, Ledger, Phase, Sweep};
 use super::owner::{Inbox, Outbox, Recent, Reply, Ticket, place_and_action};
 use super::paths::{Chunk, MOST_ACTIONS, Path};
 use super::segments::{SegmentList, Writer, encode};

@@ -1,14 +1,18 @@
 //! The progress of a worker between two breadth-first levels: everything that a checkpoint needs.
 //! It is equal on all workers, except for the references to each worker's own data (`SegmentList`).
 
-use super::backward::Sweep;
+use super::SpillError;
+use super::folder::{Folder, LOCK, io};
 use super::owner::BUCKET_BITS;
 use super::paths::Path;
-use super::segments::SegmentList;
+use super::segments::{SegmentList, encode};
 use crate::property::{Property, PropertyKind};
 use crate::{Coverage, Marks, Progress};
 use serde::{Deserialize, Serialize};
+use std::fs::{self, File};
+use std::io::Write;
 use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Ledger {
@@ -38,6 +42,31 @@ pub(super) enum Phase {
     Done {
         is_exhausted: bool,
     },
+}
+
+/// The position of the reachability check: the breadth-first layer to examine next, and the
+/// direction. The check goes both up and down, because steps lead to deeper and to shallower
+/// states.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Sweep {
+    pub(super) depth: usize,
+    goes_deeper: bool,
+}
+
+impl From<usize> for Sweep {
+    fn from(depth: usize) -> Sweep {
+        Sweep { depth, goes_deeper: false }
+    }
+}
+
+impl Sweep {
+    pub(super) fn next(self, deepest: usize) -> Sweep {
+        match self.goes_deeper {
+            true if self.depth < deepest => Sweep { depth: self.depth + 1, ..self },
+            false if self.depth > 0 => Sweep { depth: self.depth - 1, ..self },
+            goes_deeper => Sweep { goes_deeper: !goes_deeper, ..self },
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -149,5 +178,52 @@ impl Ledger {
             extra_bits: BUCKET_BITS,
             exchanged_bytes: self.exchanged_bytes,
         }
+    }
+}
+
+const LEDGER: &str = "ledger-";
+
+impl Folder {
+    /// Lists the checkpoints in this folder. Each is identified by the number of breadth-first
+    /// levels that the search had completed.
+    pub(super) fn checkpoints(&self) -> Result<Vec<u32>, SpillError> {
+        let levels = |name: &String| name.strip_prefix(LEDGER)?.parse().ok();
+        Ok(self.names()?.iter().filter_map(levels).collect())
+    }
+
+    pub(super) fn load(&self, levels: u32) -> Result<Ledger, SpillError> {
+        let path = self.path(&format!("{LEDGER}{levels}"));
+        let bytes = fs::read(&path).map_err(io("read", &path))?;
+        let whole = bytes.split_last_chunk().filter(|(it, sum)| xxh3_64(it).to_le_bytes() == **sum);
+        whole.and_then(|(it, _)| postcard::from_bytes(it).ok()).ok_or(SpillError::Damaged(path))
+    }
+
+    /// Writes `ledger` as a checkpoint file. The write is atomic: after a crash, the file is either
+    /// complete or absent.
+    pub(super) fn save(&self, ledger: &Ledger) -> Result<(), SpillError> {
+        let (draft, path) = (self.path("draft"), self.path(&format!("{LEDGER}{}", ledger.levels)));
+        let mut bytes = encode(ledger);
+        bytes.extend(xxh3_64(&bytes).to_le_bytes());
+        let save = || {
+            let mut file = File::create(&draft)?;
+            file.write_all(&bytes)?;
+            file.sync_all()?;
+            fs::rename(&draft, &path)?;
+            if cfg!(unix) { File::open(&self.path)?.sync_all() } else { Ok(()) }
+        };
+        save().map_err(io("write", &path))
+    }
+
+    /// Removes all files that the checkpoint `ledger` does not need. Old checkpoint files are
+    /// removed first, so that a crash cannot leave a checkpoint that refers to a missing file.
+    pub(super) fn keep_only(&self, ledger: &Ledger) -> Result<(), SpillError> {
+        let own = format!("{LEDGER}{}", ledger.levels);
+        let segment_lists = ledger.segment_lists();
+        let needed: Vec<&String> =
+            segment_lists.flat_map(|list| &list.file).chain([&own]).collect();
+        let mut names = self.names()?;
+        names.retain(|name| name != LOCK && !needed.contains(&name));
+        names.sort_by_key(|name| !name.starts_with(LEDGER));
+        names.iter().try_for_each(|name| self.remove(name))
     }
 }

@@ -16,7 +16,7 @@
 //!
 //! For liveness, each worker searches in memory for fair cycles near its states (`lasso.rs`).
 //! Reachability repeats the same phases, level by level, until no more states are found to reach
-//! the goal (`backward.rs`). Between two levels the files form a checkpoint (`folder.rs`).
+//! the goal (`backward.rs`). Between two levels the files form a checkpoint (`ledger.rs`).
 
 mod backward;
 mod folder;

@@ -7,7 +7,8 @@
 //! table, and checks that bucket's part of every run against the table. So the disk is read
 //! sequentially, and nothing is sorted.
 
-use super::paths::{CHUNK, MOST_ACTIONS};
+use super::folder::CHUNK;
+use super::paths::MOST_ACTIONS;
 use super::segments::{SegmentList, Writer};
 use super::{Halt, SpillError, Worker};
 use crate::KINDS;

@@ -15,10 +15,6 @@ pub(super) type Path = Vec<u16>;
 
 pub(super) const MOST_ACTIONS: usize = 1 << 10;
 
-/// The maximum number of states in a chunk. A chunk is the unit in which workers store and expand
-/// states.
-pub(super) const CHUNK: u64 = 1 << 16;
-
 /// A list of paths of equal length, with prefix compression. For each path it stores the length of
 /// the prefix shared with the previous path, and then the remaining steps.
 #[derive(Default, Serialize, Deserialize)]

@@ -10,6 +10,7 @@ mod findings;
 mod incident;
 mod measure;
 mod members;
+mod merge;
 mod museum;
 mod pbs;
 mod promises;
@@ -49,7 +50,7 @@ pub(super) enum Ask {
     Report(report::ReportArgs),
     Pbs(pbs::PbsArgs),
     Simulate(simulate::SimulateArgs),
-    Merge(shards::MergeArgs),
+    Merge(merge::MergeArgs),
 }
 
 impl Ask {
@@ -66,7 +67,7 @@ impl Ask {
             Ask::Report(args) => report::run(args),
             Ask::Pbs(args) => pbs::run(args),
             Ask::Simulate(args) => simulate::run(args),
-            Ask::Merge(args) => shards::merge(args),
+            Ask::Merge(args) => merge::run(args),
         }
     }
 }

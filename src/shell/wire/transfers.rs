@@ -9,6 +9,8 @@
 //! below `reap-ms`: the removal of tombstones relies on no message arriving later than `reap-ms`
 //! after it was sent.
 
+pub use super::receiver::{MAX_AGE, MAX_OPEN};
+
 use super::codec::{Acknowledgement, Datagram, Packed, Refused};
 use super::receiver::Receiver;
 use super::traffic::Traffic;
@@ -18,14 +20,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The sender abandons a transfer that makes no progress for this long.
-pub const MAX_AGE: Duration = Duration::from_secs(2);
-
 /// The maximum duration of a transfer. For comparison, the largest object takes 34 s at 1 Mbit/s.
 pub(crate) const MAX_LIFETIME: Duration = Duration::from_secs(60);
-
-/// The maximum number of concurrent transfers to one receiver. Further transfers wait.
-pub const MAX_OPEN: usize = 64;
 
 /// The limits on the bytes in the send queues.
 #[derive(Clone, Copy, Debug, Default)]

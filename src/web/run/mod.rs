@@ -15,8 +15,9 @@
 mod player;
 mod world;
 
-pub(crate) use world::{fault_names, reaching};
+pub(crate) use world::fault_names;
 
+use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, verdict};
 use dynamo_models::numbers::{counted, grouped};
 use dynamo_models::scenario::{Property, Scenario};

@@ -5,6 +5,7 @@
 //! In a different version of the protocol, the same numbers may select different actions. To detect
 //! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
 
+use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::promises::{Promise, counterexample, smallest, words};
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
@@ -193,13 +194,6 @@ fn checksum(run: &Trace) -> String {
         mixed.rotate_left(5) ^ u16::from_le_bytes([digest[0], digest[1]])
     });
     format!("{mixed:04x}")
-}
-
-/// Returns a link to the shortest run in which these protocol mechanisms occur, in the scenario of
-/// `link`.
-pub(crate) fn reaching(link: Query, mechanisms: &[Mechanism]) -> Query {
-    let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
-    link.with("reaches", names.join("."))
 }
 
 /// Parses the protocol mechanisms that a link asks for, such as `reaches=hint-kept.hint-released`.
