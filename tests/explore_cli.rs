@@ -1,11 +1,12 @@
 //! Runs `dynamo explore` as a user does.
 #![cfg(feature = "lab")]
 
+use crate::support::{Running, file};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output, Stdio};
 
 const STALE: &str = r#"
 format = 1
@@ -28,12 +29,6 @@ monotonic-reads = "refuted"
 linearizable = "refuted"
 "#;
 
-fn file(name: &str, text: &str) -> PathBuf {
-    let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    std::fs::write(&path, text).expect("a file");
-    path
-}
-
 /// Builds a `dynamo explore` command for the scenario `file`. An empty `file` means no scenario.
 fn explore(file: &Path, arguments: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
@@ -54,7 +49,7 @@ fn refusal(file: &Path, arguments: &str) -> String {
 
 /// A running `dynamo explore` process. It is killed if the test fails.
 struct Page {
-    child: Child,
+    child: Running,
     sentence: String,
     /// Host and port.
     host: String,
@@ -72,7 +67,7 @@ impl Page {
         let rest = address.strip_prefix("http://").expect(&address);
         let (host, path) = rest.split_once("/#/steps").expect(&address);
         let (host, path) = (host.to_string(), path.to_string());
-        Page { child, sentence, host, path }
+        Page { child: Running(child), sentence, host, path }
     }
 
     fn ask(&self, path: &str, headers: &str) -> String {
@@ -122,17 +117,10 @@ impl Page {
 
     /// Stops the server with the signal that Ctrl-C sends.
     fn interrupt(mut self) {
-        let pid = self.child.id().to_string();
+        let pid = self.child.0.id().to_string();
         let sent = Command::new("kill").args(["-INT", &pid]).status().expect("kill runs");
         assert!(sent.success());
-        assert_eq!(self.child.wait().expect("it ends").code(), Some(0));
-    }
-}
-
-impl Drop for Page {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        assert_eq!(self.child.0.wait().expect("it ends").code(), Some(0));
     }
 }
 

@@ -1,12 +1,7 @@
 //! Tests the help texts and errors of all subcommands.
 
+use crate::support::dynamo;
 use serde_json::Value;
-use std::process::{Command, Output};
-
-fn dynamo(words: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(words.split_whitespace()).output().expect("dynamo runs")
-}
 
 fn help(words: &str) -> String {
     let output = dynamo(&format!("{words} --help"));

@@ -1,7 +1,7 @@
 //! Tests clusters of real processes whose membership changes.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, Signal, free_address, wait_until};
+use crate::support::{Cluster, Signal, free_address, key, wait_until};
 use dynamo::torture::judge::{Outcome, Seen, Write, judge};
 use dynamo::torture::siblings;
 use dynamo_node::client::{Client, ClientError, PutError, Read};
@@ -29,10 +29,6 @@ const LEAST_TURNS: usize = 50;
 /// The test stores this many objects before a membership change, so that moving the data takes some
 /// time.
 const BALLAST: usize = 600;
-
-fn key(number: usize) -> Key {
-    Key::from(format!("key-{number}").as_str())
-}
 
 /// Waits until all of `nodes` have finished the membership change to layout `version`.
 fn await_layout(cluster: &Cluster, nodes: &[usize], version: u64) {

@@ -1,15 +1,14 @@
 //! Runs `dynamo pbs` as a user does.
 #![cfg(feature = "lab")]
 
+use crate::support::{dynamo_in, printed, refusal};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
 fn pbs_in(folder: &Path, arguments: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.current_dir(folder).arg("pbs").args(arguments.split_whitespace());
-    command.output().expect("dynamo runs")
+    dynamo_in(folder, &format!("pbs {arguments}"))
 }
 
 fn pbs(arguments: &str) -> Output {
@@ -18,11 +17,7 @@ fn pbs(arguments: &str) -> Output {
 
 /// The standard output of a successful run.
 fn text_in(folder: &Path, arguments: &str) -> String {
-    let output = pbs_in(folder, arguments);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{arguments}: {errors}");
-    assert_eq!(errors, "", "{arguments}");
-    String::from_utf8(output.stdout).expect("text is UTF-8")
+    printed(&pbs_in(folder, arguments), 0)
 }
 
 fn text(arguments: &str) -> String {
@@ -31,13 +26,6 @@ fn text(arguments: &str) -> String {
 
 fn json(arguments: &str) -> Value {
     serde_json::from_str(&text(&format!("{arguments} --json"))).expect("one JSON object")
-}
-
-/// The error message of a run that ends with exit code 64 and prints nothing else.
-fn refusal(output: &Output) -> String {
-    assert_eq!(output.status.code(), Some(64), "{output:?}");
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "");
-    String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
 #[test]

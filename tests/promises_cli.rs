@@ -1,14 +1,14 @@
 //! Runs `dynamo promises` as a user does, and compares it with the table of theorems.
 #![cfg(feature = "lab")]
 
+use crate::support::dynamo;
 use dynamo_models::promises::{Promise, table};
 use dynamo_models::scenario::Fault;
 use serde_json::Value;
 use std::process::{Command, Output};
 
 fn promises(arguments: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("promises").args(arguments.split_whitespace()).output().expect("it runs")
+    dynamo(&format!("promises {arguments}"))
 }
 
 fn said(arguments: &str) -> String {

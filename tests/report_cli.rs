@@ -1,21 +1,12 @@
 //! Runs `dynamo report` as a user does.
 #![cfg(feature = "lab")]
 
+use crate::support::{complaint, dynamo_with};
 use dynamo_models::scenario::Scenario;
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Output;
 use tempfile::TempDir;
-
-fn dynamo(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(arguments).output().expect("it runs")
-}
-
-fn complaint(output: &Output) -> String {
-    assert_eq!(output.status.code(), Some(64), "{output:?}");
-    String::from_utf8(output.stderr.clone()).expect("text")
-}
 
 /// A temporary folder to which reports are written. It contains two small scenarios, one of which
 /// has a refuted property.
@@ -39,7 +30,7 @@ impl ReportFolder {
     fn report(&self, arguments: &[&str]) -> Output {
         let (out, scenarios) = (self.0.path().join("out"), self.scenarios());
         let folders = ["--out", out.to_str().unwrap(), "--scenarios", scenarios.to_str().unwrap()];
-        dynamo(&[&["report"], &folders[..], arguments].concat())
+        dynamo_with(&[&["report"], &folders[..], arguments].concat())
     }
 
     fn written(&self, file: &str) -> String {
@@ -57,7 +48,7 @@ fn the_museum_is_a_table() {
     assert!(matches!(report.status.code(), Some(0 | 2)), "{report:?}");
     let table = reports.written("museum.md");
     assert!(table.contains("| D4  | What comes in takes the place"), "{table}");
-    let nowhere = complaint(&dynamo(&["report", "--out", "/dev/null/x"]));
+    let nowhere = complaint(&dynamo_with(&["report", "--out", "/dev/null/x"]));
     assert!(nowhere.contains("cannot make /dev/null/x"), "{nowhere}");
 }
 

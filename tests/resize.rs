@@ -1,8 +1,8 @@
 //! Tests clusters of real processes whose N, R and W change.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, DYNAMO, PATIENCE, wait_until};
-use dynamo_node::client::{Client, Context, Key, Quorum, Read};
+use crate::support::{Cluster, DYNAMO, PATIENCE, key, wait_until};
+use dynamo_node::client::{Client, Context, Quorum, Read};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::caller::Caller;
 use dynamo_protocol::membership::{Command, LayoutHash, Phase};
@@ -31,10 +31,6 @@ struct Ledger {
     stale: Mutex<Vec<String>>,
     puts: AtomicU64,
     stop: AtomicBool,
-}
-
-fn key(number: usize) -> Key {
-    Key::from(format!("key-{number}").as_str())
 }
 
 impl Ledger {

@@ -1,27 +1,22 @@
 //! Runs `dynamo ring` as a user does.
 
+use crate::support::{self, dynamo_in, printed};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 fn ring(arguments: &str) -> Output {
     ring_in(Path::new("."), arguments)
 }
 
 fn ring_in(folder: &Path, arguments: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.current_dir(folder).arg("ring").args(arguments.split_whitespace());
-    command.output().expect("dynamo runs")
+    dynamo_in(folder, &format!("ring {arguments}"))
 }
 
 /// The standard output of a successful run.
 fn text(arguments: &str) -> String {
-    let output = ring(arguments);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{arguments}: {errors}");
-    assert_eq!(errors, "", "{arguments}");
-    String::from_utf8(output.stdout).expect("text is UTF-8")
+    printed(&ring(arguments), 0)
 }
 
 fn json(arguments: &str) -> Value {
@@ -30,10 +25,7 @@ fn json(arguments: &str) -> Value {
 
 /// The error message of a run that ends with exit code 64 and prints nothing else.
 fn refusal(arguments: &str) -> String {
-    let output = ring(arguments);
-    assert_eq!(output.status.code(), Some(64), "{arguments}");
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "", "{arguments}");
-    String::from_utf8(output.stderr).expect("text is UTF-8")
+    support::refusal(&ring(arguments))
 }
 
 fn strings(value: &Value) -> Vec<&str> {

@@ -1,16 +1,11 @@
 //! Runs `dynamo simulate` and `dynamo merge` as a user does.
 #![cfg(feature = "lab")]
 
+use crate::support::{self, dynamo_in, printed};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
-
-fn dynamo(folder: &Path, arguments: &str) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.current_dir(folder).args(arguments.split_whitespace());
-    command.output().expect("dynamo runs")
-}
+use std::process::Command;
 
 fn folder() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary folder")
@@ -18,18 +13,12 @@ fn folder() -> tempfile::TempDir {
 
 /// The standard output of a run that ends with `code` and prints no errors.
 fn text(folder: &Path, arguments: &str, code: i32) -> String {
-    let output = dynamo(folder, arguments);
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert_eq!((output.status.code(), &*errors), (Some(code), ""), "{arguments}");
-    String::from_utf8(output.stdout).expect("text is UTF-8")
+    printed(&dynamo_in(folder, arguments), code)
 }
 
 /// The error message of a run that ends with exit code 64 and prints nothing else.
 fn refusal(folder: &Path, arguments: &str) -> String {
-    let output = dynamo(folder, arguments);
-    assert_eq!(output.status.code(), Some(64), "{arguments}: {output:?}");
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "");
-    String::from_utf8_lossy(&output.stderr).into_owned()
+    support::refusal(&dynamo_in(folder, arguments))
 }
 
 const SMALL: &str = "nodes = 3\n[cluster]\nn = 3\nr = 2\nw = 2\n[load]\nduration-ms = 3000\n";

@@ -1,5 +1,57 @@
 //! Runs the command `dynamo` for the tests.
+#![cfg_attr(not(feature = "lab"), allow(dead_code))]
 
 pub(crate) use dynamo_harness::*;
 
+use dynamo_protocol::ids::Key;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
 pub(crate) const DYNAMO: &str = env!("CARGO_BIN_EXE_dynamo");
+
+pub(crate) fn dynamo(words: &str) -> Output {
+    dynamo_in(Path::new("."), words)
+}
+
+pub(crate) fn dynamo_in(folder: &Path, words: &str) -> Output {
+    Command::new(DYNAMO)
+        .current_dir(folder)
+        .args(words.split_whitespace())
+        .output()
+        .expect("dynamo runs")
+}
+
+pub(crate) fn dynamo_with(arguments: &[&str]) -> Output {
+    Command::new(DYNAMO).args(arguments).output().expect("dynamo runs")
+}
+
+/// The standard output of a run that exits with `code` and prints no errors.
+pub(crate) fn printed(output: &Output, code: i32) -> String {
+    assert!(output.status.code() == Some(code) && output.stderr.is_empty(), "{output:?}");
+    out(output)
+}
+
+pub(crate) fn out(output: &Output) -> String {
+    String::from_utf8(output.stdout.clone()).expect("text")
+}
+
+pub(crate) fn complaint(output: &Output) -> String {
+    assert_eq!(output.status.code(), Some(64), "{output:?}");
+    String::from_utf8(output.stderr.clone()).expect("text")
+}
+
+/// The error message of a run that ends with exit code 64 and prints nothing else.
+pub(crate) fn refusal(output: &Output) -> String {
+    assert_eq!(out(output), "");
+    complaint(output)
+}
+
+pub(crate) fn key(number: usize) -> Key {
+    Key::from(format!("key-{number}").as_str())
+}
+
+pub(crate) fn file(name: &str, text: &str) -> PathBuf {
+    let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+    std::fs::write(&path, text).expect("the file can be written");
+    path
+}

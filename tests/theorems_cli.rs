@@ -1,16 +1,12 @@
 //! Runs `dynamo theorems` as a user does.
 #![cfg(feature = "lab")]
 
+use crate::support::{dynamo_with, out};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 fn theorems(arguments: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("theorems").args(arguments).output().expect("it runs")
-}
-
-fn out(output: &Output) -> String {
-    String::from_utf8(output.stdout.clone()).expect("text")
+    dynamo_with(&[&["theorems"], arguments].concat())
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 #![cfg(feature = "lab")]
 
+use crate::support::file;
 use dynamo_models::scenario::{Mechanism, Scenario};
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -21,12 +22,6 @@ steps = ["put k@0"]
 [[client]]
 steps = ["get k@0", "get k@1"]
 "#;
-
-fn file(name: &str, text: &str) -> PathBuf {
-    let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-    std::fs::write(&path, text).expect("the file can be written");
-    path
-}
 
 fn trace(name: &str, arguments: &[&str]) -> Output {
     let scenario = file(name, SCENARIO);

@@ -9,6 +9,7 @@ use dynamo_node::wire::caller::Caller;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::settings::Settings;
 pub use rustix::process::Signal;
+use rustix::process::{Pid, kill_process};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -319,6 +320,16 @@ pub struct Running(pub Child);
 impl Drop for Running {
     fn drop(&mut self) {
         let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// A child process that gets SIGINT on drop, so that it removes its folders before it exits.
+pub struct Serving(pub Child);
+
+impl Drop for Serving {
+    fn drop(&mut self) {
+        let _ = kill_process(Pid::from_child(&self.0), Signal::INT);
         let _ = self.0.wait();
     }
 }

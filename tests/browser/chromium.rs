@@ -4,10 +4,11 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use dynamo_harness::Running;
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -28,7 +29,7 @@ pub(crate) fn installed() -> Option<PathBuf> {
 
 /// A page in its own browser. Dropping the value stops the browser.
 pub(crate) struct Page {
-    browser: Child,
+    _browser: Running,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
     session: Option<String>,
@@ -80,7 +81,8 @@ impl Page {
         let mut browser = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let input = browser.stdin.take().unwrap();
         let output = BufReader::new(browser.stdout.take().unwrap());
-        let mut page = Page { browser, input, output, session: None, sent: 0, _profile: profile };
+        let _browser = Running(browser);
+        let mut page = Page { _browser, input, output, session: None, sent: 0, _profile: profile };
         let target = page.command("Target.createTarget", json!({ "url": "about:blank" }));
         let attach = json!({ "targetId": target["targetId"], "flatten": true });
         let session = page.command("Target.attachToTarget", attach);
@@ -225,12 +227,5 @@ impl Page {
                 return answer["result"].take();
             }
         }
-    }
-}
-
-impl Drop for Page {
-    fn drop(&mut self) {
-        let _ = self.browser.kill();
-        let _ = self.browser.wait();
     }
 }

@@ -2,9 +2,10 @@
 //! scrolling.
 
 use crate::chromium::{DESKTOP, Page};
+use dynamo_harness::Serving;
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// The scenarios to explore, with their flags. The second field names the property whose
 /// counterexample the page must show first, if any.
@@ -22,7 +23,7 @@ const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelecto
 
 /// A running `dynamo explore`.
 struct Explorer {
-    process: Child,
+    _process: Serving,
     link: String,
 }
 
@@ -31,7 +32,7 @@ impl Explorer {
         let mut command = dynamo("explore", scenario, encoding);
         let mut process = command.args(["--port", "0"]).stdout(Stdio::piped()).spawn().unwrap();
         let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().nth(1);
-        Explorer { link: link.expect("a link").unwrap(), process }
+        Explorer { link: link.expect("a link").unwrap(), _process: Serving(process) }
     }
 
     /// Opens `link`, and waits until the page shows the verdicts and a state.
@@ -43,14 +44,6 @@ impl Explorer {
             origin.unwrap()
         ));
         page.value(IN_SIGHT);
-    }
-}
-
-impl Drop for Explorer {
-    /// Sends SIGINT to `dynamo explore`, so that the process removes its folder before it exits.
-    fn drop(&mut self) {
-        let _ = Command::new("kill").args(["-INT", &self.process.id().to_string()]).status();
-        let _ = self.process.wait();
     }
 }
 

@@ -2,13 +2,14 @@
 
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
+use dynamo_harness::Serving;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// A running `dynamo web`.
 struct Served {
-    process: Child,
+    _process: Serving,
     address: String,
 }
 
@@ -21,16 +22,7 @@ impl Served {
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.split(' ').next().unwrap().to_owned();
         assert!(address.starts_with("http://127.0.0.1:"), "{line}");
-        Served { process, address }
-    }
-}
-
-impl Drop for Served {
-    /// Sends SIGINT to `dynamo web`, so that its nodes exit and their data is removed.
-    fn drop(&mut self) {
-        let id = self.process.id().to_string();
-        let _ = Command::new("kill").args(["-INT", &id]).status();
-        let _ = self.process.wait();
+        Served { _process: Serving(process), address }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Records nodes in memory, and re-executes them.
 
+use dynamo_fixtures::Disk;
 use dynamo_journal::files::Files;
 use dynamo_journal::format::Header;
 use dynamo_journal::recorder::{self, Recorder};
@@ -11,37 +12,11 @@ use dynamo_protocol::message::{Operation, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::Settings;
-use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
+use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
-use std::collections::BTreeMap;
 use std::fs;
-use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
-
-/// A disk in memory.
-#[derive(Clone, Default)]
-struct Disk(BTreeMap<RecordKey, Record>);
-
-impl Store for Disk {
-    fn get(&self, key: &RecordKey) -> Option<Record> {
-        self.0.get(key).cloned()
-    }
-
-    fn next(&self, key: Option<&RecordKey>) -> Option<(RecordKey, Record)> {
-        let after = key.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut range = self.0.range((after, Bound::Unbounded));
-        range.next().map(|(key, record)| (key.clone(), record.clone()))
-    }
-
-    fn put(&mut self, key: RecordKey, record: Record, _: Durability) {
-        self.0.insert(key, record);
-    }
-
-    fn remove(&mut self, key: &RecordKey, _: Durability) {
-        self.0.remove(key);
-    }
-}
 
 /// A one-node cluster that writes a journal. It also collects the effects of all inputs.
 struct Host {
@@ -149,7 +124,7 @@ fn a_record_that_a_restart_has_lost_is_found() {
     host.work(20);
     let (mut disk, commits) = host.disk();
     host.end();
-    disk.0.remove(&RecordKey::Object(Key(vec![3])));
+    disk.seen.remove(&RecordKey::Object(Key(vec![3])));
     Host::start(folder.path(), (disk, commits), RESTART).work(20);
     let Some(Event::Differs(difference)) = events(folder.path()).pop() else { panic!("conforms") };
     assert!(format!("{:?}", difference.what).contains("Object"), "{:?}", difference.what);

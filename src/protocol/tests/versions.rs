@@ -1,6 +1,7 @@
 //! The laws of versions and merges (paper §4.4), checked for each versioning scheme on objects from
 //! random histories of puts and merges.
 
+use crate::cases;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
 use dynamo_protocol::versions::{
     Actor, Context, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, VectorClock, VersionVector,
@@ -153,12 +154,6 @@ fn scheme() -> impl Strategy<Value = Versioning> {
         limit.prop_map(|limit| Versioning::VectorClock { limit }),
         Just(Versioning::LastWriterWins),
     ]
-}
-
-/// The configuration of the property tests. Failing inputs are printed but not saved to a file,
-/// because each should become a separate regression test.
-fn cases(cases: u32) -> ProptestConfig {
-    ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
 }
 
 proptest! {

@@ -5,13 +5,9 @@ mod exchange;
 mod path;
 mod tree;
 
+use crate::cases;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::{Hash, Path};
-use proptest::prelude::ProptestConfig;
-
-fn cases(cases: u32) -> ProptestConfig {
-    ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
-}
 
 fn hash(content: u8) -> Hash {
     Hash([content; 16])

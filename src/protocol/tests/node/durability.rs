@@ -9,16 +9,11 @@ use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Durability, RecordKey};
-use dynamo_protocol::versions::Object;
 
 const MODES: [DurabilityMode; 3] = [Durable, Buffered, OneDurable];
 
 fn in_mode(mode: DurabilityMode, id: u64) -> Host {
     Setup { w: 1, ..USUAL }.writing(mode).node(id)
-}
-
-fn object(node: u64, value: &str) -> Object {
-    object_of(USUAL, node, 100 + node, value)
 }
 
 /// The durability that each replica is asked for.

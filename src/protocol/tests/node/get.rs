@@ -11,10 +11,6 @@ fn with_r(r: u8, read_repair: ReadRepair) -> Setup {
     Setup { r, read_repair, ..USUAL }
 }
 
-fn object(node: u64, value: &str) -> Object {
-    object_of(USUAL, node, 100 + node, value)
-}
-
 fn confirm(client: u64, object: Object) -> Message {
     Message::SameLayout(SameLayout::Confirm { id: id(client), key: KEY.into(), object, home: None })
 }

@@ -14,10 +14,6 @@ use dynamo_protocol::versions::{Incarnation, Object};
 const LIFE: u64 = 9;
 const REFILL: RefillId = RefillId { life: Incarnation(LIFE), losses: 0 };
 
-fn object(node: u64, value: &str) -> Object {
-    object_of(USUAL, node, 100 + node, value)
-}
-
 /// n0 of a cluster with N=3, after it has lost its disk.
 fn lost(w: u8) -> Host {
     Setup { w, nodes: 3, ..USUAL }.amnesiac(0, LIFE).0

@@ -2,6 +2,7 @@
 //! and disk behaves exactly like the original.
 
 use super::any::*;
+use crate::cases;
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -12,10 +13,6 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-
-fn cases(cases: u32) -> ProptestConfig {
-    ProptestConfig { cases, failure_persistence: None, ..ProptestConfig::default() }
-}
 
 /// Hashes the node's state with a deterministic hasher, as a model checker does.
 fn hash(host: &Host) -> u64 {
