@@ -12,10 +12,10 @@
 //! measured in several rounds, in which Stateright checks no property.
 
 use dynamo_harness::bench::is_short;
-use dynamo_models::explore::{Exploration, Limits};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario, Tier};
+use dynamo_models::search::{Exploration, Limits};
 use dynamo_models::stateright::{ActorEncoding, Order, run};
-use dynamo_models::world::ClusterModel;
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::process::Command;

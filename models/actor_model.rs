@@ -11,16 +11,16 @@
 //! model can be replayed in the other.
 
 use crate::actor::{LocalEvent, Machine, NodeActor, NodeState};
-use crate::stateright::history::{History, reaped};
-use crate::properties::Claim;
-use crate::stateright::{Msg, OwnedTimer};
-use crate::search::{Agreement, Duty, Known, Marks, Space};
 use crate::cluster_model::hashed::Hashed;
-use crate::scenario::{FaultCounts, Property, Scenario};
 use crate::cluster_model::{
     Action, ClusterModel, Envelope, Event, Handled, Host, Hosts, ModelError, Process, State,
     Violated, client_of,
 };
+use crate::properties::Claim;
+use crate::scenario::{FaultCounts, Property, Scenario};
+use crate::search::{Agreement, Duty, Known, Marks, Space};
+use crate::stateright::history::{History, reaped};
+use crate::stateright::{Msg, OwnedTimer};
 use ::stateright::actor::{self, ActorModel, ActorModelAction, ActorModelState, Id, Network};
 use ::stateright::{Model, Path};
 use dynamo_protocol::door::{Ambient, Effect, Effects, Start};

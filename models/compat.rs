@@ -8,7 +8,9 @@ use crate::trace::Trace;
 /// The earlier paths of modules.
 pub(crate) mod paths {
     pub use super::seal;
-    pub use crate::analyses::{families, incident, moment, museum, promises, shrink, situation, theorems, ways};
+    pub use crate::analyses::{
+        families, incident, moment, museum, promises, shrink, situation, theorems, ways,
+    };
     pub use dynamo_cluster_model::{self as world, hashed, numbers, search as explore};
 }
 
@@ -20,44 +22,44 @@ pub mod seal {
 }
 
 pub(crate) mod check {
-use crate::check::{Check, CheckError, Engine, Judgement, Method, Options, Report};
-use crate::search::{Progress, Team};
-use crate::scenario::Scenario;
-use std::path::Path;
+    use crate::check::{Check, CheckError, Engine, Judgement, Method, Options, Report};
+    use crate::scenario::Scenario;
+    use crate::search::{Progress, Team};
+    use std::path::Path;
 
-#[deprecated(note = "use `Check::overflow` and `Check::early_verdicts`")]
-pub fn check_watched(
-    scenario: &Scenario,
-    options: &Options,
-    overflow: Option<&Path>,
-    report: &mut dyn FnMut(&Progress) -> bool,
-    found: &mut dyn FnMut(&Judgement, Method),
-) -> Result<Report, CheckError> {
-    let check = Check::new(scenario).options(options).progress(report).early_verdicts(found);
-    overflow.into_iter().fold(check, Check::overflow).run()
-}
+    #[deprecated(note = "use `Check::overflow` and `Check::early_verdicts`")]
+    pub fn check_watched(
+        scenario: &Scenario,
+        options: &Options,
+        overflow: Option<&Path>,
+        report: &mut dyn FnMut(&Progress) -> bool,
+        found: &mut dyn FnMut(&Judgement, Method),
+    ) -> Result<Report, CheckError> {
+        let check = Check::new(scenario).options(options).progress(report).early_verdicts(found);
+        overflow.into_iter().fold(check, Check::overflow).run()
+    }
 
-#[deprecated(note = "use `Check::on_disk` and `Check::team`")]
-pub fn check_spilled(
-    scenario: &Scenario,
-    options: &Options,
-    folder: &Path,
-    team: Option<&mut dyn Team>,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Report, CheckError> {
-    let check = Check::new(scenario).options(options).on_disk(folder).progress(report);
-    team.into_iter().fold(check, |check, team| check.team(team)).run()
-}
+    #[deprecated(note = "use `Check::on_disk` and `Check::team`")]
+    pub fn check_spilled(
+        scenario: &Scenario,
+        options: &Options,
+        folder: &Path,
+        team: Option<&mut dyn Team>,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Report, CheckError> {
+        let check = Check::new(scenario).options(options).on_disk(folder).progress(report);
+        team.into_iter().fold(check, |check, team| check.team(team)).run()
+    }
 
-#[deprecated(note = "use `Engine::DynamoDfs`")]
-pub fn check_depth_first(
-    scenario: &Scenario,
-    options: &Options,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Report, CheckError> {
-    let options = Options { checkpoints: None, ..options.clone() };
-    Check::new(scenario).options(&options).engine(Engine::DynamoDfs).progress(report).run()
-}
+    #[deprecated(note = "use `Engine::DynamoDfs`")]
+    pub fn check_depth_first(
+        scenario: &Scenario,
+        options: &Options,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Report, CheckError> {
+        let options = Options { checkpoints: None, ..options.clone() };
+        Check::new(scenario).options(&options).engine(Engine::DynamoDfs).progress(report).run()
+    }
 
     #[deprecated(note = "use `check::Options`")]
     pub type How = Options;
@@ -113,16 +115,18 @@ impl crate::analyses::ways::Way {
     }
 }
 
-
 #[cfg(feature = "stateright")]
 pub(crate) mod stateright {
-use crate::stateright::{Browsable, Explorable};
-pub use crate::cluster_model::stateright::{ActorEncoding, DynamoNode, Encoded, EncodedAction, EncodedState, EncodingError, Participant, ParticipantState, Saved, observed, seen};
+    pub use crate::cluster_model::stateright::{
+        ActorEncoding, DynamoNode, Encoded, EncodedAction, EncodedState, EncodingError,
+        Participant, ParticipantState, Saved, observed, seen,
+    };
+    use crate::stateright::{Browsable, Explorable};
 
-impl Explorable for Encoded {}
+    impl Explorable for Encoded {}
 
-#[inline] // Compiled only by a caller.
-pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
-    Box::new(model)
-}
+    #[inline] // Compiled only by a caller.
+    pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
+        Box::new(model)
+    }
 }

@@ -12,10 +12,10 @@
 //! misses cycles, and its result depends on the order of actions.
 
 use crate::actor_model::{ActorCluster, ActorState};
-use crate::stateright::numbered::{Numbered, numbered};
-use crate::search::{Agreement, Space};
-use crate::scenario::{Mechanism, Property};
 use crate::cluster_model::{ClusterModel, Disk, Envelope, client_of};
+use crate::scenario::{Mechanism, Property};
+use crate::search::{Agreement, Space};
+use crate::stateright::numbered::{Numbered, numbered};
 use ::stateright::Expectation;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::message::Answer;

@@ -40,10 +40,10 @@ pub use dynamo_protocol as protocol;
 pub use {
     dynamo_engine as engine,
     dynamo_models::check::{Check, Encoding, Engine, Report, Status},
-    dynamo_models::explore::Limits,
     dynamo_models::scenario::{Property, Scenario},
+    dynamo_models::search::Limits,
     dynamo_models::stateright::Snapshot,
-    dynamo_models::{check, scenario, stateright as actor, trace, world as model},
+    dynamo_models::{check, cluster_model as model, scenario, stateright as actor, trace},
     dynamo_sim as sim,
 };
 

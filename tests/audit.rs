@@ -5,7 +5,7 @@ use crate::support::Cluster;
 use dynamo_journal::files::Files;
 use dynamo_journal::format::Header;
 use dynamo_journal::recorder::{self, Recorder};
-use dynamo_models::world::Disk;
+use dynamo_models::cluster_model::Disk;
 use dynamo_node::client::Read;
 use dynamo_node::disk::Sabotage;
 use dynamo_node::faults::FaultConfig;

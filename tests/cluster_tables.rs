@@ -2,8 +2,8 @@
 //! configuration file. Otherwise a node could run with settings other than the checked ones.
 #![cfg(feature = "lab")]
 
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::ClusterModel;
 use dynamo_node::config::NodeConfig;
 use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;

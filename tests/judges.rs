@@ -6,9 +6,9 @@
 
 use dynamo_judge::long::{Begun, History, Write};
 use dynamo_models::check::{Options, Verdict, check};
-use dynamo_models::explore::Limits;
+use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
-use dynamo_models::world::{Action, ClusterModel, Host, Phase, Puts, State};
+use dynamo_models::search::Limits;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::store::{Record, RecordKey};

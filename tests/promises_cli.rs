@@ -2,7 +2,7 @@
 #![cfg(feature = "lab")]
 
 use crate::support::dynamo;
-use dynamo_models::promises::{Promise, table};
+use dynamo_models::analyses::promises::{Promise, table};
 use dynamo_models::scenario::Fault;
 use serde_json::Value;
 use std::process::{Command, Output};

@@ -4,9 +4,9 @@
 #![cfg(feature = "lab")]
 
 use dynamo::replay::{Venue, replay, stage::follow, udp::Cluster};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
-use dynamo_models::world::ClusterModel;
 use dynamo_node::disk::Sabotage;
 use dynamo_protocol::ids::NodeId;
 use std::path::Path;

@@ -6,10 +6,10 @@
 //! operations and kinds of fault. It searches each scenario exhaustively, smallest first, until one
 //! violates the property.
 
-use crate::search::{Limits, Progress};
-use crate::scenario::{Cluster, FaultCounts, Faults, Op, Property, Scenario, Step, Subject};
-use crate::trace::{Found, Trace, counterexample};
 use crate::cluster_model::ModelError;
+use crate::scenario::{Cluster, FaultCounts, Faults, Op, Property, Scenario, Step, Subject};
+use crate::search::{Limits, Progress};
+use crate::trace::{Found, Trace, counterexample};
 
 /// The maximum number of operations plus faults in a candidate scenario.
 pub const MAX_SIZE: usize = 5;

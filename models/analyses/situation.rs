@@ -2,9 +2,9 @@
 //! without keys, values or node names. Comparing situations shows whether the checker explores the
 //! same kinds of step that real nodes take.
 
-use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
-use crate::scenario::Scenario;
 use crate::cluster_model::{Action, ClusterModel, ModelError, State, Violated, reached};
+use crate::scenario::Scenario;
+use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
 use dynamo_protocol::door::{Effect, Effects, Input, Start};
 use dynamo_protocol::message::Answer;
 use std::collections::BTreeSet;

@@ -6,15 +6,15 @@
 //! Each property is checked in the standard scenarios of its guarantee (`promises/worlds.rs`). All
 //! usual faults may happen, up to a total.
 
-use crate::search::{Limits, Progress};
 use crate::analyses::promises::{Promise, enough_nodes};
+use crate::analyses::ways::{Aim, Search, SearchOptions};
+use crate::cluster_model::{ClusterModel, ModelError};
 use crate::scenario::{
     Cluster, Fault, FaultCounts, Faults, Op, Property, Quorum, ReadRepair, Scenario, Settings,
     Step, Subject, Switch,
 };
+use crate::search::{Limits, Progress};
 use crate::trace::{Mismatch, Trace, TraceFile, model_for, replay_on_core};
-use crate::analyses::ways::{Aim, Search, SearchOptions};
-use crate::cluster_model::{ClusterModel, ModelError};
 use dynamo_protocol::named;
 use dynamo_protocol::policy::Policy;
 use serde::{Deserialize, Serialize};

@@ -2,9 +2,9 @@
 //! `dynamo promises` and `dynamo theorems` share this search, and differ only in their scenarios.
 
 use crate::check::{Strategy, decide};
-use crate::search::{Limits, Progress};
-use crate::scenario::{Fault, FaultCounts, Property, Scenario, Switch};
 use crate::cluster_model::{Action, ClusterModel, ModelError};
+use crate::scenario::{Fault, FaultCounts, Property, Scenario, Switch};
+use crate::search::{Limits, Progress};
 use std::time::Duration;
 
 #[doc(hidden)]

@@ -4,11 +4,11 @@ use super::storage::Storage;
 use super::{
     CheckError, Judgement, Method, Options, Report, can_judge_depth_first, key, passes, placed,
 };
-use crate::search::{Exploration, Limits, Progress, Spill, Team, explore_in_team};
+use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::{Property, Scenario, Switch};
+use crate::search::{Exploration, Limits, Progress, Spill, Team, explore_in_team};
 #[cfg(feature = "stateright")]
 use crate::stateright::{self, Order, Snapshot, UserProperty};
-use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
 use std::path::Path;

@@ -22,9 +22,9 @@ use super::Verdict;
 use super::pass::{Pass, STAGES};
 use super::storage::Storage;
 use crate::clock::Instant;
-use crate::search::{Exploration, Limits, Progress};
-use crate::scenario::{Property, Scenario};
 use crate::cluster_model::{Abstraction, Action, ClusterModel};
+use crate::scenario::{Property, Scenario};
+use crate::search::{Exploration, Limits, Progress};
 
 /// The search that gave a verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
-//! Says which `holds` verdicts are empty, because their premise never occurs (`world/witness.rs`).
+//! Says which `holds` verdicts are empty, because their premise never occurs (`cluster_model/witness.rs`).
 
 use super::Report;
 use crate::cluster_model::placements::Placements;
-use crate::scenario::Property;
 use crate::cluster_model::{ClusterModel, Premise};
+use crate::scenario::Property;
 
 impl Report {
     /// If `property` holds only because nothing can break it, returns the reason, such as "no

@@ -2,11 +2,11 @@
 //! shortest one, unless [`Trace::may_be_longer`] is set.
 
 use super::{Decision, Encoding, Method, decide, reach};
-use crate::trace::{Trace, model_for};
-use crate::search::{Exploration, Limits, Progress};
 use crate::cluster_model::placements::Placements;
-use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
 use crate::cluster_model::{Action, ClusterModel, ModelError};
+use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
+use crate::search::{Exploration, Limits, Progress};
+use crate::trace::{Trace, model_for};
 
 /// The result of a search for a counterexample or an example.
 #[derive(Clone)]
@@ -132,9 +132,8 @@ pub fn continuation(
         run.steps[setup..step].iter().map(|step| step.action.clone()).collect();
     let begun = Trace::new(&model, property, &taken);
     let rest = model.clone().continued(begun.last());
-    let done = Decision::of(rest.search(&asked, limits, report), &asked)
-        .hunted(&rest, limits)
-        .exploration;
+    let done =
+        Decision::of(rest.search(&asked, limits, report), &asked).hunted(&rest, limits).exploration;
     let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }

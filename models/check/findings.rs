@@ -73,7 +73,8 @@ impl Report {
         report: &mut dyn FnMut(&crate::search::Progress) -> bool,
     ) -> Result<Report, super::CheckError> {
         use crate::{
-            explore::Limits, cluster_model::placements::Placements, stateright::own_on_actors, world::ClusterModel,
+            cluster_model::placements::Placements, explore::Limits, stateright::own_on_actors,
+            world::ClusterModel,
         };
         if own.is_empty() {
             return Ok(self);

@@ -1,9 +1,9 @@
 //! Describes what was checked: the cluster, its clients, and the faults that were allowed.
 
 use super::Report;
+use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Batches, Fault, Membership, Property};
-use crate::cluster_model::Kind;
 
 impl Report {
     /// Returns a sentence that says what was checked: the numbers of nodes, keys, clients,

@@ -1,11 +1,11 @@
-//! A bounded search with correct suspicions (`world/heartbeats.rs`), which runs before any `holds`
+//! A bounded search with correct suspicions (`cluster_model/heartbeats.rs`), which runs before any `holds`
 //! is told. It can only refute, and its states are not counted.
 
 use super::shorten::shortened;
 use super::{Decision, Gap, Method};
-use crate::search::{Limits, explore, explore_frontier, explore_walks};
-use crate::scenario::{Fault, Property};
 use crate::cluster_model::{Action, ClusterModel, Narrowed, Orders};
+use crate::scenario::{Fault, Property};
+use crate::search::{Limits, explore, explore_frontier, explore_walks};
 
 /// The states of the breadth-first search, and the steps of the random walks.
 const EFFORT: u64 = 20_000;

@@ -9,7 +9,6 @@ mod decide;
 mod empty;
 pub mod find;
 mod findings;
-mod reach;
 mod gaps;
 mod header;
 mod hunt;
@@ -18,6 +17,7 @@ mod pass;
 mod passes;
 mod placed;
 mod premise;
+mod reach;
 mod shorten;
 mod storage;
 
@@ -34,12 +34,12 @@ pub use premise::{Outside, Refinement};
 pub use shorten::refutes;
 
 use crate::SOURCES;
+use crate::cluster_model::{Action, ClusterModel, Kind, ModelError, Premise};
+use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::search::{
     CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped,
 };
-use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::trace::varied_model_for;
-use crate::cluster_model::{Action, ClusterModel, Kind, ModelError, Premise};
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;

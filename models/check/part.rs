@@ -1,8 +1,8 @@
 //! A brief search for a counterexample in a scenario that is too large to decide.
 
-use crate::search::{Limits, explore};
-use crate::scenario::Property;
 use crate::cluster_model::{Action, ClusterModel, Narrowed, Orders};
+use crate::scenario::Property;
+use crate::search::{Limits, explore};
 
 /// Searches for a counterexample in a subset of the runs: those in which responses arrive without
 /// delay and anti-entropy is off. So `None` does not mean that the property holds.

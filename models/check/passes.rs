@@ -5,9 +5,9 @@ use super::pass::{Extent, Pass, STAGES, Stage};
 use super::storage::Storage;
 use super::{CheckError, Decision, Judgement, Method, Options, Report, Strategy};
 use crate::clock::Instant;
-use crate::search::{Exploration, Limits, Progress};
-use crate::scenario::{Property, Scenario};
 use crate::cluster_model::{Action, ClusterModel, ModelError, Variant};
+use crate::scenario::{Property, Scenario};
+use crate::search::{Exploration, Limits, Progress};
 
 /// Builds the two models of a check: the main one, and one that records the history of operations
 /// for `linearizable`.

@@ -3,11 +3,11 @@
 
 use super::{CheckError, Judgement, Method, Options, Report, Verdict};
 use crate::clock::Instant;
-use crate::search::{Exploration, Limits};
 use crate::cluster_model::numbers::counted;
 use crate::cluster_model::placements::Placements;
-use crate::scenario::{Placement, Property, Scenario};
 use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::{Placement, Property, Scenario};
+use crate::search::{Exploration, Limits};
 
 /// Records which positions of the keys on the ring (*placements*) were checked for a report.
 #[derive(Clone, Debug, Default)]

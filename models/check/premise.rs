@@ -4,9 +4,9 @@
 //! theorems in `models/proofs/` apply to the code only if that is true.
 
 use super::{Judgement, Method, Report, Verdict, asking, decide};
-use crate::search::{Limits, Progress, Space as _};
-use crate::scenario::{Expectation, Property};
 use crate::cluster_model::DEVIATED;
+use crate::scenario::{Expectation, Property};
+use crate::search::{Limits, Progress, Space as _};
 pub use dynamo_proofs::refinement::Outside;
 use std::fmt;
 

@@ -6,9 +6,9 @@
 //! scenario's `setup` do not count.
 
 use super::Encoding;
-use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
-use crate::scenario::{Mechanism, Property};
 use crate::cluster_model::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
+use crate::scenario::{Mechanism, Property};
+use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
 
 /// A placeholder property; any property would work. The engine can search only for violations. So
 /// [`Reaching`] reports this property as violated as soon as a run has used all the wanted
@@ -96,4 +96,3 @@ pub(super) fn search(
     let done = space.packed.unpacked(explore(&space, &[GOAL], limits, report));
     (done.trace(GOAL).map(<[Action]>::to_vec), done)
 }
-

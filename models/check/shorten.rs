@@ -3,9 +3,9 @@
 
 use super::{Decision, Method, Report};
 use crate::clock::Instant;
-use crate::search::{Exploration, Known, Limits, Stopped, cut_off_within, fair_run, stem};
-use crate::scenario::Property;
 use crate::cluster_model::{Action, ClusterModel, MOST_STATES_AHEAD, State};
+use crate::scenario::Property;
+use crate::search::{Exploration, Known, Limits, Stopped, cut_off_within, fair_run, stem};
 
 impl Report {
     /// Builds a report from one run that refutes `property`. The run is shortened first.

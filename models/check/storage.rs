@@ -2,12 +2,12 @@
 
 use super::{CheckError, key};
 use crate::clock::Instant;
+use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::Property;
 use crate::search::{
     Checkpoint, Exploration, Limits, Progress, Space, Spill, Stopped, Threads, explore,
     explore_frontier, explore_kept, explore_spilled,
 };
-use crate::scenario::Property;
-use crate::cluster_model::{Action, ClusterModel};
 use std::path::Path;
 
 #[derive(Clone, Copy, Debug)]

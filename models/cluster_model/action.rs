@@ -1,11 +1,11 @@
 //! The actions of the model: everything that can happen to a cluster in one step.
 
-use dynamo_scenario::{HasKind, Kind};
-use crate::state::Envelope;
 use crate::hashed::Hashed;
-use dynamo_scenario::Fault;
+use crate::state::Envelope;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_scenario::Fault;
+use dynamo_scenario::{HasKind, Kind};
 use std::fmt;
 
 /// One step of the cluster. Do not change the `Display` text: trace files store it and replays

@@ -3,10 +3,10 @@
 
 use crate::ClusterModel;
 use crate::Disk;
+use crate::hashed::Hashed;
+use crate::search::Agreement;
 use crate::shown::is_outside;
 use crate::state::{Host, State};
-use crate::search::Agreement;
-use crate::hashed::Hashed;
 use dynamo_judge::small::Puts;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};

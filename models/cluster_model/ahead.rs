@@ -20,16 +20,16 @@ use crate::ClusterModel;
 
 use crate::action::Action;
 use crate::driver::Driver;
+use crate::hashed::{Hashed, fingerprint};
 use crate::memo::Event;
 use crate::plan::request_id;
-use crate::state::{Client, Envelope, Host, Network, Run, State, Violated, Waiting};
 use crate::search::Known;
-use crate::hashed::{Hashed, fingerprint};
-use dynamo_scenario::Property;
+use crate::state::{Client, Envelope, Host, Network, Run, State, Violated, Waiting};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::{Effect, Effects};
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_scenario::Property;
 use smallvec::{SmallVec, smallvec};
 use std::collections::HashSet;
 

@@ -8,12 +8,12 @@
 //! all adds that it overwrote.
 
 use crate::{ClusterModel, State};
-use dynamo_scenario::{Edit, Op};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::cart::{Contents, Tag};
 use dynamo_protocol::ids::Value;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::versions::Written;
+use dynamo_scenario::{Edit, Op};
 
 /// Merges the siblings into one cart. Returns an empty cart if the values are not carts.
 pub(crate) fn cart_in<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Contents {

@@ -8,16 +8,16 @@
 use crate::ClusterModel;
 use crate::action::Action;
 use crate::cart::cart_read;
+use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::network::Replies;
 use crate::plan::request_id;
 use crate::state::{Client, Memory, State, Waiting};
-use crate::hashed::Hashed;
-use dynamo_scenario::{Fault, Op};
 use dynamo_judge::small::{Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
+use dynamo_scenario::{Fault, Op};
 use smallvec::SmallVec;
 
 pub(crate) struct Answered {

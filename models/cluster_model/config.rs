@@ -1,10 +1,10 @@
 //! Builds the protocol's configuration from a scenario.
 
 use crate::ModelError;
-use dynamo_scenario::{Batches, Placement, Scenario, Settings};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{Layout, LayoutError, Member, Ring};
+use dynamo_scenario::{Batches, Placement, Scenario, Settings};
 
 /// Builds the protocol configuration of a scenario's cluster. First it numbers the nodes so that,
 /// without weights and zones, the preference list of `first_key` is n0, n1, n2, ... Then it gives

@@ -3,10 +3,10 @@
 
 use crate::state::{Client, Host, ONE_WAY, Process, State};
 use crate::{ClusterModel, Disk, client_of, names_of};
-use dynamo_scenario::Property;
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
+use dynamo_scenario::Property;
 use std::fmt;
 
 impl ClusterModel {
@@ -30,7 +30,8 @@ impl ClusterModel {
     ///
     /// A client starts a new session after a timeout, and the protocol sees each session as a
     /// different client. Trace files keep the session ids; only text for people is rewritten.
-    #[doc(hidden)] pub fn readable(&self, text: &str) -> String {
+    #[doc(hidden)]
+    pub fn readable(&self, text: &str) -> String {
         let is_in_word = |c: char| c.is_alphanumeric() || c == '.';
         let is_key = |word: &str| self.plan().keys().iter().any(|key| key.0 == word.as_bytes());
         let rename = |piece: &str| {
@@ -109,7 +110,8 @@ fn write_host(f: &mut fmt::Formatter<'_>, host: &Host) -> fmt::Result {
 }
 
 /// A node on one line: its copies, its open requests and its suspects.
-#[doc(hidden)] pub fn write_node(f: &mut fmt::Formatter<'_>, node: &Node<Disk>) -> fmt::Result {
+#[doc(hidden)]
+pub fn write_node(f: &mut fmt::Formatter<'_>, node: &Node<Disk>) -> fmt::Result {
     f.write_str("holds")?;
     write_disk(f, node.store())?;
     write_list(f, "pending", node.pending())?;

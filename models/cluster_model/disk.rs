@@ -18,7 +18,8 @@ pub struct Disk {
     /// True after a crash has rolled the disk back and lost a write. The next write clears this
     /// flag.
     is_older: bool,
-    #[doc(hidden)] pub is_full: bool,
+    #[doc(hidden)]
+    pub is_full: bool,
     /// Whether each Merkle leaf holds only one key. Not hashed: it is the same for all disks of a
     /// scenario.
     has_small_leaves: bool,

@@ -9,7 +9,8 @@ use dynamo_protocol::ids::NodeId;
 use std::sync::Arc;
 
 /// Runs nodes outside the cluster model, for example as Stateright actors.
-#[doc(hidden)] pub trait Hosts {
+#[doc(hidden)]
+pub trait Hosts {
     /// The result of an event at a node; `None` if the event is impossible.
     fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled>;
 }

@@ -10,17 +10,18 @@
 //! | timeouts stop | a premature timeout is a fault, and a reaper does not give up its round again and again before the answers |
 
 use crate::faults::is_held_back;
+use crate::hashed::fingerprint;
+use crate::search::Duty;
 use crate::state::{Envelope, Host};
 use crate::{Action, ClusterModel, Kind};
-use crate::search::Duty;
-use crate::hashed::fingerprint;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Message, SameLayout};
 
 impl ClusterModel {
     /// The fairness that `converges` assumes, as a sentence.
-    #[doc(hidden)] pub fn fairness(&self) -> String {
+    #[doc(hidden)]
+    pub fn fairness(&self) -> String {
         let read = match self.owes_final_read() {
             true => ", and the final read is made (without anti-entropy, its repair counts)",
             false => "",

@@ -11,7 +11,6 @@
 use crate::driver::Driver;
 use crate::memo::Event;
 use crate::{Action, ClusterModel, Disk, State};
-use dynamo_scenario::{Op, Property};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -19,6 +18,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::policy::Wrong;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
+use dynamo_scenario::{Op, Property};
 
 impl ClusterModel {
     /// Adds the actions in which tombstones or hints expire. These actions depend on the state of
@@ -88,7 +88,8 @@ fn tombstones(node: &Node<Disk>, key: &Key) -> Option<Object> {
 
 /// Removes a copy or a hint from a node's disk, as a compaction would. The model edits the disk
 /// directly, because the protocol core has no input for expiry.
-#[doc(hidden)] pub fn expire(config: &Config, node: &mut Node<Disk>, name: &RecordKey) {
+#[doc(hidden)]
+pub fn expire(config: &Config, node: &mut Node<Disk>, name: &RecordKey) {
     if let RecordKey::Object(key) = name
         && config.settings().anti_entropy
     {

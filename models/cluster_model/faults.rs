@@ -3,21 +3,21 @@
 //! cached results become wrong.
 
 use crate::ClusterModel;
+use crate::Kind;
 use crate::action::Action;
 use crate::driver::Driver;
-use crate::reductions::pruning::peer_of;
-use crate::Kind;
+use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::network;
 use crate::plan::request_id;
+use crate::reductions::pruning::peer_of;
 use crate::state::{Client, Envelope, Host, Process, State};
-use crate::hashed::Hashed;
-use dynamo_scenario::Fault;
 use dynamo_protocol::door::{Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::Incarnation;
+use dynamo_scenario::Fault;
 
 impl ClusterModel {
     pub(crate) fn node_actions(&self, state: &State, actions: &mut Vec<Action>) {

@@ -4,12 +4,11 @@
 use crate::action::Action;
 use crate::cart::cart_in;
 use crate::disk::Disk;
+use crate::hashed::Hashed;
 use crate::network;
 use crate::plan::request_id;
 use crate::state::{Client, Host, Network, Nodes, Process, Run, State, Violated};
 use crate::{ClusterModel, ModelError};
-use crate::hashed::Hashed;
-use dynamo_scenario::{Batches, FaultCounts, PastWrite};
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Ambient, Input, Start, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -19,6 +18,7 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Written,
 };
+use dynamo_scenario::{Batches, FaultCounts, PastWrite};
 use smallvec::smallvec;
 use std::collections::BTreeSet;
 

@@ -4,9 +4,9 @@
 //! states by about eight, so only a bounded search offers it (`check/hunt.rs`).
 
 use crate::{Action, ClusterModel, State};
-use dynamo_scenario::Fault;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
+use dynamo_scenario::Fault;
 
 impl ClusterModel {
     /// Offers correct suspicions. They come last, so all other actions keep their positions.

@@ -4,15 +4,15 @@
 
 use crate::client::{Answered, Answers};
 use crate::disk::Disk;
+use crate::hashed::Hashed;
 use crate::shown::{Copy, Disks, Dot, is_outside};
 use crate::state::{Envelope, Host, State, Violated};
 use crate::{Action, ClusterModel};
-use crate::hashed::Hashed;
-use dynamo_scenario::{Property, Subject, Versioning};
 use dynamo_judge::linear::Judge;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
+use dynamo_scenario::{Property, Subject, Versioning};
 use smallvec::SmallVec;
 
 impl ClusterModel {

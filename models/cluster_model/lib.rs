@@ -22,20 +22,8 @@ mod agree;
 mod ahead;
 mod cart;
 mod client;
-mod model;
 #[doc(hidden)]
 mod compat;
-pub mod hashed;
-#[doc(hidden)]
-pub mod numbers;
-#[doc(hidden)]
-pub mod placements;
-mod reductions;
-pub mod search;
-pub mod trace;
-#[cfg(feature = "stateright")]
-#[doc(hidden)]
-pub mod stateright;
 mod config;
 mod describe;
 mod disk;
@@ -44,29 +32,40 @@ mod duties;
 mod expiry;
 mod faults;
 mod founding;
+pub mod hashed;
 mod heartbeats;
 mod inputs;
 mod judge;
 mod memo;
+mod model;
 mod network;
+#[doc(hidden)]
+pub mod numbers;
 mod observe;
 mod operators;
 mod packed;
+#[doc(hidden)]
+pub mod placements;
 mod plan;
+mod reductions;
 mod refinement;
 mod rivals;
+pub mod search;
 mod setup;
 mod shown;
 mod space;
 mod state;
+#[cfg(feature = "stateright")]
+#[doc(hidden)]
+pub mod stateright;
 mod table;
+pub mod trace;
 mod variant;
 mod witness;
 
 pub use action::Action;
 pub(crate) use action::names_of;
 pub use ahead::Unanswered;
-pub use model::{ClusterModel, ModelError};
 #[doc(hidden)]
 pub use describe::write_node;
 pub use disk::Disk;
@@ -74,18 +73,19 @@ pub use disk::Disk;
 pub use driver::Hosts;
 #[doc(hidden)]
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
-#[doc(hidden)]
-pub use expiry::expire;
 pub use dynamo_scenario::Kind;
 #[doc(hidden)]
+pub use expiry::expire;
+#[doc(hidden)]
 pub use memo::{Event, Handled};
+pub use model::{ClusterModel, ModelError};
 pub use observe::Seen;
+pub use packed::{Packed, PackedAction, PackedState};
+pub use plan::{Plan, client_of, request_id};
 #[doc(hidden)]
 pub use reductions::abstraction::{Abstraction, PremiseError};
 #[doc(hidden)]
 pub use reductions::narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
-pub use packed::{Packed, PackedAction, PackedState};
-pub use plan::{Plan, client_of, request_id};
 #[doc(hidden)]
 pub use space::{DEVIATED, reached};
 pub use state::{

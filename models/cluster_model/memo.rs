@@ -6,11 +6,11 @@
 
 use crate::disk::Disk;
 use crate::expiry::expire;
+use crate::hashed::{Hashed, fingerprint, mixed};
 use crate::network;
 use crate::state::{Envelope, Host, Process};
 use crate::table::{Table, shared};
 use crate::variant::Variant;
-use crate::hashed::{Hashed, fingerprint, mixed};
 use dynamo_proofs::refinement::Deviation;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effects, Input, Start, Timer};
@@ -26,7 +26,8 @@ use std::sync::{Arc, OnceLock};
 /// An event on one machine: either an input for the node, or a change of the machine itself, such
 /// as a crash.
 #[derive(Clone, PartialEq, Eq, Hash)]
-#[doc(hidden)] pub enum Event {
+#[doc(hidden)]
+pub enum Event {
     Request(Request, Ambient),
     Message(Hashed<Envelope>, Ambient),
     Timer(Timer),
@@ -37,7 +38,7 @@ use std::sync::{Arc, OnceLock};
     /// The protocol commands for one membership change that an operator requests.
     Commands(Vec<Command>),
     /// The node merges this object into its copy of the key. Only the over-approximating model
-    /// (`packed/abstraction/`) uses this event, in place of background repair.
+    /// (`reductions/abstraction/`) uses this event, in place of background repair.
     Import(Key, Object),
     /// The node crashes and keeps what is durable on its disk.
     Crash,
@@ -49,7 +50,8 @@ use std::sync::{Arc, OnceLock};
     Expire(RecordKey),
 }
 
-#[doc(hidden)] pub struct Handled {
+#[doc(hidden)]
+pub struct Handled {
     pub(crate) host: Hashed<Host>,
     pub(crate) effects: Effects,
     /// The messages in `effects`, in the same order, with their hashes computed.
@@ -60,7 +62,8 @@ use std::sync::{Arc, OnceLock};
 }
 
 impl Handled {
-    #[doc(hidden)] pub fn new(node: NodeId, host: Host, effects: Effects) -> Handled {
+    #[doc(hidden)]
+    pub fn new(node: NodeId, host: Host, effects: Effects) -> Handled {
         let sent = network::sent(&effects, node).collect();
         Handled { host: Hashed::new(host), effects, sent, deviation: OnceLock::new() }
     }

@@ -23,18 +23,18 @@
 use crate::client::Answers;
 use crate::config::config;
 use crate::driver::Driver;
+use crate::hashed::Hashed;
 use crate::memo::{Event, Handled, Memo};
 use crate::shown::Views;
 use crate::state::ONE_WAY;
 use crate::{Action, Disk, Host, Plan, State, Variant, Violated, network};
-use crate::hashed::Hashed;
-use dynamo_scenario::{Faults, Problem, Property, Scenario, Schedule, Subject};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::ring::LayoutError;
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
+use dynamo_scenario::{Faults, Problem, Property, Scenario, Schedule, Subject};
 use std::sync::Arc;
 
 /// A scenario as a transition system. `Check` searches it; to step through
@@ -92,10 +92,8 @@ impl ClusterModel {
     }
 
     /// Builds the model of a scenario in which every node runs `variant` of the protocol.
-    #[doc(hidden)] pub fn varied(
-        scenario: &Scenario,
-        variant: Variant,
-    ) -> Result<ClusterModel, ModelError> {
+    #[doc(hidden)]
+    pub fn varied(scenario: &Scenario, variant: Variant) -> Result<ClusterModel, ModelError> {
         let asks_refines = scenario.expect.iter().any(|(asked, _)| *asked == Property::Refines);
         if let Some(outside) = scenario.outside_the_proof().filter(|_| asks_refines) {
             let problem = format!("`refines` cannot be checked: the proved model has no {outside}");
@@ -105,10 +103,7 @@ impl ClusterModel {
         let plan = Plan::new(scenario);
         let mut model = ClusterModel {
             scenario: Arc::new(scenario.clone()),
-            config: Arc::new(config(
-                scenario,
-                &dynamo_scenario::stem(scenario.keys()[0]).into(),
-            )?),
+            config: Arc::new(config(scenario, &dynamo_scenario::stem(scenario.keys()[0]).into())?),
             plan: Arc::new(plan),
             with_history: false,
             begins_after: Vec::new(),
@@ -157,7 +152,8 @@ impl ClusterModel {
         &self.config
     }
 
-    #[doc(hidden)] pub fn variant(&self) -> &Variant {
+    #[doc(hidden)]
+    pub fn variant(&self) -> &Variant {
         &self.memo.variant
     }
 
@@ -179,7 +175,8 @@ impl ClusterModel {
 
     /// Returns three flags: history recorded, symmetry reduction on, and pruning off. Checkpoints
     /// store these flags, so that a search never resumes with a different model.
-    #[doc(hidden)] pub fn flags(&self) -> [bool; 3] {
+    #[doc(hidden)]
+    pub fn flags(&self) -> [bool; 3] {
         [self.has_history(), self.is_symmetric(), self.is_unpruned]
     }
 

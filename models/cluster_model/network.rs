@@ -2,15 +2,15 @@
 //! the messages and answers that a node sends.
 
 use crate::ClusterModel;
-use crate::action::Action;
 use crate::Kind;
+use crate::action::Action;
+use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::state::{Envelope, State};
-use crate::hashed::Hashed;
-use dynamo_scenario::{Fault, FaultCounts};
 use dynamo_protocol::door::{Effect, Effects, Timer};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
+use dynamo_scenario::{Fault, FaultCounts};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 

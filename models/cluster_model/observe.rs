@@ -10,9 +10,9 @@
 use crate::client::Answered;
 use crate::state::{Network, Nodes, State, Violated};
 use crate::{ClusterModel, request_id};
-use dynamo_scenario::{Property, Subject};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Request};
+use dynamo_scenario::{Property, Subject};
 
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

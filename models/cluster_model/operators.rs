@@ -7,13 +7,13 @@ use crate::action::Action;
 use crate::memo::Event;
 use crate::network;
 use crate::state::{Envelope, State};
-use dynamo_scenario::{Fault, Move, Order, Placement};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Member;
+use dynamo_scenario::{Fault, Move, Order, Placement};
 
 use crate::Disk;
 

@@ -12,10 +12,10 @@
 //! `available-*` it must also preserve which nodes share a zone. If the scenario has several keys,
 //! only one key is moved at a time.
 
-use dynamo_scenario::{Durability, Placement, Property, Scenario, stem};
 use crate::{ClusterModel, ModelError};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{PreferenceList, Ring};
+use dynamo_scenario::{Durability, Placement, Property, Scenario, stem};
 use std::collections::BTreeSet;
 
 /// The maximum number of key names (`k~1`, `k~2`, ...) that are hashed to find a key for each
@@ -24,7 +24,8 @@ const MAX_KEYS_TRIED: u32 = 1 << 22;
 
 /// Copies of a scenario that together try each distinct position of its keys on the ring (each
 /// *placement*).
-#[doc(hidden)] pub struct Placements {
+#[doc(hidden)]
+pub struct Placements {
     /// One scenario for each position of the keys on the ring, starting with the original scenario.
     /// The later scenarios check only the properties that the position could affect.
     pub scenarios: Vec<Scenario>,

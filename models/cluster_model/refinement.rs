@@ -6,15 +6,16 @@
 use crate::driver::Driver;
 use crate::memo::{Event, Handled};
 use crate::{Action, ClusterModel, Host, State};
-use dynamo_scenario::Property;
 use dynamo_proofs::refinement::{Deviation, Step};
 use dynamo_protocol::store::Store as _;
+use dynamo_scenario::Property;
 
 impl ClusterModel {
     /// Whether searches check `refines` (the code follows the proved model) even though the
     /// scenario does not list that property. They skip it for a user's protocol variant or a
     /// deliberate bug, because those differ from the proved model on purpose.
-    #[doc(hidden)] pub fn watches_refinement(&self) -> bool {
+    #[doc(hidden)]
+    pub fn watches_refinement(&self) -> bool {
         let scenario = self.scenario();
         scenario.outside_the_proof().is_none()
             && self.variant().is_shipped()

@@ -1,8 +1,8 @@
 //! Evaluates `no-siblings`: whether two writes have succeeded without seeing each other.
 
 use crate::{ClusterModel, State};
-use dynamo_scenario::Property;
 use dynamo_judge::small::{Ghost, Puts};
+use dynamo_scenario::Property;
 
 impl ClusterModel {
     /// Records `put` in `ghost.uninformed` if it replaces a value that its client has not read.

@@ -3,15 +3,15 @@
 //! A setup consists of ordinary steps of the model, so the state after it is reachable. Every trace
 //! begins with these steps. The search does not try other interleavings of the setup.
 
-use crate::action::Action;
 use crate::Kind;
+use crate::action::Action;
 use crate::state::{Envelope, State};
 use crate::{ClusterModel, ModelError};
-use dynamo_scenario::SetupStep;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::Message;
+use dynamo_scenario::SetupStep;
 
 /// The maximum number of actions that a scenario's `setup` may expand to. A longer setup is
 /// rejected.

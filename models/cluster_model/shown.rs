@@ -2,9 +2,9 @@
 
 use crate::ClusterModel;
 use crate::disk::Disk;
+use crate::hashed::{Hashed, mixed};
 use crate::state::{Envelope, Host, State, Violated};
 use crate::table::{Table, shared};
-use crate::hashed::{Hashed, mixed};
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::store::{Record, RecordKey};

@@ -2,26 +2,27 @@
 //! which protocol mechanisms, such as read repair, a step has used.
 
 use crate::ClusterModel;
+use crate::Kind;
 use crate::action::Action;
 use crate::ahead::looks_ahead;
 use crate::driver::{Driver, Hosts};
 use crate::duties;
-use crate::Kind;
-use crate::state::{State, Violated};
 use crate::search::{Agreement, Duty, Known, Marks, Space};
-use dynamo_scenario::{FaultCounts, Mechanism, Property};
+use crate::state::{State, Violated};
 use dynamo_protocol::door::{Effect, Effects, Ignored, Note};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Record, Store as _};
+use dynamo_scenario::{FaultCounts, Mechanism, Property};
 
 /// The bit in `Marks` that is set if a step violates `only-merges`, that is, if a node drops data
 /// from a copy. Every search sets this bit, even if the scenario does not list that property.
 const COPY_SHRANK: u32 = u32::BITS - 1;
 /// The bit in `Marks` that is set if the proved model does not allow a step (a violation of
 /// `refines`). [`ClusterModel::watches_refinement`] says which searches check this.
-#[doc(hidden)] pub const DEVIATED: u32 = COPY_SHRANK - 1;
+#[doc(hidden)]
+pub const DEVIATED: u32 = COPY_SHRANK - 1;
 const _: () = assert!(Mechanism::ALL.len() <= DEVIATED as usize);
 
 impl Space for ClusterModel {
@@ -122,13 +123,15 @@ impl ClusterModel {
     /// Whether the removal of useless messages (pruning) made this search unsound. Pruning assumes
     /// that nodes never drop data from a copy. `marks` records whether a step broke that
     /// assumption.
-    #[doc(hidden)] pub fn is_reduced_wrongly(&self, marks: Marks) -> bool {
+    #[doc(hidden)]
+    pub fn is_reduced_wrongly(&self, marks: Marks) -> bool {
         self.prunes() && self.is_broken(marks)
     }
 
     /// Takes one step, but lets `hosts` (for example, Stateright actors) run the nodes. `watch`
     /// receives the nodes' effects.
-    #[doc(hidden)] pub fn step_on(
+    #[doc(hidden)]
+    pub fn step_on(
         &self,
         hosts: &mut dyn Hosts,
         before: &State,
@@ -217,7 +220,8 @@ fn is_whole(state: &State, node: NodeId) -> bool {
 
 /// Returns the protocol mechanism, such as read repair, that must have run to produce `effect`.
 /// `None` if the effect shows no mechanism.
-#[doc(hidden)] pub fn reached(effect: &Effect) -> Option<Mechanism> {
+#[doc(hidden)]
+pub fn reached(effect: &Effect) -> Option<Mechanism> {
     match effect {
         Effect::Send { message: Message::AnyLayout(AnyLayout::Forward(_)), .. } => {
             Some(Mechanism::Forwarded)

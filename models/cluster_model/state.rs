@@ -2,9 +2,8 @@
 //! spent.
 
 use crate::disk::Disk;
-use crate::plan::client_of;
 use crate::hashed::Hashed;
-use dynamo_scenario::{FaultCounts, MAX_NODES, Property, Subject};
+use crate::plan::client_of;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::cart::Contents;
 use dynamo_protocol::door::Timer;
@@ -13,6 +12,7 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::Message;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::versions::Context;
+use dynamo_scenario::{FaultCounts, MAX_NODES, Property, Subject};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -3,8 +3,8 @@
 
 use crate::client::Answered;
 use crate::driver::Driver;
-use crate::{Action, ClusterModel, Kind, State};
 use crate::hashed::long_fingerprint;
+use crate::{Action, ClusterModel, Kind, State};
 use dynamo_scenario::{Op, Property};
 use std::collections::{BTreeSet, HashSet};
 
@@ -13,7 +13,8 @@ const MOST_STATES: usize = 20_000;
 
 /// What must happen before a property can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)] pub enum Premise {
+#[doc(hidden)]
+pub enum Premise {
     Request,
     Write,
     TwoWrites,
@@ -28,10 +29,7 @@ const MOST_STATES: usize = 20_000;
 }
 
 impl Premise {
-    pub fn of(
-        model: &ClusterModel,
-        property: Property,
-    ) -> impl Iterator<Item = Premise> + use<> {
+    pub fn of(model: &ClusterModel, property: Property) -> impl Iterator<Item = Premise> + use<> {
         use Property as P;
         let own = match property {
             P::Converges | P::CanConverge if !model.operators().is_empty() => None,
@@ -74,7 +72,8 @@ impl Premise {
 impl ClusterModel {
     /// Returns the premises in `wanted` that have no witness, each with whether that is certain.
     /// It is not if the search has reached its limit.
-    #[doc(hidden)] pub fn unwitnessed(&self, wanted: BTreeSet<Premise>) -> Vec<(Premise, bool)> {
+    #[doc(hidden)]
+    pub fn unwitnessed(&self, wanted: BTreeSet<Premise>) -> Vec<(Premise, bool)> {
         let (mut open, absent): (Vec<_>, Vec<_>) =
             wanted.into_iter().partition(|it| self.is_scripted(*it));
         let mut first = self.founded();

@@ -105,4 +105,3 @@ impl DerefMut for Cluster {
         &mut self.settings
     }
 }
-

@@ -19,4 +19,3 @@ impl Fault {
         self.words().many
     }
 }
-

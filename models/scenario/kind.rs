@@ -1,8 +1,8 @@
 //! The kinds of action, and their names in trace files. Each type of timer has its own action kind.
 
 use super::{Durability, Fault, Faults, ReadRepair, Scenario};
-use std::ops::Deref;
 use dynamo_protocol::named;
+use std::ops::Deref;
 
 named! {
     /// A kind of action of the cluster model.

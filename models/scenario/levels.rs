@@ -78,14 +78,16 @@ impl Step {
 
 impl Scenario {
     /// The consistency levels of all steps that have one.
-    #[doc(hidden)] pub fn levels(&self) -> impl Iterator<Item = Level> {
+    #[doc(hidden)]
+    pub fn levels(&self) -> impl Iterator<Item = Level> {
         self.clients.iter().flatten().filter_map(Step::level)
     }
 
     /// Returns the quorum of the final read: the cluster's, unless that is weaker than every get of
     /// the clients. Then it is that of the weakest get. The final read may happen in any zone, so
     /// it asks all zones in place of the local one.
-    #[doc(hidden)] pub fn final_quorum(&self) -> Option<Quorum> {
+    #[doc(hidden)]
+    pub fn final_quorum(&self) -> Option<Quorum> {
         let cluster = &self.cluster;
         let strength = |quorum: &Option<Quorum>| {
             let level = quorum.and_then(Quorum::level).unwrap_or_default();
@@ -118,13 +120,15 @@ impl Scenario {
     /// Returns the quorum for a probe: an extra put or get with which the checker tests
     /// availability. The probe uses the quorum of the scenario's first step that is of the same
     /// kind (put or get) and has a consistency level. Returns `None` if there is no such step.
-    #[doc(hidden)] pub fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
+    #[doc(hidden)]
+    pub fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum
     }
 
     /// Whether the scenario has a consistency level or a fault that depends on zones.
-    #[doc(hidden)] pub fn refers_to_zones(&self) -> bool {
+    #[doc(hidden)]
+    pub fn refers_to_zones(&self) -> bool {
         self.faults.zones != Default::default() || self.levels().any(Level::has_zones)
     }
 }

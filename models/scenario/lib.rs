@@ -68,9 +68,6 @@
 #![warn(missing_docs)]
 
 mod applications;
-mod kind;
-mod limits;
-mod proof;
 mod cart;
 mod cluster;
 mod compat;
@@ -79,7 +76,9 @@ mod exhibit;
 mod expiry;
 mod faults;
 mod files;
+mod kind;
 mod levels;
+mod limits;
 mod mechanism;
 mod membership;
 mod parse;
@@ -87,6 +86,7 @@ mod part;
 mod past;
 mod placement;
 mod print;
+mod proof;
 mod setup;
 mod steps;
 mod table;
@@ -102,6 +102,8 @@ pub use error::{Problem, ScenarioError};
 pub use exhibit::{Enumerated, Exhibit, Museum};
 pub use expiry::Expiry;
 pub use faults::{Fault, FaultCounts, Faults};
+pub use kind::{HasKind, Kind};
+pub use limits::*;
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
 pub use part::{Feature, Part};
@@ -109,8 +111,6 @@ pub use past::PastWrite;
 pub use placement::{MAX_WEIGHT, Placement};
 pub use setup::{MAX_SETUP, SetupStep};
 pub use steps::{Op, Put, Step, stem};
-pub use kind::{HasKind, Kind};
-pub use limits::*;
 
 use dynamo_protocol::{named, names::nearest};
 use files::{files, read};

@@ -35,4 +35,3 @@ pub(super) fn check_size(bytes: usize, file: &str) -> Result<(), ScenarioError> 
     let problem = Problem::new(message, "shorten it");
     Err(ScenarioError::of_file(file, problem))
 }
-

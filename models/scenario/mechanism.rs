@@ -6,12 +6,12 @@
 //! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it
 //!    out.
 //! 2. Make the protocol code report the mechanism (`Note` in `src/protocol/door.rs`). A compile
-//!    error then leads to `reached` in `world/space.rs`, which maps notes to mechanisms.
+//!    error then leads to `reached` in `cluster_model/space.rs`, which maps notes to mechanisms.
 //! 3. List the mechanism in `reaches` in at least two scenarios. A test checks this.
 //! 4. Add its row to the table in `docs/scenarios.md`.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
-//! (`world/kind.rs`).
+//! (`scenario/kind.rs`).
 
 use super::{Durability, Fault, Problem, ReadRepair, Scenario, Versioning};
 use dynamo_protocol::named;

@@ -1,10 +1,10 @@
 //! Parses the text of a scenario file into a [`Scenario`].
 
 use super::{
-    Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
-    MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
-    Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
-    Tier, exhibit, expiry,
+    Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_NODES,
+    MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership, Merge, Order,
+    Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch, Tier, exhibit,
+    expiry,
     faults::{self, Fault, FaultCounts},
     levels, past, setup,
     table::{Source, Table, wrong_type},

@@ -10,9 +10,9 @@ impl Scenario {
         Outside::ALL.iter().copied().find(|feature| self.has(*feature))
     }
 
-    #[doc(hidden)] pub fn has(&self, feature: Outside) -> bool {
-        let of_step =
-            |it: &Step| Outside::of_request(&self.cluster, it.is_put(), it.quorum);
+    #[doc(hidden)]
+    pub fn has(&self, feature: Outside) -> bool {
+        let of_step = |it: &Step| Outside::of_request(&self.cluster, it.is_put(), it.quorum);
         match feature {
             Outside::LayoutChange => self.membership.is_some(),
             Outside::UnnoticedBackup => self.faults.hides_restores(),
@@ -22,4 +22,3 @@ impl Scenario {
         }
     }
 }
-

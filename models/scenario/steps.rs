@@ -129,4 +129,3 @@ pub fn stem(key: &str) -> &str {
     let is_number = |text: &str| text.parse::<u32>().is_ok_and(|it| it.to_string() == text);
     key.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(key, |(stem, _)| stem)
 }
-

@@ -58,17 +58,20 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 impl Scenario {
     /// The only zone that loses disks, if the scenario names one.
-    #[doc(hidden)] pub fn lost_zone(&self) -> Option<&String> {
+    #[doc(hidden)]
+    pub fn lost_zone(&self) -> Option<&String> {
         self.placement.zone(self.faults.zones.lost?.into())
     }
 
-    #[doc(hidden)] pub fn may_lose_disk(&self, node: NodeId) -> bool {
+    #[doc(hidden)]
+    pub fn may_lose_disk(&self, node: NodeId) -> bool {
         self.lost_zone().is_none_or(|zone| self.placement.zone(node.0) == Some(zone))
     }
 
     /// Whether a network partition may separate the nodes in the bit set `side` from all other
     /// nodes.
-    #[doc(hidden)] pub fn may_separate(&self, side: u8) -> bool {
+    #[doc(hidden)]
+    pub fn may_separate(&self, side: u8) -> bool {
         let all = (1 << self.cluster.nodes) - 1;
         let zones = |nodes| self.placement.zones_of(nodes);
         !self.faults.zones.cuts || zones(side.into()) + zones(all & !u32::from(side)) == zones(all)

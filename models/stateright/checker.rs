@@ -1,14 +1,14 @@
 //! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and
 //! counts, and a baseline for the speed of our engine.
 
-use crate::actor_model::ActorCluster;
-use crate::cluster_model::stateright::{Judged, properties, with_dummy};
 use super::numbered::{MAX_PROPERTIES, Numbered, numbered};
+use crate::actor_model::ActorCluster;
 use crate::check::{Check, CheckError, Engine, Report};
 use crate::clock::Instant;
-use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
-use crate::scenario::{Property as Question, Scenario, Switch};
 use crate::cluster_model::Violated;
+use crate::cluster_model::stateright::{Judged, properties, with_dummy};
+use crate::scenario::{Property as Question, Scenario, Switch};
+use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
 use ::stateright::{Checker, Expectation, Model, Property};
 use std::collections::HashMap;
 use std::panic::resume_unwind;

@@ -4,8 +4,8 @@
 //! This check of `linearizable` is independent of our own history checker: it shares no code with
 //! `dynamo_judge`.
 
-use crate::scenario::Versioning;
 use crate::cluster_model::{ClusterModel, State, client_of, request_id};
+use crate::scenario::Versioning;
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};

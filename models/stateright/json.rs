@@ -13,8 +13,8 @@
 
 use super::Msg;
 use crate::actor::now;
-use crate::trace::json::hex;
 use crate::cluster_model::Disk;
+use crate::trace::json::hex;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};

@@ -14,14 +14,14 @@ mod passes;
 
 pub use crate::actor::{LocalEvent, NodeActor, NodeState};
 pub use crate::actor_model::{ActorCluster, ActorState};
+pub use crate::cluster_model::stateright::{EXPLORE_EVERYTHING, Judged, Msg, OwnedTimer};
 #[doc(hidden)]
 pub use crate::compat::stateright::*;
 pub(crate) use crate::properties::UserProperty;
 pub use crate::properties::{Snapshot, Stored};
-pub use crate::cluster_model::stateright::{EXPLORE_EVERYTHING, Judged, Msg, OwnedTimer};
 pub use checker::{Order, can_judge, check, run};
 pub use explorer::{
-    Browsable, Encodes, Explorable, Explorer, ExplorerError, Opening,
-    browse_cluster, explorer_path, free_address, listen, serve,
+    Browsable, Encodes, Explorable, Explorer, ExplorerError, Opening, browse_cluster,
+    explorer_path, free_address, listen, serve,
 };
 pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};

@@ -1,11 +1,11 @@
 //! The searches that [`Check`](crate::check::Check) runs on the actors.
 
-use crate::actor_model::ActorCluster;
 use super::checker::{Order, Until, search};
-use crate::properties::{Claim, UserProperty};
-use crate::search::{Exploration, Limits, Marks, Progress, explore};
-use crate::scenario::Property;
+use crate::actor_model::ActorCluster;
 use crate::cluster_model::{Action, ClusterModel};
+use crate::properties::{Claim, UserProperty};
+use crate::scenario::Property;
+use crate::search::{Exploration, Limits, Marks, Progress, explore};
 use ::stateright::{Expectation, Model as _};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;

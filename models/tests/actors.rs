@@ -4,11 +4,11 @@
 
 use crate::{SCENARIOS, is_thorough, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
-use dynamo_models::explore::Limits;
-use dynamo_models::explore::{Marks, Space, explore};
+use dynamo_models::cluster_model::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_models::scenario::Scenario;
+use dynamo_models::search::Limits;
+use dynamo_models::search::{Marks, Space, explore};
 use dynamo_models::stateright::{ActorCluster, Order, json, run};
-use dynamo_models::world::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_protocol::door::{Effect, Effects, Input};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};

@@ -1,7 +1,7 @@
 //! Every answer of a node reaches its client, even if one step answers several clients.
 
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::door::Effect;
 use std::collections::HashSet;
 

@@ -2,8 +2,8 @@
 //! the expected verdicts in `scenarios/questions/` do not.
 
 use dynamo_models::check::{Check, Encoding, Status};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario, Step};
-use dynamo_models::world::ClusterModel;
 
 fn scenario(clients: &[&[&str]], rest: &str) -> Scenario {
     let clients =

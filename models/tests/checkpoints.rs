@@ -3,12 +3,12 @@
 
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::clock::Instant;
-use dynamo_models::explore::{
+use dynamo_models::cluster_model::{Action, ClusterModel, Violated};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::{
     Agreement, Checkpoint, Exploration, Known, Limits, Marks, Progress, Space, Stopped, explore,
     explore_depth_first, explore_kept,
 };
-use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::world::{Action, ClusterModel, Violated};
 use std::fmt::Debug;
 use std::fs;
 use std::num::NonZero;

@@ -4,14 +4,14 @@
 
 use dynamo_models::check::{Options, Outcome, Verdict, check};
 use dynamo_models::clock::Instant;
-use dynamo_models::explore::{Exploration, Known, Limits, Stopped, cut_off, explore};
-use dynamo_models::hashed::fingerprint;
+use dynamo_models::cluster_model::Phase::{Returned, Stored};
+use dynamo_models::cluster_model::hashed::fingerprint;
+use dynamo_models::cluster_model::{Action, ClusterModel, Operation, State};
 use dynamo_models::scenario::{Fault, Membership, Property, Scenario};
+use dynamo_models::search::{Exploration, Known, Limits, Stopped, cut_off, explore};
 use dynamo_models::trace::{
     Found, TraceFile, counterexample, mermaid, replay_on_core, shiviz, svg, text,
 };
-use dynamo_models::world::Phase::{Returned, Stored};
-use dynamo_models::world::{Action, ClusterModel, Operation, State};
 use dynamo_protocol::ids::NodeId;
 use std::collections::{HashSet, VecDeque};
 use std::sync::atomic::AtomicBool;

@@ -3,9 +3,9 @@
 
 use crate::exact::explore_exactly;
 use dynamo_models::check::{Verdict, check};
-use dynamo_models::explore::{Limits, Marks, Progress, Space, Stopped, explore};
+use dynamo_models::cluster_model::{ClusterModel, Violated};
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::world::{ClusterModel, Violated};
+use dynamo_models::search::{Limits, Marks, Progress, Space, Stopped, explore};
 use std::num::NonZero;
 use std::time::Duration;
 

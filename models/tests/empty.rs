@@ -1,8 +1,8 @@
 //! A report says no more than its searches have shown.
 
 use dynamo_models::check::{Outcome, Refinement, Report, check};
-use dynamo_models::explore::Limits;
 use dynamo_models::scenario::Scenario;
+use dynamo_models::search::Limits;
 
 fn report(steps: &[&str], rest: &str, states: Option<u64>) -> Report {
     let cluster = "{ nodes = 2, n = 2, r = 1, w = 1, quorum = 'strict', anti-entropy = 'off' }";

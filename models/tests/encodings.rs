@@ -3,12 +3,14 @@
 //! states and give clients the same answers.
 
 use crate::exact::explore_exactly;
-use dynamo_models::explore::{Limits, Marks, Space, explore};
+use dynamo_models::cluster_model::{
+    Action, ClusterModel, Disk, Process, State, Violated, client_of,
+};
 use dynamo_models::scenario::{Fault, Property, Scenario};
+use dynamo_models::search::{Limits, Marks, Space, explore};
 use dynamo_models::stateright::{
     ActorEncoding, Encoded, EncodedState, EncodingError, ParticipantState, explorer_path, seen,
 };
-use dynamo_models::world::{Action, ClusterModel, Disk, Process, State, Violated, client_of};
 use dynamo_protocol::door::Effect;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::node::Node;

@@ -3,10 +3,10 @@
 //! occur. Other tests here check the coverage counts and the limits of our engines.
 
 use crate::{enough, suite_up_to, thinned};
-use dynamo_models::check::{Verdict, can_judge_depth_first, Check, Engine};
-use dynamo_models::explore::{Exploration, Known, Limits, Space, explore, explore_depth_first};
+use dynamo_models::check::{Check, Engine, Verdict, can_judge_depth_first};
+use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
 use dynamo_models::scenario::{Fault, Property, Scenario};
-use dynamo_models::world::{Action, ClusterModel, Kind};
+use dynamo_models::search::{Exploration, Known, Limits, Space, explore, explore_depth_first};
 use std::num::NonZero;
 use std::time::Duration;
 
@@ -156,7 +156,11 @@ fn a_limit_ends_depth_first_too() {
         (Limits { memory_bytes: Some(1 << 10), ..none }, true, "the limit of memory"),
         (none, false, "an interruption"),
     ] {
-        let report = Check::new(&scenario).engine(Engine::DynamoDfs).limits(limits).progress(|_| goes_on).run();
+        let report = Check::new(&scenario)
+            .engine(Engine::DynamoDfs)
+            .limits(limits)
+            .progress(|_| goes_on)
+            .run();
         let report = report.expect("a model");
         assert_eq!(report.limited_by(), Some(reason));
         assert!(report.judgements.iter().all(|j| j.verdict != Verdict::Holds), "{reason}");

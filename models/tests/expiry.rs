@@ -2,9 +2,9 @@
 
 use crate::SCENARIOS;
 use dynamo_models::check::{Check, Encoding};
+use dynamo_models::cluster_model::Kind;
 use dynamo_models::scenario::{Scenario, Switch};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
-use dynamo_models::world::Kind;
 
 fn named(name: &str) -> Scenario {
     Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()

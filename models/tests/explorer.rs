@@ -2,13 +2,13 @@
 //! `tests/browser/` test the web page.
 
 use dynamo_models::check::Check;
-use dynamo_models::explore::{Marks, Space};
+use dynamo_models::cluster_model::{ClusterModel, Violated};
 use dynamo_models::scenario::Scenario;
+use dynamo_models::search::{Marks, Space};
 use dynamo_models::stateright::{
     ActorCluster, EXPLORE_EVERYTHING, Explorable, Explorer, ExplorerError, free_address, listen,
     serve,
 };
-use dynamo_models::world::{ClusterModel, Violated};
 use stateright::{Model, Property};
 use std::io::Write;
 use std::net::{SocketAddr, TcpListener, TcpStream};

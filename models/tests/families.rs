@@ -1,8 +1,8 @@
 //! Tests the generated scenarios. `dynamo check` runs many more of them, and `mistakes/` measures
 //! which planted mistakes they detect.
 
+use dynamo_models::analyses::families::{FAMILIES, SCENARIOS, sample};
 use dynamo_models::check::Verdict;
-use dynamo_models::families::{FAMILIES, SCENARIOS, sample};
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use std::collections::BTreeSet;

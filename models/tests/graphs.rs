@@ -1,11 +1,11 @@
 //! Tests `can-converge` on random graphs, against a naive fixpoint, and on some graphs with known
 //! answers.
 
-use dynamo_models::explore::{
+use dynamo_models::cluster_model::Violated;
+use dynamo_models::scenario::Property;
+use dynamo_models::search::{
     Agreement, Exploration, Limits, Marks, Space, Stopped, cut_off, explore,
 };
-use dynamo_models::scenario::Property;
-use dynamo_models::world::Violated;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};

@@ -2,10 +2,10 @@
 //! for those that clients cannot observe.
 
 use dynamo_judge::clients::{Judge, Store, Verdict};
-use dynamo_models::explore::Limits;
+use dynamo_models::cluster_model::{Action, State};
 use dynamo_models::scenario::{Expectation, Museum, Property, Scenario, Tier};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, Trace, counterexample, model_for};
-use dynamo_models::world::{Action, State};
 use std::collections::BTreeMap;
 
 const MUSEUM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");

@@ -2,9 +2,9 @@
 //! The search is given only the bug's settings, operations and kinds of faults. It must find a run
 //! that is no longer than the museum's run.
 
-use dynamo_models::explore::Limits;
-use dynamo_models::incident::{Incident, minimise};
+use dynamo_models::analyses::incident::{Incident, minimise};
 use dynamo_models::scenario::{Exhibit, Museum, Op};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::Found;
 
 fn incident(exhibit: &Exhibit) -> Incident {

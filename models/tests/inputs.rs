@@ -1,8 +1,8 @@
 //! The model gives the core every kind of input that the shell gives it, or names it as a gap.
 
 use dynamo_models::check::Gap;
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::ClusterModel;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -45,7 +45,7 @@ fn each_input_is_given_by_the_model_or_named_as_a_gap() {
     for &name in Gap::of(model.scenario()).flat_map(Gap::inputs) {
         assert!(given.insert(name.into()), "the model gives {name}");
     }
-    assert_eq!(given, variants(), "give a new input in `models/world/`");
+    assert_eq!(given, variants(), "give a new input in `models/cluster_model/`");
 }
 
 #[test]

@@ -2,14 +2,14 @@
 //! model.
 
 use dynamo_models::check::{Options, Verdict, check};
-use dynamo_models::explore::{
+use dynamo_models::cluster_model::{ClusterModel, Violated};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::{
     Agreement, Duty, Limits, Marks, Space, Spill, explore, explore_spilled,
 };
-use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{
     Found, Lasso, Trace, TraceFile, counterexample, mermaid, replay_on_core, svg, text,
 };
-use dynamo_models::world::{ClusterModel, Violated};
 use dynamo_protocol::node::Node;
 use proptest::collection::vec;
 use proptest::prelude::*;

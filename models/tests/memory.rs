@@ -1,6 +1,6 @@
 //! Tests the default memory limit, on machines and in containers.
 
-use dynamo_models::explore::ProcessMemory;
+use dynamo_models::search::ProcessMemory;
 use std::fs::{create_dir_all, write};
 
 const MIB: u64 = 1 << 20;

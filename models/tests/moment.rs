@@ -1,7 +1,7 @@
 //! Tests the conversion of a key's copies on real nodes into the initial state (`past`) of a
 //! scenario.
 
-use dynamo_models::moment::Moment;
+use dynamo_models::analyses::moment::Moment;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};

@@ -2,12 +2,12 @@
 //! exhibit), or a reason why it has none. The bug's counterexample must not exceed the stated
 //! length. With the bug fixed, the property must hold.
 
+use dynamo_models::analyses::museum::{CATALOGUE, ENUMERATIONS, LEFT_OUT, show, try_cases};
 use dynamo_models::check::Outcome;
-use dynamo_models::explore::Limits;
-use dynamo_models::museum::{CATALOGUE, ENUMERATIONS, LEFT_OUT, show, try_cases};
+use dynamo_models::cluster_model::State;
 use dynamo_models::scenario::{Exhibit, Museum, Tier};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::Trace;
-use dynamo_models::world::State;
 use dynamo_protocol::policy::Policy;
 use std::collections::{BTreeSet, HashSet};
 

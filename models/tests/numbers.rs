@@ -1,6 +1,6 @@
 //! Tests the formatting of numbers.
 
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
 
 #[test]
 fn digits_are_grouped_by_three() {

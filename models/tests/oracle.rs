@@ -12,9 +12,9 @@
 //! The search omits read repair that runs after the answer, because it may always come too late.
 
 use dynamo_allocator as _;
-use dynamo_models::explore::{Limits, Threads};
-use dynamo_models::promises::{Promise, words::Answer};
+use dynamo_models::analyses::promises::{Promise, words::Answer};
 use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Quorum, ReadRepair, Settings};
+use dynamo_models::search::{Limits, Threads};
 use dynamo_protocol::policy::Policy;
 use rustc_hash::FxHashSet;
 use std::collections::HashMap;

@@ -2,10 +2,10 @@
 //! as if a real run had written those copies.
 
 use dynamo_models::check::{Judgement, Options, Verdict, check};
-use dynamo_models::explore::Limits;
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, TraceFile, copies, counterexample, replay_on_core};
-use dynamo_models::world::ClusterModel;
 
 /// Builds a scenario of four nodes with N=3, R=W=2 and sloppy quorums. The text `head` is inserted
 /// before the file's first TOML table.

@@ -2,12 +2,12 @@
 //! owners (placement).
 
 use crate::verdicts::scenario;
-use dynamo_models::check::{Options, Outcome, Report, Verdict, check, Check, Engine};
-use dynamo_models::explore::Limits;
-use dynamo_models::promises::zones::answers;
+use dynamo_models::analyses::promises::zones::answers;
+use dynamo_models::check::{Check, Engine, Options, Outcome, Report, Verdict, check};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, Trace, TraceFile, counterexample, replay_on_core};
-use dynamo_models::world::ClusterModel;
 use std::collections::BTreeMap;
 
 fn checked(scenario: &Scenario) -> Report {

@@ -2,16 +2,16 @@
 //! results, new searches, and larger scenarios.
 
 use crate::{is_whole, sampled};
-use dynamo_models::check::{Strategy, decide};
-use dynamo_models::explore::Limits;
-use dynamo_models::promises::{
+use dynamo_models::analyses::promises::{
     Promise, by_rule, counterexample, explored, known, may_be_down, may_be_down_by_rule, proved,
     remedies, smallest, table,
 };
+use dynamo_models::analyses::theorems::Configuration;
+use dynamo_models::check::{Strategy, decide};
 use dynamo_models::scenario::{
     Cluster, Durability, Faults, Op, Property, Quorum, Scenario, Schedule, Step, Versioning,
 };
-use dynamo_models::theorems::Configuration;
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, model_for};
 use dynamo_protocol::settings::Given;
 

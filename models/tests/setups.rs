@@ -2,10 +2,10 @@
 //! begin with these steps, and must replay on the protocol core.
 
 use dynamo_models::check::{Options, check};
-use dynamo_models::explore::Limits;
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario, SetupStep};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, TraceFile, counterexample, replay_on_core};
-use dynamo_models::world::ClusterModel;
 
 fn with_setup(setup: &str) -> Scenario {
     let text = format!(

@@ -2,13 +2,13 @@
 //! workers and after any interruption.
 
 use crate::{sampled, suite_up_to};
-use dynamo_models::check::{Options, check, Check};
-use dynamo_models::explore::{
+use dynamo_models::check::{Check, Options, check};
+use dynamo_models::cluster_model::Violated;
+use dynamo_models::scenario::Property;
+use dynamo_models::search::{
     Agreement, Exploration, Limits, Marks, Space, Spill, SpillError, Stopped, Team, explore,
     explore_in_team, explore_spilled,
 };
-use dynamo_models::scenario::Property;
-use dynamo_models::world::Violated;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::fmt::Debug;

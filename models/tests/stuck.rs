@@ -1,9 +1,9 @@
 //! Tests that no client waits for ever. In every state, an unfinished client must be able to
 //! continue without another fault.
 
-use dynamo_models::explore::{Limits, Marks, Space, explore};
+use dynamo_models::cluster_model::{Action, ClusterModel, State, Violated};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::{Action, ClusterModel, State, Violated};
+use dynamo_models::search::{Limits, Marks, Space, explore};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Wraps the cluster model, and counts the stuck states. In a stuck state, a client is unfinished

@@ -4,9 +4,9 @@
 
 use crate::{GOLDEN, SCENARIOS, is_whole, suite_up_to};
 use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};
-use dynamo_models::explore::Exploration;
+use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
-use dynamo_models::world::Action;
+use dynamo_models::search::Exploration;
 use std::fmt::{self, Write as _};
 use std::path::Path;
 use std::sync::Mutex;

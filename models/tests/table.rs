@@ -1,14 +1,14 @@
-//! The table of known theorems, `models/promises/theorems.jsonl`, and the report that shows it.
+//! The table of known theorems, `models/analyses/promises/theorems.jsonl`, and the report that shows it.
 //!
 //! ```text
 //! cargo test --test models table::measure -- --ignored    searches every row again and writes the table
 //! UPDATE=1 cargo test --test models table::               writes the tables of reports/theorems.md
 //! ```
 
-use dynamo_models::explore::Limits;
-use dynamo_models::promises::table::{Cell, Record, Row, Violation, row, rows};
+use dynamo_models::analyses::promises::table::{Cell, Record, Row, Violation, row, rows};
+use dynamo_models::analyses::theorems::{Broken, Configuration, Effort, Gets, PROPERTIES, Theorem};
 use dynamo_models::scenario::{Fault, FaultCounts, Property, Quorum, Settings, Switch};
-use dynamo_models::theorems::{Broken, Configuration, Effort, Gets, PROPERTIES, Theorem};
+use dynamo_models::search::Limits;
 use std::fs;
 use std::iter::repeat_n;
 

@@ -1,12 +1,12 @@
 //! Compares the table of theorems with a separate check for each set of faults.
 
 use crate::{is_whole, sampled};
-use dynamo_models::check::{Options, Verdict, check};
-use dynamo_models::explore::Limits;
-use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
-use dynamo_models::theorems::{
+use dynamo_models::analyses::theorems::{
     Broken, Configuration, Effort, Gets, LECTURE, PROPERTIES, Row, Theorem, required,
 };
+use dynamo_models::check::{Options, Verdict, check};
+use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
+use dynamo_models::search::Limits;
 use std::collections::BTreeSet;
 
 /// Maximum number of faults, of all kinds together.

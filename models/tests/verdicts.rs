@@ -1,11 +1,11 @@
 //! Regression tests: scenarios on which `dynamo promises` or `dynamo check` once gave a wrong
 //! answer. Each lists its true verdicts, and `promises` must agree.
 
+use dynamo_models::analyses::promises::words::{Answer, down};
+use dynamo_models::analyses::promises::{Condition, Promise};
 use dynamo_models::check::{Options, Outcome, check};
-use dynamo_models::explore::Limits;
-use dynamo_models::promises::words::{Answer, down};
-use dynamo_models::promises::{Condition, Promise};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
+use dynamo_models::search::Limits;
 
 /// Builds a scenario from a short notation. Spaces separate the lines of the file. `scripts` lists
 /// each client's requests, as in `put k,get k|get k`. Quorums are strict and anti-entropy is off,

@@ -2,7 +2,7 @@
 
 use crate::{Query, Refusal};
 use dynamo_latency::NAMES;
-use dynamo_models::promises::words::MOST_FAULTS;
+use dynamo_models::analyses::promises::words::MOST_FAULTS;
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_protocol::settings::SETTINGS;
 use maud::{Markup, html};

@@ -39,7 +39,7 @@ pub use query::{Query, Refusal};
 pub use scenarios::{museum, suite};
 
 use cluster::Clusters;
-use dynamo_models::explore::{Limits, Progress};
+use dynamo_models::search::{Limits, Progress};
 use maud::{Markup, Render, html};
 
 /// The resources for answering one query: search limits, a progress callback, and the running

@@ -4,8 +4,10 @@
 use crate::form::fields;
 use crate::run::fault_names;
 use crate::{Query, Refusal, Work};
-use dynamo_models::promises::words::{self, Answer, MOST_FAULTS, bounds, not_covered, notes};
-use dynamo_models::promises::{Promise, Remedy};
+use dynamo_models::analyses::promises::words::{
+    self, Answer, MOST_FAULTS, bounds, not_covered, notes,
+};
+use dynamo_models::analyses::promises::{Promise, Remedy};
 use dynamo_models::scenario::Cluster;
 use maud::{Markup, html};
 

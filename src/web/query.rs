@@ -1,7 +1,7 @@
 //! Parses and prints the page's queries. A query has the syntax of a link, such as
 //! `promise?n=3&r=2&promise=regular`.
 
-use dynamo_models::promises::enough_nodes;
+use dynamo_models::analyses::promises::enough_nodes;
 use dynamo_models::scenario::{Cluster, MAX_NODES, Settings};
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::{BadSetting, SETTINGS};

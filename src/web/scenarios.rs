@@ -3,7 +3,7 @@
 
 use crate::{Query, Refusal, Work};
 use dynamo_models::check::{Judgement, Report, Verdict, check};
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Exhibit, Mechanism, Museum, Scenario};
 use include_dir::{Dir, File, include_dir};
 use maud::{Markup, html};

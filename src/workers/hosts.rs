@@ -3,7 +3,7 @@
 
 use super::Timely;
 use anyhow::{Context as _, bail, ensure};
-use dynamo_models::explore::MOST_WORKERS;
+use dynamo_models::search::MOST_WORKERS;
 use socket2::{SockRef, TcpKeepalive};
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, ToSocketAddrs};

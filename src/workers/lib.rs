@@ -14,7 +14,7 @@ mod local;
 pub use hosts::Hosts;
 pub use local::Children;
 
-use dynamo_models::explore::{SpillError, Team};
+use dynamo_models::search::{SpillError, Team};
 use serde_bytes::ByteBuf;
 use std::cell::RefCell;
 use std::net::TcpStream;

@@ -2,8 +2,8 @@
 //! compares them with the pages. With `UPDATE=1`, the tests write the pages.
 
 use super::root;
+use dynamo_models::cluster_model::Kind;
 use dynamo_models::scenario::SetupStep;
-use dynamo_models::world::Kind;
 use dynamo_node::faults::FaultConfig;
 use dynamo_protocol::policy::Policy;
 use std::fs;

@@ -10,12 +10,12 @@
 use super::{Family, Rng};
 use crate::check::Report;
 use crate::clock::Instant;
-use crate::search::{Agreement, Known, Limits, Marks, Space as _, fair_steps};
 use crate::cluster_model::hashed::{fingerprint, mixed};
-use crate::scenario::{Property, Scenario};
 use crate::cluster_model::{
     ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction, PackedState, Violated,
 };
+use crate::scenario::{Property, Scenario};
+use crate::search::{Agreement, Known, Limits, Marks, Space as _, fair_steps};
 
 /// The number of runs for each scenario.
 const RUNS: u64 = 4;
@@ -33,7 +33,7 @@ pub struct Sample {
 
 impl Family {
     /// Generates the scenario for `seed` and tests it by random runs. Normally the model removes
-    /// messages that can no longer have an effect (`world/idle.rs`). Every fourth seed keeps those
+    /// messages that can no longer have an effect (`cluster_model/reductions/pruning.rs`). Every fourth seed keeps those
     /// messages, to test that they really are harmless.
     pub fn sample(&self, seed: u64) -> Sample {
         let model = model_of(&self.scenario(seed));

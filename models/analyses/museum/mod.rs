@@ -6,8 +6,8 @@ mod placement;
 mod reconcile;
 
 use crate::check::{CheckError, Options, Outcome, Report, Verdict, check};
-use crate::search::{Limits, Progress};
 use crate::scenario::{Enumerated, Exhibit, Property};
+use crate::search::{Limits, Progress};
 use crate::trace::{self, Trace};
 use std::sync::LazyLock;
 

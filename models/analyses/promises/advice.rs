@@ -2,8 +2,8 @@
 //! *neighbours*: the same cluster with some settings made stronger.
 
 use super::{Promise, explored, is_searchable, settled, smallest};
-use crate::search::{Limits, Progress};
 use crate::scenario::{Cluster, Durability, FaultCounts, Quorum, ReadRepair, Settings, Versioning};
+use crate::search::{Limits, Progress};
 use dynamo_protocol::settings::Given;
 
 /// The state limit for checking whether one suggested change of settings helps.

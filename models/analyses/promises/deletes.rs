@@ -2,11 +2,11 @@
 //! a simpler rule than ours.
 
 use super::{is_searchable, smallest};
-use crate::search::{Limits, Progress};
+use crate::cluster_model::ModelError;
 use crate::scenario::{Cluster, Fault, FaultCounts, Faults, Op, PastWrite, Property};
 use crate::scenario::{Quorum, Scenario, Step, Versioning};
+use crate::search::{Limits, Progress};
 use crate::trace::{Found, counterexample};
-use crate::cluster_model::ModelError;
 
 /// The rule by which another database decides to remove a tombstone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -36,15 +36,15 @@ pub use worlds::{enough_nodes, smallest, without_bystanders};
 
 use worlds::ample_nodes;
 
+use crate::analyses::ways::{Aim, Search, SearchOptions};
 use crate::check::{Verdict, check};
-use crate::search::{Limits, Progress};
+use crate::cluster_model::{ClusterModel, ModelError};
 use crate::scenario::{
     Cluster, Durability, FaultCounts, Faults, MAX_NODES, Property, Quorum, ReadRepair, Settings,
     Subject, Switch, Versioning,
 };
+use crate::search::{Limits, Progress};
 use crate::trace::{self, Found, model_for};
-use crate::analyses::ways::{Aim, Search, SearchOptions};
-use crate::cluster_model::{ClusterModel, ModelError};
 use dynamo_protocol::named;
 
 named! {

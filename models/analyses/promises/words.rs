@@ -9,10 +9,10 @@ use super::{
     settled, smallest,
 };
 use crate::check::CheckError;
-use crate::search::{Limits, Progress};
+use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Property, Quorum, Settings};
-use crate::cluster_model::ModelError;
+use crate::search::{Limits, Progress};
 use serde_json::{Value, json};
 
 /// Whether a cluster gives one guarantee, and if not, what breaks it.

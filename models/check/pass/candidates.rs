@@ -4,9 +4,9 @@
 use super::{Pass, Report};
 use crate::check::Method;
 use crate::check::shorten::shortened;
-use crate::search::{Threads, explore, explore_walks};
-use crate::scenario::{FaultCounts, Property};
 use crate::cluster_model::{Abstraction, Action, DEVIATED, Narrowed, Orders, Packed, PremiseError};
+use crate::scenario::{FaultCounts, Property};
+use crate::search::{Threads, explore, explore_walks};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 

@@ -8,9 +8,9 @@ use super::decide::{Decision, Method, Strategy};
 use super::hunt::hunt;
 use super::storage::Storage;
 use crate::clock::Instant;
-use crate::search::{Exploration, Limits, Progress, Space as _, Stopped};
-use crate::scenario::{FaultCounts, Property};
 use crate::cluster_model::{Abstraction, Action, ClusterModel};
+use crate::scenario::{FaultCounts, Property};
+use crate::search::{Exploration, Limits, Progress, Space as _, Stopped};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {

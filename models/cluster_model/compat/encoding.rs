@@ -5,20 +5,18 @@
 //! without background work. It does not take its possible actions from the cluster model. So
 //! `models/tests/encodings.rs` can use it as an independent check of the reachable states.
 
-use crate::stateright::{Judged, Msg, OwnedTimer};
 use super::participant::{Participant, ParticipantState};
-use crate::stateright::{properties, with_dummy};
-use crate::search::{Marks, Space};
 use crate::hashed::Hashed;
-use dynamo_scenario::{Batches, Durability, Fault, Property, Scenario, Schedule};
-use crate::{
-    ClusterModel, Envelope, Host, ModelError, Process, Seen, State, Violated, client_of,
-};
+use crate::search::{Marks, Space};
+use crate::stateright::{Judged, Msg, OwnedTimer};
+use crate::stateright::{properties, with_dummy};
+use crate::{ClusterModel, Envelope, Host, ModelError, Process, Seen, State, Violated, client_of};
 use ::stateright::Model;
 use ::stateright::actor::{ActorModel, ActorModelAction, ActorModelState, LossyNetwork, Network};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::node::Node;
+use dynamo_scenario::{Batches, Durability, Fault, Property, Scenario, Schedule};
 
 /// A scenario as a plain `ActorModel`. The first actors are the nodes, and the others are the
 /// clients. The cluster model serves as the configuration: it supplies the settings, the clients'
@@ -269,4 +267,3 @@ impl Judged for Encoded {
         self.violated(state)
     }
 }
-

@@ -4,12 +4,12 @@
 //! from the plan of the cluster model. Nodes come first in the numbering of actors: node `n` is
 //! actor `n`, and client `c` of a cluster of N nodes is actor N + c.
 
+use crate::stateright::{Msg, OwnedTimer};
 use crate::{ClusterModel, Disk, client_of, request_id, write_node};
 use ::stateright::actor::{Actor, Id, Out, model_timeout};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId};
-use crate::stateright::{Msg, OwnedTimer};
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::Record;
@@ -209,22 +209,22 @@ impl Actor for Participant {
     }
 }
 
-    #[deprecated(note = "use `NodeActor`")]
-    pub type DynamoNode = Participant;
+#[deprecated(note = "use `NodeActor`")]
+pub type DynamoNode = Participant;
 
-    #[doc(hidden)]
-    impl Participant {
-        #[deprecated(note = "use `NodeActor::at`")]
-        pub fn new(config: Arc<Config>, id: NodeId, nodes: usize) -> Participant {
-            Participant::Node { config, id, nodes, has_timers: true }
-        }
-
-        #[deprecated(note = "use `ActorEncoding::without_timers`")]
-        #[must_use]
-        pub fn without_timers(mut self) -> Participant {
-            if let Participant::Node { has_timers, .. } = &mut self {
-                *has_timers = false;
-            }
-            self
-        }
+#[doc(hidden)]
+impl Participant {
+    #[deprecated(note = "use `NodeActor::at`")]
+    pub fn new(config: Arc<Config>, id: NodeId, nodes: usize) -> Participant {
+        Participant::Node { config, id, nodes, has_timers: true }
     }
+
+    #[deprecated(note = "use `ActorEncoding::without_timers`")]
+    #[must_use]
+    pub fn without_timers(mut self) -> Participant {
+        if let Participant::Node { has_timers, .. } = &mut self {
+            *has_timers = false;
+        }
+        self
+    }
+}

@@ -3,8 +3,8 @@
 
 use super::cache::Caches;
 use super::{Packed, PackedState};
-use dynamo_scenario::{Property, Subject};
 use crate::Violated;
+use dynamo_scenario::{Property, Subject};
 
 impl Packed {
     pub(crate) fn false_of_stores(&self, caches: &mut Caches, state: &PackedState) -> Violated {

@@ -18,15 +18,14 @@ pub(crate) mod parts;
 pub(crate) mod reads;
 mod steps;
 
-
 use super::ahead::looks_ahead;
 use super::{Action, ClusterModel, Envelope, Kind, Violated, duties};
 use crate::search::{
     Agreement, Duty, Exploration, Known, Limits, Marks, Progress, Space, explore,
     explore_depth_first, explore_frontier,
 };
-use dynamo_scenario::{FaultCounts, MAX_NODES, Property};
 use cache::{Shards, spread};
+use dynamo_scenario::{FaultCounts, MAX_NODES, Property};
 use parts::{Packet, Parts};
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -129,13 +128,15 @@ impl ClusterModel {
 }
 
 impl Packed {
-    #[doc(hidden)] pub fn has_deviated(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_deviated(&self) -> bool {
         self.has_deviated.load(Ordering::Relaxed)
     }
 
     /// Returns the hash of the message that `action` acts on. Call this only for actions on
     /// messages. Unlike the message's interned number, the hash is the same in every process.
-    #[doc(hidden)] pub fn hash_of_message(&self, action: PackedAction) -> u64 {
+    #[doc(hidden)]
+    pub fn hash_of_message(&self, action: PackedAction) -> u64 {
         self.envelope(action.number).short_hash()
     }
 

@@ -2,14 +2,14 @@
 
 use super::reads::{self, Topic, Watch};
 use super::{Packed, PackedAction, PackedState};
-use crate::search::Duty;
 use crate::hashed::{Hashed, long_fingerprint};
-use dynamo_scenario::{FaultCounts, MAX_NODES, Subject};
+use crate::search::Duty;
 use crate::shown::Dot;
 use crate::{Action, Envelope, Host, Kind, Network, Run, State, Violated, duties};
 use dynamo_protocol::door::{Ambient, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::versions::{Epoch, Stamp};
+use dynamo_scenario::{FaultCounts, MAX_NODES, Subject};
 use hashbrown::HashTable;
 use std::ops::Index;
 use std::sync::{Mutex, PoisonError};

@@ -2,14 +2,14 @@
 //! the cache keys for the rules' results. If a part is missing here, cached results are wrong. An
 //! unnecessary part only makes the search slower.
 
-use crate::hashed::Hashed;
-use dynamo_scenario::MAX_NODES;
 use crate::faults::{is_rollback_check, is_rollback_update};
-use crate::reductions::pruning::{coordinator_of, peer_of};
+use crate::hashed::Hashed;
 use crate::network::{compares_trees, is_exchange, is_gossip};
+use crate::reductions::pruning::{coordinator_of, peer_of};
 use crate::{Action, ClusterModel, Envelope, Host};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_scenario::MAX_NODES;
 use std::hash::Hash;
 
 /// Returns the *outline* of a machine's state: the parts that determine which actions are possible.

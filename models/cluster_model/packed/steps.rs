@@ -4,12 +4,12 @@ use super::cache::{Cache, Caches, Key, List, Lists, halves, key, spread};
 use super::parts::Packet;
 use super::reads::Watch;
 use super::{Packed, PackedAction, PackedState};
-use crate::search::{Marks, Space as _};
-use dynamo_scenario::{Property, Subject};
 use crate::reductions::pruning::is_of_finished_request;
+use crate::search::{Marks, Space as _};
 use crate::{DEVIATED, Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_scenario::{Property, Subject};
 use smallvec::SmallVec;
 use std::sync::atomic::Ordering;
 

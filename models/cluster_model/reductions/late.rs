@@ -1,17 +1,18 @@
-//! Checks a premise of pruning (`idle.rs`), after a search: a response to a finished request changes
+//! Checks a premise of pruning (`pruning.rs`), after a search: a response to a finished request changes
 //! nothing, however late it comes. Each response that the search has met is given to each state of
 //! its receiver in which the request is not open.
 
-use crate::packed::Packed;
 use super::abstraction::premises::{Checked, GoesOn, each, ensure};
-use crate::search::Threads;
 use crate::hashed::Hashed;
+use crate::packed::Packed;
+use crate::search::Threads;
 use crate::{Envelope, Event, Host};
 use dynamo_protocol::door::{Ambient, Effect, Input, Timer};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Packed {
-    #[doc(hidden)] pub fn late_answers_are_idle(&self, threads: (Threads, GoesOn<'_>)) -> Checked {
+    #[doc(hidden)]
+    pub fn late_answers_are_idle(&self, threads: (Threads, GoesOn<'_>)) -> Checked {
         let mut by_receiver: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for sent in self.parts.envelopes.iter().map(|part| &part.envelope) {
             if sent.message.is_answer() && !sent.orphan && sent.dying == 0 {

@@ -5,19 +5,21 @@
 use crate::packed::cache::Caches;
 use crate::packed::{Packed, PackedAction, PackedState};
 use crate::search::{Agreement, Duty, Known, Marks, Space, cut_off_within, fair_run};
-use dynamo_scenario::{Fault, FaultCounts, Property};
 use crate::state::is_cut_off;
 use crate::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
+use dynamo_scenario::{Fault, FaultCounts, Property};
 
 /// The state limit for the nested search that tests whether the replicas can still agree. If that
 /// search hits the limit, no violation of `can-converge` is reported.
-#[doc(hidden)] pub const MOST_STATES_AHEAD: usize = 20_000;
+#[doc(hidden)]
+pub const MOST_STATES_AHEAD: usize = 20_000;
 
 /// Which interleavings to explore, from the fewest to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)] pub enum Orders {
+#[doc(hidden)]
+pub enum Orders {
     /// Explores the fewest runs. Anti-entropy never runs, responses are delivered immediately, and
     /// messages that cannot arrive are lost immediately.
     Prompt,
@@ -25,7 +27,8 @@ use dynamo_protocol::ids::NodeId;
     All,
 }
 
-#[doc(hidden)] pub struct Narrowed<'a> {
+#[doc(hidden)]
+pub struct Narrowed<'a> {
     pub whole: &'a Packed,
     pub orders: Orders,
     /// If set, each client may contact only the nodes that it contacts in this list of actions.

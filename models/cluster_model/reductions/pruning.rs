@@ -3,20 +3,20 @@
 //! if it changes its node, answers a client or causes further work.
 //!
 //! The reduction makes two assumptions. First, if a message changes nothing now, or its receiver is
-//! down, then delivering it later adds no new behaviour. `packed/late.rs` checks this for responses.
+//! down, then delivering it later adds no new behaviour. `reductions/late.rs` checks this for responses.
 //! Second, a node sets a timer when there is new work for it. Both assumptions are also tested by
 //! searches without pruning: `--reductions off`, and every fourth generated scenario (`families/`).
 
 use crate::ClusterModel;
+use crate::hashed::Hashed;
 use crate::memo::{Event, Handled};
 use crate::network::{compares_trees, is_gossip};
 use crate::state::{Envelope, Host, State};
-use crate::hashed::Hashed;
-use dynamo_scenario::Fault;
 use dynamo_protocol::door::{Effect, Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::policy::Wrong;
+use dynamo_scenario::Fault;
 use std::sync::Arc;
 
 /// The maximum number of replies that the model follows when it tests whether a message is useless.
@@ -44,7 +44,8 @@ impl ClusterModel {
         self
     }
 
-    #[doc(hidden)] pub fn prunes(&self) -> bool {
+    #[doc(hidden)]
+    pub fn prunes(&self) -> bool {
         !self.is_unpruned && !self.may_begin_again()
     }
 

@@ -22,10 +22,10 @@
 
 use crate::ClusterModel;
 use crate::state::State;
-use dynamo_scenario::{Durability, Fault, Quorum, Scenario, Schedule, Step, Versioning};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Ring;
+use dynamo_scenario::{Durability, Fault, Quorum, Scenario, Schedule, Step, Versioning};
 use std::collections::BTreeMap;
 
 /// Maps each key to the key that it is swapped with. If `a` maps to `b`, then `b` maps to `a`.

@@ -2,8 +2,8 @@
 //! of the search engine, which identifies properties and faults by number.
 
 use super::{Agreement, Duty, Exploration, Known, Marks, Space};
-use dynamo_scenario::{Fault, Property};
 use dynamo_engine::{self as engine, FAULT_KINDS, Goal, PropertyKind, Spent};
+use dynamo_scenario::{Fault, Property};
 use smallvec::SmallVec;
 
 const _: () = assert!(Fault::ALL.len() <= FAULT_KINDS, "the engine counts too few kinds of fault");

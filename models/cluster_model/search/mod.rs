@@ -18,9 +18,9 @@ pub use dynamo_engine::{
 };
 pub use space::{Agreement, Space};
 
-use dynamo_scenario::Property;
 use adapter::{Adapter, invariants, named, numbered};
 use dynamo_engine::Search;
+use dynamo_scenario::Property;
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -111,7 +111,8 @@ pub fn explore_depth_first<S: Space>(
 
 /// Takes random walks with `steps` steps in total: [`Search::random_walks`]. Liveness and
 /// availability are evaluated only where a walk ends.
-#[doc(hidden)] pub fn explore_walks<S: Space>(
+#[doc(hidden)]
+pub fn explore_walks<S: Space>(
     space: &S,
     asked: &[Property],
     (steps, limits): (u64, Limits),
@@ -129,7 +130,8 @@ pub fn cut_off<S: Space>(space: &S, state: &S::State) -> Option<usize> {
 }
 
 /// Like [`cut_off`], but also `None` if the search would visit more than `most` states.
-#[doc(hidden)] pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
+#[doc(hidden)]
+pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
     dynamo_engine::cut_off_within(&Adapter(space), state, most)
 }
 
@@ -141,11 +143,13 @@ pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -
 }
 
 /// See [`dynamo_engine::fair_run`].
-#[doc(hidden)] pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
+#[doc(hidden)]
+pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     dynamo_engine::fair_run(&Adapter(space), start)
 }
 
 /// See [`dynamo_engine::fair_steps`].
-#[doc(hidden)] pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
+#[doc(hidden)]
+pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
     dynamo_engine::fair_steps(&Adapter(space), start)
 }

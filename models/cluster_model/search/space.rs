@@ -2,9 +2,9 @@
 //! engine.
 
 use super::{Duty, Known, Marks};
+use crate::Violated;
 use crate::hashed::long_fingerprint;
 use dynamo_scenario::{FaultCounts, Property};
-use crate::Violated;
 use std::hash::Hash;
 
 /// A state space with Dynamo's properties and faults. Each method means the same as in

@@ -31,4 +31,3 @@ impl fmt::Debug for Msg {
 /// together. Without the node's id, two states that differ only in which node set a timer would
 /// count as one state.
 pub type OwnedTimer = (NodeId, Timer);
-

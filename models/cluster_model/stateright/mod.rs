@@ -6,11 +6,11 @@ pub use crate::compat::{encoding::*, participant::*};
 pub use message::{Msg, OwnedTimer};
 
 use crate::search::{Marks, Space};
-use std::hash::Hash;
-use dynamo_scenario::Property as Question;
 use crate::trace::{Trace, svg};
 use crate::{Action, ClusterModel, State, Violated};
 use ::stateright::{Model, Path, Property};
+use dynamo_scenario::Property as Question;
+use std::hash::Hash;
 
 /// The name of a dummy property that is always true. Stateright stops once it has found a
 /// counterexample or example for every property. This property never gets one, so the search
@@ -142,4 +142,3 @@ impl Judged for ClusterModel {
         Some(Space::step(self, state, &action, marks))
     }
 }
-

@@ -4,11 +4,11 @@
 //! after which the violation is unavoidable.
 
 use super::Trace;
-use crate::search::{Known, cut_off, cut_off_within};
 use crate::hashed::fingerprint;
 use crate::numbers::counted;
-use dynamo_scenario::Property;
+use crate::search::{Known, cut_off, cut_off_within};
 use crate::{State, Unanswered};
+use dynamo_scenario::Property;
 use std::collections::HashSet;
 
 /// The state limit for a search that tests whether a violation can still be avoided from one state.

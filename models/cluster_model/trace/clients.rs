@@ -1,11 +1,11 @@
 //! Converts a trace to the calls and answers that its clients saw, for the history checker.
 
 use super::{Event, Trace};
-use dynamo_scenario::{Op, Versioning};
 use crate::Action;
 use dynamo_judge::clients::{self, EventKind, Name, Operation, Store};
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::Answer;
+use dynamo_scenario::{Op, Versioning};
 use std::collections::BTreeMap;
 
 /// The causal context that each client holds for each key. A context is identified by the step that

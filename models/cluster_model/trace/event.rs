@@ -1,7 +1,6 @@
 //! The events of a step, derived from the effects of the acting node and from the states before and
 //! after.
 
-use dynamo_scenario::Property;
 use crate::{Envelope, State, client_of};
 use dynamo_protocol::door::{Effect, Effects, Ignored, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -9,6 +8,7 @@ use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{Answer, Message};
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
+use dynamo_scenario::Property;
 use std::fmt;
 
 /// One thing that happened in a step of a trace, such as a changed copy or a sent message. It is

@@ -234,6 +234,7 @@ pub(super) fn named((node, digest): (usize, &[u8; 32])) -> (String, String) {
     (format!("n{node}"), hex(digest))
 }
 
-#[doc(hidden)] pub fn hex(bytes: &[u8]) -> String {
+#[doc(hidden)]
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

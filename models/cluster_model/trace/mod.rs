@@ -35,12 +35,12 @@ pub use replay::{Mismatch, replay_on_core};
 pub use why::copies;
 
 use crate::numbers::counted;
-use dynamo_scenario::{Mechanism, Property, Scenario, Subject};
 use crate::{Action, ClusterModel, Host, ModelError, Process, State, Variant};
 use dynamo_protocol::door::{Effects, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store;
+use dynamo_scenario::{Mechanism, Property, Scenario, Subject};
 use std::fmt;
 use std::sync::OnceLock;
 
@@ -125,7 +125,8 @@ pub fn model_for(
     varied_model_for(scenario, Variant::default(), property)
 }
 
-#[doc(hidden)] pub fn varied_model_for(
+#[doc(hidden)]
+pub fn varied_model_for(
     scenario: &Scenario,
     variant: Variant,
     property: Option<Property>,

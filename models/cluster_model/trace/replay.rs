@@ -3,8 +3,8 @@
 
 use super::json::{ActionName, FORMAT, StepRecord, named};
 use super::{Trace, TraceFile, model_for};
-use dynamo_scenario::{Mechanism, Property, Scenario};
 use crate::ClusterModel;
+use dynamo_scenario::{Mechanism, Property, Scenario};
 use std::collections::BTreeMap;
 
 /// The first difference between a replay and its file. Steps count from 1.

@@ -2,9 +2,9 @@
 //! every kind of violation.
 
 use super::{Event, Step, Trace};
-use dynamo_scenario::{Fault, Property};
 use crate::{Action, Host, Puts, State};
 use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_scenario::{Fault, Property};
 
 impl Trace {
     /// Returns the closing lines of a trace. They list each node's copies, the acknowledged writes,

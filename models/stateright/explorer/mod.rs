@@ -20,9 +20,9 @@ pub use ports::{free_address, listen};
 pub use verdicts::Explorer;
 
 use super::{ActorCluster, EXPLORE_EVERYTHING};
-use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped, explore};
-use crate::scenario::Property;
 use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::Property;
+use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped, explore};
 use ::stateright::Model;
 use front::Corrections;
 use serde_json::Value;

@@ -7,11 +7,11 @@
 //! highlights.
 
 use super::{Encodes, follow};
-use crate::search::{Marks, Space};
 use crate::cluster_model::hashed::fingerprint;
-use crate::scenario::{Mechanism, Property};
-use crate::trace::{Trace, svg};
 use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::{Mechanism, Property};
+use crate::search::{Marks, Space};
+use crate::trace::{Trace, svg};
 use ::stateright::{Model, Path};
 use serde_json::{Value, json};
 

@@ -8,10 +8,10 @@ use super::front::{self, Corrections};
 use super::starts::{Purpose, Start, Starts};
 use super::{Encodes, ExplorerError, indexes, joined};
 use crate::check::{Finding, Report, Status};
+use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::scenario::Mechanism;
 use crate::trace::{Found, Trace};
-use crate::cluster_model::ClusterModel;
 use serde_json::{Value, json};
 use std::net::TcpListener;
 

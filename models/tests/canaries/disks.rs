@@ -2,8 +2,8 @@
 //! yet.
 
 use super::{Edit as _, World, node, swap, uncommitted, with_disk};
+use dynamo_models::cluster_model::{Action, ClusterModel, Disk, Host, Process, State};
 use dynamo_models::scenario::Fault;
-use dynamo_models::world::{Action, ClusterModel, Disk, Host, Process, State};
 use dynamo_protocol::door::{Input, Start, Timer};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::message::{Message, SameLayout};

@@ -1,7 +1,7 @@
 //! Tests that the checker notices broken hinted handoff and broken merging.
 
 use super::{Edit as _, World, node, uncommitted, with_disk};
-use dynamo_models::world::{Action, ClusterModel, State};
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::{Durability, RecordKey, Store};
 

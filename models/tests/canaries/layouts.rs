@@ -2,8 +2,8 @@
 //! keys that each one owns).
 
 use super::{Edit as _, World, node, swap, with_disk};
-use dynamo_models::hashed::Hashed;
-use dynamo_models::world::{Action, ClusterModel, Envelope, Host, Process, State};
+use dynamo_models::cluster_model::hashed::Hashed;
+use dynamo_models::cluster_model::{Action, ClusterModel, Envelope, Host, Process, State};
 use dynamo_protocol::door::{Effect, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::membership::{Membership, Stage};

@@ -15,8 +15,8 @@ mod requests;
 mod restored;
 mod world;
 
-use dynamo_models::hashed::Hashed;
-use dynamo_models::world::{Disk, Envelope, State};
+use dynamo_models::cluster_model::hashed::Hashed;
+use dynamo_models::cluster_model::{Disk, Envelope, State};
 use dynamo_protocol::store::{Durability, Store};
 use world::*;
 

@@ -1,8 +1,8 @@
 //! Tests that the checker notices broken mechanisms in the removal of tombstones.
 
 use super::{Edit as _, World, forge, node, sent, uncommitted};
+use dynamo_models::cluster_model::{Action, ClusterModel, Envelope, State};
 use dynamo_models::scenario::Fault;
-use dynamo_models::world::{Action, ClusterModel, Envelope, State};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::message::{AnyLayout, Message, Round, SameLayout};
 

@@ -1,7 +1,7 @@
 //! Tests that the checker notices a put that is coordinated twice.
 
 use super::{World, with_disk};
-use dynamo_models::world::{Action, ClusterModel, State};
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
 use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::store::{Durability, RecordKey, Store};
 

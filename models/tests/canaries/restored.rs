@@ -2,8 +2,8 @@
 //! when a backup is restored, or the end of a log is cut off.
 
 use super::{Edit as _, World};
+use dynamo_models::cluster_model::{Action, ClusterModel, Host, Process, State};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::{Action, ClusterModel, Host, Process, State};
 use dynamo_protocol::door::{Effect, Input, Start};
 use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::node::Node;

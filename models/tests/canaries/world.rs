@@ -1,10 +1,12 @@
 //! Runs a canary: a small scenario whose properties hold with the real protocol, and are refuted
 //! when one mechanism is broken.
 
-use dynamo_models::explore::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
-use dynamo_models::hashed::Hashed;
+use dynamo_models::cluster_model::hashed::Hashed;
+use dynamo_models::cluster_model::{
+    Action, ClusterModel, Disk, Envelope, Process, State, Violated,
+};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
-use dynamo_models::world::{Action, ClusterModel, Disk, Envelope, Process, State, Violated};
+use dynamo_models::search::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Message;
 

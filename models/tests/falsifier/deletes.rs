@@ -3,7 +3,7 @@
 
 use super::draw::{self, Rng, one_of};
 use super::{MAX_STATES, limits, seeds};
-use dynamo_models::promises::{Deletes, Removal, deletes};
+use dynamo_models::analyses::promises::{Deletes, Removal, deletes};
 use dynamo_models::scenario::{Fault, Faults, Op, Property, Scenario, Step};
 use dynamo_models::trace::{Found, counterexample};
 use rand::{RngExt as _, SeedableRng as _};

@@ -1,13 +1,15 @@
 //! Draws random claims from the answers of `dynamo promises`, and random scenarios that meet a
 //! claim's conditions.
 
-use dynamo_models::explore::Limits;
-use dynamo_models::promises::words::Answer;
-use dynamo_models::promises::{Condition, Promise, Terms, is_settled, may_be_down_by_rule};
+use dynamo_models::analyses::promises::words::Answer;
+use dynamo_models::analyses::promises::{
+    Condition, Promise, Terms, is_settled, may_be_down_by_rule,
+};
 use dynamo_models::scenario::{
     Cluster, Durability, Fault, FaultCounts, Faults, MAX_NODES, Op, Property, Quorum, ReadRepair,
     Scenario, Schedule, Settings, Step, Subject, Versioning,
 };
+use dynamo_models::search::Limits;
 use dynamo_protocol::policy::Policy;
 use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;

@@ -2,10 +2,10 @@
 //! clusters. Each check tries every placement of the key on the nodes.
 
 use super::limits;
+use dynamo_models::analyses::promises::levels::{Question, in_zones, of_owners};
 use dynamo_models::check::{Verdict, check};
-use dynamo_models::promises::levels::{Question, in_zones, of_owners};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::world::ClusterModel;
 use dynamo_protocol::level::Count;
 use std::collections::BTreeSet;
 

@@ -14,15 +14,15 @@ mod zones;
 
 use crate::is_thorough;
 use draw::{Claim, Rng};
+use dynamo_models::analyses::promises::{Condition, Terms};
 use dynamo_models::check::{Strategy, Verdict, decide, refute_in_part};
-use dynamo_models::explore::Limits;
-use dynamo_models::promises::{Condition, Terms};
+use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel, client_of};
 use dynamo_models::scenario::{
     Cluster, Expectation, Faults, Property, Quorum, ReadRepair, Scenario, Settings, Subject,
     Versioning,
 };
+use dynamo_models::search::Limits;
 use dynamo_models::trace::model_for;
-use dynamo_models::world::{Abstraction, Action, ClusterModel, client_of};
 use dynamo_protocol::door::Effect;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::policy::Policy;

@@ -3,7 +3,7 @@
 
 use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, outcome, seeds};
-use dynamo_models::promises::{Promise, Terms, proved};
+use dynamo_models::analyses::promises::{Promise, Terms, proved};
 use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Faults, Quorum, Settings};
 use dynamo_protocol::policy::Policy;
 use rand::SeedableRng as _;

@@ -3,8 +3,8 @@
 
 use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, limits, outcome, seeds};
-use dynamo_models::promises::words::Answer;
-use dynamo_models::promises::{Promise, is_settled};
+use dynamo_models::analyses::promises::words::Answer;
+use dynamo_models::analyses::promises::{Promise, is_settled};
 use dynamo_models::scenario::{Fault, Quorum, Scenario};
 use dynamo_protocol::level::{Count, Level};
 use rand::{RngExt as _, SeedableRng as _};

@@ -4,10 +4,10 @@
 use super::draw::{self, Rng};
 use super::limits;
 use crate::sampled;
+use dynamo_models::analyses::promises::zones::answers;
 use dynamo_models::check::{Verdict, check};
-use dynamo_models::promises::zones::answers;
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Durability, Faults, Op, ReadRepair, Scenario, Step};
-use dynamo_models::world::ClusterModel;
 use rand::SeedableRng as _;
 
 #[test]

@@ -7,7 +7,7 @@
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
 use dynamo_models::check::{Options, Refinement, check};
-use dynamo_models::explore::Limits;
+use dynamo_models::search::Limits;
 use dynamo_models::scenario::{Property, Scenario, Tier};
 use std::num::NonZero;
 use std::process::ExitCode;

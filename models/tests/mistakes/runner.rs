@@ -9,8 +9,8 @@
 //! prints the setup, and the counterexamples of unexpected verdicts.
 
 use dynamo_models::check::{Options, Outcome, Report, Verdict, check};
-use dynamo_models::explore::Limits;
-use dynamo_models::families::{FAMILIES, SCENARIOS};
+use dynamo_models::search::Limits;
+use dynamo_models::analyses::families::{FAMILIES, SCENARIOS};
 use dynamo_models::scenario::{Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;

@@ -5,10 +5,10 @@
 
 use super::{passes, random, world};
 use crate::is_whole;
-use dynamo_models::explore::{Marks, Space, Threads};
-use dynamo_models::hashed::fingerprint;
+use dynamo_models::cluster_model::hashed::fingerprint;
+use dynamo_models::cluster_model::{Abstraction, State};
 use dynamo_models::scenario::{FaultCounts, Scenario};
-use dynamo_models::world::{Abstraction, State};
+use dynamo_models::search::{Marks, Space, Threads};
 use dynamo_protocol::store::RecordKey;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 

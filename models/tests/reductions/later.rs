@@ -1,8 +1,8 @@
 //! Pruning must not hide a mistake whose step changes nothing now, but matters later.
 
 use dynamo_models::check::{Check, Status};
+use dynamo_models::cluster_model::Disk;
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::Disk;
 use dynamo_protocol::door::{Effects, Input, Timer};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::node::Node;

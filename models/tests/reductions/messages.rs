@@ -2,8 +2,8 @@
 
 use super::{Compared, MOST_STATES, is_too_bold, passes};
 use crate::{enough, suite_up_to, thinned};
+use dynamo_models::cluster_model::{ClusterModel, State};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::{ClusterModel, State};
 
 /// The model removes messages that can no longer have any effect, such as answers to finished
 /// requests. This removal must not change any verdict.

@@ -11,11 +11,11 @@ mod random;
 mod symmetry;
 mod verdicts;
 
-use dynamo_models::explore::{
+use dynamo_models::cluster_model::{Action, ClusterModel, State, Violated};
+use dynamo_models::scenario::{FaultCounts, Property, Scenario};
+use dynamo_models::search::{
     Agreement, Exploration, Known, Limits, Marks, Space, explore_frontier,
 };
-use dynamo_models::scenario::{FaultCounts, Property, Scenario};
-use dynamo_models::world::{Action, ClusterModel, State, Violated};
 use std::collections::BTreeMap;
 
 /// The state limit of these tests. They skip scenarios with more states.

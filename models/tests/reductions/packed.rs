@@ -4,9 +4,9 @@
 //! runs.
 
 use crate::{is_whole, suite_up_to};
-use dynamo_models::explore::{Limits, Marks, Space};
+use dynamo_models::cluster_model::{ClusterModel, Packed, PackedState, State};
 use dynamo_models::scenario::{Museum, Property};
-use dynamo_models::world::{ClusterModel, Packed, PackedState, State};
+use dynamo_models::search::{Limits, Marks, Space};
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::HashSet;

@@ -2,12 +2,12 @@
 
 use super::{Compared, explored, is_too_bold, passes};
 use crate::{sampled, stride};
+use dynamo_models::analyses::theorems::Configuration;
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
 use dynamo_models::scenario::{
     Cluster, Durability, Fault, Faults, Property, Quorum, ReadRepair, Scenario, Schedule, Settings,
     Step, Versioning,
 };
-use dynamo_models::theorems::Configuration;
-use dynamo_models::world::{Action, ClusterModel, State};
 use dynamo_protocol::ids::Key;
 
 impl Compared {

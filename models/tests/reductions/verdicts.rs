@@ -4,10 +4,10 @@
 use super::{passes, random, world};
 use crate::{enough, is_thorough, is_whole, museum, sampled, suite_up_to, thinned};
 use dynamo_models::check::{Decision, Method, Strategy, Verdict, decide};
-use dynamo_models::explore::{Exploration, Limits};
+use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel};
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
+use dynamo_models::search::{Exploration, Limits};
 use dynamo_models::trace::Trace;
-use dynamo_models::world::{Abstraction, Action, ClusterModel};
 use std::collections::BTreeSet;
 
 /// The maximum number of states of an unreduced search. Larger scenarios are not compared.

@@ -4,10 +4,10 @@
 
 use super::{GOOD, parse, refused, step, three};
 use dynamo_models::check::{Report, check};
-use dynamo_models::explore::Limits;
 use dynamo_models::scenario::{
     Cluster, Durability, Fault, Faults, Mechanism, Op, Quorum, Settings, Step,
 };
+use dynamo_models::search::Limits;
 
 /// A valid scenario file that uses every TOML key for failure handling.
 pub(crate) const SLOPPY: &str = r#"format = 1

@@ -1,8 +1,8 @@
 //! Tests how parts can be left out of a scenario.
 
 use super::{GOOD, failure_handling::SLOPPY, parse};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Part, Scenario};
-use dynamo_models::world::ClusterModel;
 
 fn steps(scenario: &Scenario) -> Vec<String> {
     scenario.clients.iter().flatten().map(ToString::to_string).collect()

@@ -1,7 +1,7 @@
 //! Tests partitioning strategies, weights and zones in scenario files.
 
 use super::{GOOD, parse, refused};
-use dynamo_models::world::ClusterModel;
+use dynamo_models::cluster_model::ClusterModel;
 
 const RING: &str = r#"format = 1
 title = "Where a key lives"

@@ -2,11 +2,11 @@
 //! scenario requires, such as a handoff, occur.
 
 use crate::{SCENARIOS, suite_up_to};
-use dynamo_models::explore::{Limits, Marks, Space};
+use dynamo_models::cluster_model::{ClusterModel, State};
 use dynamo_models::scenario::{Mechanism, Scenario};
+use dynamo_models::search::{Limits, Marks, Space};
 use dynamo_models::trace::{Event, Found, Trace, TraceFile, example, replay_on_core};
 use dynamo_models::trace::{mermaid::mermaid, shiviz::shiviz, svg::diagram, text::text};
-use dynamo_models::world::{ClusterModel, State};
 use std::collections::HashSet;
 
 const LIFE_OF_A_HINT: [Mechanism; 3] =

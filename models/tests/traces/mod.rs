@@ -4,10 +4,10 @@ mod examples;
 mod formats;
 mod replays;
 
-use dynamo_models::explore::Limits;
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, Trace, counterexample, model_for};
-use dynamo_models::world::ClusterModel;
 
 /// A scenario that violates `monotonic-reads`. Because R + W <= N, a client's second get can return
 /// an older value than its first get.

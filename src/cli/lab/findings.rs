@@ -7,7 +7,7 @@ use anyhow::Result;
 use clap::Args;
 use dynamo_lab::report::Sheet;
 use dynamo_lab::report::kept::{Finding, Kept, line};
-use dynamo_models::explore::Progress;
+use dynamo_models::search::Progress;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 

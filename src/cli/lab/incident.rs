@@ -3,10 +3,10 @@
 
 use super::{interruptible, is_interrupted, say};
 use anyhow::{Context as _, Result};
-use dynamo_models::explore::Limits;
-use dynamo_models::incident::{Incident, MAX_SIZE, minimise as search};
-use dynamo_models::promises::without_bystanders;
+use dynamo_models::analyses::incident::{Incident, MAX_SIZE, minimise as search};
+use dynamo_models::analyses::promises::without_bystanders;
 use dynamo_models::scenario::{Cluster, Fault, MAX_NODES, Op, Property};
+use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, TraceFile, text};
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::Settings;

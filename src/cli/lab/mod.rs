@@ -30,7 +30,7 @@ use super::{INTERRUPTED, heed_interruptions, is_interrupted};
 use super::{fail, say, tell, write};
 use crate::settings::SettingFlags;
 use clap::Subcommand;
-use dynamo_models::explore::{Limits, ProcessMemory};
+use dynamo_models::search::{Limits, ProcessMemory};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;

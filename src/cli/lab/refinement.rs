@@ -1,6 +1,6 @@
 //! Reports how many steps of a long run conform to the proved model, for `audit` and `simulate`.
 
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_proofs::refinement::Tally;
 
 /// Returns a sentence that says whether the checked steps follow the proved model. A second

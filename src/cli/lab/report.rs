@@ -9,7 +9,7 @@ use dynamo_lab::experiments::{self, Lab};
 use dynamo_lab::report::museum::Record;
 use dynamo_lab::report::suite::FOLDER;
 use dynamo_lab::report::{self, actors, commit, coverage, machine, verdicts, write};
-use dynamo_models::explore::Limits;
+use dynamo_models::search::Limits;
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

@@ -11,7 +11,7 @@ use crate::table;
 use anyhow::{Context, Result};
 use dynamo_lab::torture::plan::{Kind, Options};
 use dynamo_lab::torture::{DiskReport, JOURNALS, Report, run_with_changes, torture_disks};
-use dynamo_models::incident::Incident;
+use dynamo_models::analyses::incident::Incident;
 use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::Recorder;
 use std::path::{Path, PathBuf};

@@ -9,11 +9,11 @@ use super::{
 };
 use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
-use dynamo_models::explore::{Limits, Progress};
+use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::{Fault, Mechanism, Property, Scenario};
+use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::find::{counterexample_in, example_in};
 use dynamo_models::trace::{self, Found, TraceFile, continuation, replay_on_core};
-use dynamo_models::world::ModelError;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 

@@ -5,7 +5,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use clap::Args;
 use dynamo_http::{self as http, Request, Response};
 use dynamo_lab::playground;
-use dynamo_models::explore::{Limits, Progress};
+use dynamo_models::search::{Limits, Progress};
 use dynamo_web::Work;
 use dynamo_web::cluster::{Clusters, Plan};
 use dynamo_web::page::{Engine, page};

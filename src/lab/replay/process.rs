@@ -3,8 +3,8 @@
 //! each with one [`StepResult`] on its standard output.
 
 use anyhow::{Context as _, Result};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
-use dynamo_models::world::ClusterModel;
 use dynamo_node::disk::Sabotage;
 use dynamo_node::faults::FaultConfig;
 use dynamo_node::local::Plan;

@@ -5,9 +5,9 @@
 //! and the state digests of all nodes must equal those of the model.
 
 use anyhow::{Context as _, Result, bail, ensure};
+use dynamo_models::cluster_model::{Action, State};
 use dynamo_models::scenario::Batches;
 use dynamo_models::trace::Trace;
-use dynamo_models::world::{Action, State};
 use dynamo_protocol::door::{Ambient, Effect, Effects, Input};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::View;

@@ -4,7 +4,7 @@
 use super::suite::Checked;
 use super::{Sheet, fill};
 use dynamo_models::check::{Judgement, Report, Verdict};
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::Property;
 use std::time::Duration;
 

@@ -4,9 +4,9 @@
 use super::suite::{Checked, reservations};
 use super::{Sheet, fill};
 use dynamo_models::check::Report;
-use dynamo_models::explore::{Coverage, Taken};
+use dynamo_models::cluster_model::Kind;
 use dynamo_models::scenario::Mechanism;
-use dynamo_models::world::Kind;
+use dynamo_models::search::{Coverage, Taken};
 use serde_json::{Value, json};
 
 /// Builds the report's page about the action coverage of all scenarios. The caller replaces the

@@ -2,7 +2,7 @@
 
 use super::suite::Checked;
 use dynamo_models::check::{Judgement, NEVER_COVERED, Outcome, Verdict};
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::Expectation;
 use std::time::Duration;
 

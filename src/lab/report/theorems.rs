@@ -2,8 +2,8 @@
 //! guarantees, and which faults break them.
 
 use super::{Sheet, kept};
+use dynamo_models::analyses::theorems::{Effort, Gets, PROPERTIES, Row};
 use dynamo_models::scenario::{Fault, Property, Switch};
-use dynamo_models::theorems::{Effort, Gets, PROPERTIES, Row};
 
 impl kept::Finding for Row {
     fn tells(&self, key: &str) -> bool {

@@ -5,7 +5,7 @@ use crate::cluster::Clusters;
 use crate::{Work, answer};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use dynamo_models::explore::Limits;
+use dynamo_models::search::Limits;
 use dynamo_models::trace::svg;
 use flate2::Compression;
 use flate2::write::GzEncoder;

@@ -19,10 +19,10 @@ pub(crate) use world::fault_names;
 
 use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, verdict};
-use dynamo_models::numbers::{counted, grouped};
+use dynamo_models::cluster_model::Action;
+use dynamo_models::cluster_model::numbers::{counted, grouped};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_on_core};
-use dynamo_models::world::Action;
 use maud::{Markup, html};
 use world::{Origin, World, places};
 

@@ -4,9 +4,9 @@
 use super::world::{Origin, World, places, written};
 use crate::Query;
 use crate::museum::consequence;
+use dynamo_models::cluster_model::{Action, Process, State, Violated};
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Step, Trace, copies, svg};
-use dynamo_models::world::{Action, Process, State, Violated};
 use maud::{Markup, PreEscaped, html};
 
 /// Renders the player for a run. It opens at the step in the query's field `at`, or else at the

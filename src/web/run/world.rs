@@ -7,7 +7,7 @@
 
 use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
-use dynamo_models::promises::{Promise, counterexample, smallest, words};
+use dynamo_models::analyses::promises::{Promise, counterexample, smallest, words};
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
 use dynamo_models::trace::{self, Found, Step, Trace, model_for};
 

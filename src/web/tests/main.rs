@@ -4,7 +4,7 @@ mod clusters;
 mod questions;
 mod runs;
 
-use dynamo_models::explore::Limits;
+use dynamo_models::search::Limits;
 use dynamo_web::cluster::Clusters;
 use dynamo_web::{Query, Work};
 

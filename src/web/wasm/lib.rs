@@ -5,7 +5,7 @@
 //! as UTF-8, and calls `answer`. That call returns the address of the answer, which consists of a
 //! 4-byte little-endian length and UTF-8 text.
 
-use dynamo_models::explore::Limits;
+use dynamo_models::search::Limits;
 use dynamo_web::Work;
 use dynamo_web::cluster::Clusters;
 use std::sync::{LazyLock, Mutex};

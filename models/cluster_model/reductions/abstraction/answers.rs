@@ -16,11 +16,11 @@
 use super::roles::Role;
 use super::steps::Meet;
 use super::{AbstractState, Abstraction};
-use dynamo_scenario::{Fault, ReadRepair};
 use crate::Kind;
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
 use dynamo_protocol::ids::RequestId;
+use dynamo_scenario::{Fault, ReadRepair};
 
 impl Abstraction {
     pub(super) fn deliver(

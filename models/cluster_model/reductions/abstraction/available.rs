@@ -11,14 +11,14 @@
 //! work has finished. The violation must be confirmed on the real model.
 
 use super::{AbstractState, Abstraction, cached};
-use crate::hashed::Hashed;
-use dynamo_scenario::{MAX_NODES, Property};
 use crate::ahead::{FRESH_SESSION, Question, is_good};
+use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::packed::cache::{Caches, key, spread};
 use crate::{Envelope, Host, request_id};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::RequestId;
+use dynamo_scenario::{MAX_NODES, Property};
 use smallvec::SmallVec;
 
 /// The maximum number of steps in a run that tests whether a new request succeeds. A longer run

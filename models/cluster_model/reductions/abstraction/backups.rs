@@ -10,9 +10,9 @@
 //! backup before a crash matters: each backup here reserves one crash for its node.
 
 use super::{AbstractState, Abstraction};
-use dynamo_scenario::{Fault, FaultCounts};
 use crate::Kind;
 use crate::packed::PackedAction;
+use dynamo_scenario::{Fault, FaultCounts};
 
 impl Abstraction {
     pub(super) fn restores(&self) -> bool {

@@ -15,13 +15,13 @@
 use super::roles::Role;
 use super::steps::{Meet, Packets};
 use super::{AbstractState, Abstraction};
-use crate::search::Space as _;
-use crate::hashed::long_fingerprint;
-use dynamo_scenario::Fault;
 use crate::Kind;
+use crate::hashed::long_fingerprint;
 use crate::packed::PackedAction;
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
+use crate::search::Space as _;
+use dynamo_scenario::Fault;
 
 impl Abstraction {
     /// Whether the timer in `action` only sends messages, and leaves its node unchanged. If so, the

@@ -19,11 +19,11 @@
 
 use super::steps::Meet;
 use super::{AbstractState, Abstraction, cached};
-use crate::search::{Agreement, Marks, Space as _};
-use dynamo_scenario::Property;
 use crate::packed::PackedState;
 use crate::packed::cache::Caches;
+use crate::search::{Agreement, Marks, Space as _};
 use crate::{Kind, Violated};
+use dynamo_scenario::Property;
 
 /// After all clients have finished and the network is empty, the nodes must reach agreement within
 /// this many steps. A longer run counts as a failure.

@@ -13,10 +13,10 @@
 
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
-use dynamo_scenario::Fault;
 use crate::Kind;
 use crate::packed::cache::{Caches, key};
 use crate::packed::parts::Packet;
+use dynamo_scenario::Fault;
 
 /// Describes which messages may be lost because of earlier faults. Losing these messages does not
 /// use the fault budget again.

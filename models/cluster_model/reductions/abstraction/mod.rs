@@ -36,14 +36,14 @@ mod stragglers;
 
 pub use premises::PremiseError;
 
+use crate::ahead::looks_ahead;
 use crate::packed::cache::{Cache, Caches, Key, List, Lists, spread};
 use crate::packed::parts::Pool;
 use crate::packed::{Packed, PackedAction, PackedState};
 use crate::search::{Agreement, Known, Marks, Space};
-use dynamo_scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
-use crate::ahead::looks_ahead;
 use crate::{Action, ClusterModel, State, Violated};
 use dynamo_protocol::policy::Wrong;
+use dynamo_scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
 use losses::Lossy;
 use met::Met;
 use silent::Objects;
@@ -207,7 +207,8 @@ impl Abstraction {
 
     /// Returns the real model, in its compact form. Use it to search for a real counterexample,
     /// because its caches already contain most of the needed steps.
-    #[doc(hidden)] pub fn real(&self) -> &Packed {
+    #[doc(hidden)]
+    pub fn real(&self) -> &Packed {
         &self.real
     }
 

@@ -13,11 +13,11 @@
 
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
-use crate::search::Marks;
 use crate::hashed::{Hashed, long_fingerprint};
 use crate::memo::Event;
 use crate::packed::cache::{Caches, List, key};
 use crate::packed::{PackedAction, PackedState};
+use crate::search::Marks;
 use crate::shown::objects;
 use crate::{ClusterModel, Host, Kind, Process};
 use dynamo_protocol::door::Timer;

@@ -6,14 +6,14 @@
 //! restart determines which client sessions it refuses.
 
 use super::{AbstractState, Abstraction, cached};
-use crate::search::Space as _;
-use dynamo_scenario::Fault;
 use crate::packed::PackedAction;
 use crate::packed::cache::{Caches, List};
 use crate::packed::parts::Packet;
+use crate::search::Space as _;
 use crate::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_scenario::Fault;
 use smallvec::SmallVec;
 
 /// A callback that receives each successor state. Its arguments are the step's main action

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use clap::ValueEnum;
 use dynamo_judge::clients::{Finding, Store, Verdict};
 use dynamo_lab::histories::{Assumed, Caveat, History};
-use dynamo_models::numbers::counted;
+use dynamo_models::cluster_model::numbers::counted;
 use serde_json::json;
 use std::fs::File;
 use std::io::{BufReader, stdin};

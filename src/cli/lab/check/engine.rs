@@ -2,8 +2,8 @@
 
 use clap::{Args, ValueEnum};
 use dynamo_models::check::{self, Check, Judgement, Method, Options, Report};
-use dynamo_models::explore::Progress;
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::Progress;
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(in crate::lab) struct Search {

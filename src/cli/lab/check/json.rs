@@ -5,10 +5,10 @@ use crate::lab::columns::paragraph;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::tally::Tally;
 use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::Action;
+use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
-use dynamo_models::world::Action;
 use serde_json::{Value, json};
 
 /// Converts the counterexample `actions` to JSON, in the format that `dynamo replay` reads.

@@ -1,8 +1,8 @@
 //! Progress bars on standard error, if that is a terminal. They are erased when they are dropped.
 
 use crate::lab::is_interrupted;
-use dynamo_models::explore::Progress;
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
+use dynamo_models::search::Progress;
 use indicatif::{HumanBytes, MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 /// The progress bars of a command: one for the total, and one for each running search.

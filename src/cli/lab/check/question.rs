@@ -4,7 +4,7 @@ use crate::lab::{members, scenarios};
 use crate::settings::SettingFlags;
 use crate::visible;
 use clap::Args;
-use dynamo_models::promises::zones::representatives;
+use dynamo_models::analyses::promises::zones::representatives;
 use dynamo_models::scenario::{
     Cluster, Fault, Faults, MAX_KEY_CHARS, MAX_NODES, Property, Scenario,
 };

@@ -4,7 +4,7 @@
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::Checked;
 use dynamo_models::check::Refinement;
-use dynamo_models::numbers::grouped;
+use dynamo_models::cluster_model::numbers::grouped;
 use std::collections::BTreeMap;
 
 const FOLLOWS: &str = "The core follows the model that `dynamo prove` proves";

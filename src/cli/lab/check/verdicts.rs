@@ -7,10 +7,10 @@ use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::{Checked, Named, names};
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict};
-use dynamo_models::explore::Progress;
+use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Faults, Property, Scenario};
+use dynamo_models::search::Progress;
 use dynamo_models::trace::{Trace, text};
-use dynamo_models::world::Action;
 use std::time::Duration;
 
 /// Formats the report on one scenario: the overall result, each property's verdict, and a

@@ -4,7 +4,7 @@ use crate::lab::columns::{self, paragraph};
 use clap::ValueEnum;
 use comfy_table::presets;
 use dynamo_lab::report::Sheet;
-use dynamo_models::promises::Promise;
+use dynamo_models::analyses::promises::Promise;
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
 use serde_json::Value;
 

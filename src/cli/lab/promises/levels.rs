@@ -4,7 +4,7 @@ use super::label::labelled;
 use crate::lab::members;
 use crate::settings::owners;
 use anyhow::{Context as _, Result};
-use dynamo_models::promises::levels::{LevelAnswer, NONE, in_zones, of_owners};
+use dynamo_models::analyses::promises::levels::{LevelAnswer, NONE, in_zones, of_owners};
 use dynamo_models::scenario::Cluster;
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::level::Count;

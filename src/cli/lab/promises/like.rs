@@ -1,7 +1,7 @@
 //! `dynamo promises --like`: the settings of other stores, and how those stores differ from ours.
 
 use clap::ValueEnum;
-use dynamo_models::promises::{Deletes, Removal};
+use dynamo_models::analyses::promises::{Deletes, Removal};
 use dynamo_models::scenario::Cluster;
 use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Versioning;

@@ -16,15 +16,15 @@ use super::{heed_interruptions, interruptible, is_interrupted, judged, say, shar
 use crate::settings::SettingFlags;
 use anyhow::ensure;
 use clap::{Args, ValueEnum, value_parser};
-use dynamo_models::check::Outcome;
-use dynamo_models::explore::{Limits, Progress};
-use dynamo_models::promises::words::{
+use dynamo_models::analyses::promises::words::{
     Answer, MOST_FAULTS, bounds, bounds_of_searches, down, flags, not_covered, notes, title,
 };
-use dynamo_models::promises::{
+use dynamo_models::analyses::promises::{
     Promise, counterexample, deletes, enough_nodes, is_searchable, is_settled, smallest,
 };
+use dynamo_models::check::Outcome;
 use dynamo_models::scenario::{Cluster, MAX_NODES};
+use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::Found;
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;

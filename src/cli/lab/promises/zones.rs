@@ -5,7 +5,7 @@ use crate::lab::check::commands::quoted;
 use crate::lab::columns::paragraph;
 use crate::lab::members;
 use crate::visible;
-use dynamo_models::promises::zones::{ZoneAnswer, answers};
+use dynamo_models::analyses::promises::zones::{ZoneAnswer, answers};
 use dynamo_models::scenario::Cluster;
 use dynamo_node::config::NodeConfig;
 use serde_json::Value;

@@ -3,8 +3,8 @@
 use crate::draw::Outer;
 use crate::run::Moment;
 use dynamo_models::check::Gap;
+use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Fault, Membership, Scenario};
-use dynamo_models::world::{Action, ClusterModel};
 use dynamo_protocol::ids::NodeId;
 
 /// Returns the model of `scenario`, with the setting that adds each of `gaps`.

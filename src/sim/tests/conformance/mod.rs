@@ -13,7 +13,7 @@ mod search;
 use allowances::widened;
 use dynamo_allocator as _;
 use dynamo_models::check::Gap;
-use dynamo_models::world::ClusterModel;
+use dynamo_models::cluster_model::ClusterModel;
 use run::{COUNTERS, Ending, Run};
 use search::{Search, Verdict};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,11 +1,11 @@
 //! Runs a scenario's clients and faults in the simulator, and records what the clients see.
 //!
-//! A client behaves as in `models/world/client.rs`. It has one request at a time, sends it only to
+//! A client behaves as in `models/cluster_model/client.rs`. It has one request at a time, sends it only to
 //! a running node, and starts a new session after a failure.
 
 use crate::draw::{Agenda, Outer, Random};
+use dynamo_models::cluster_model::{ClusterModel, Puts, request_id};
 use dynamo_models::scenario::{Op, Property};
-use dynamo_models::world::{ClusterModel, Puts, request_id};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Answer;

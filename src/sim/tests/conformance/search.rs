@@ -10,9 +10,9 @@
 use crate::allowances::is_explained;
 use crate::draw::{Outer, Random};
 use crate::run::{Done, Ending, Run, pair};
-use dynamo_models::hashed::long_fingerprint;
+use dynamo_models::cluster_model::hashed::long_fingerprint;
+use dynamo_models::cluster_model::{Action, ClusterModel, State, client_of, request_id};
 use dynamo_models::scenario::Property;
-use dynamo_models::world::{Action, ClusterModel, State, client_of, request_id};
 use dynamo_protocol::door::{Effect, Timer};
 use std::collections::HashSet;
 

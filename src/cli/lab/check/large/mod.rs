@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::suite::{Checked, Named};
 use dynamo_models::check::{Check, CheckError, Report};
-use dynamo_models::explore::{MOST_WORKERS, SpillError, Stopped, Team};
+use dynamo_models::search::{MOST_WORKERS, SpillError, Stopped, Team};
 use std::io::ErrorKind::StorageFull;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -117,10 +117,13 @@ impl Large {
                 if self.is_silent() { Meters::none() } else { Meters::new(scenarios.len()) };
             let mut reports = Vec::new();
             for named in scenarios {
-let meter = meters.start(&named.name);
-let mut check = Check::new(&named.scenario).options(&args.options()).on_disk(folder);
-if let Some(team) = &mut team { check = check.team(*team); }
-let report = check.progress(|progress| meter.show(progress)).run();
+                let meter = meters.start(&named.name);
+                let mut check =
+                    Check::new(&named.scenario).options(&args.options()).on_disk(folder);
+                if let Some(team) = &mut team {
+                    check = check.team(*team);
+                }
+                let report = check.progress(|progress| meter.show(progress)).run();
                 let mut report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &mut report)?;

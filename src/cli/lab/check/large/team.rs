@@ -4,7 +4,7 @@ use super::{Large, Workers};
 use crate::{BAD_USAGE, is_interrupted, tell};
 use anyhow::Context as _;
 use dynamo_models::check::CheckError;
-use dynamo_models::explore::{SpillError, Team};
+use dynamo_models::search::{SpillError, Team};
 use dynamo_workers::{Children, Hosts};
 use std::path::Path;
 
