@@ -82,8 +82,7 @@ fn value(kind: &str) -> String {
         "bool" => "boolean",
         "String" => "text",
         "SocketAddr" => "address",
-        "Spec" => "delay",
-        "Latency" | "Choice" | "Contact" | "Property" => &kind.to_lowercase(),
+        "Delay" | "Latency" | "Choice" | "Contact" | "Property" => &kind.to_lowercase(),
         "crate::disk::Sabotage" => {
             let names = dynamo_node::disk::Sabotage::ALL.iter().map(|it| format!("`\"{it}\"`"));
             &Vec::from_iter(names).join(", ")
