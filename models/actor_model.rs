@@ -7,7 +7,7 @@
 //!
 //! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
 //! So the wrapper reuses the fault limits, the clients and the property checks of the cluster model
-//! (`cluster_model.rs`). Both models therefore have the same actions, and a counterexample from one
+//! (`cluster_model/model.rs`). Both models therefore have the same actions, and a counterexample from one
 //! model can be replayed in the other.
 
 use crate::actor::{LocalEvent, Machine, NodeActor, NodeState};

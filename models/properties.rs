@@ -3,7 +3,7 @@
 //!
 //! | property | Stateright checks |
 //! |---|---|
-//! | `no-lost-write` and the other invariants | `always`. `src/judge/property.rs` says what each means |
+//! | `no-lost-write` and the other invariants | `always`. `src/judge/property.rs` says what each means, and `cluster_model/invariants.rs` evaluates it |
 //! | `converges` | `always`: if nothing has to happen any more, the replicas agree |
 //! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
 //! | a mechanism of `reaches` | `sometimes` |

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::{Property, Scenario, Switch};
-use crate::search::{Exploration, Limits, Progress, Spill, Team, explore_in_team};
+use crate::search::{Exploration, Limits, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
 use crate::stateright::{self, Order, Snapshot, UserProperty};
 use dynamo_protocol::door::{Effects, Input};
@@ -303,9 +303,7 @@ impl<'a> Check<'a> {
         let (engine, report) = (self.chosen_engine(), &mut *self.progress);
         if let (Some(team), Some(folder)) = (&mut self.team, self.disk) {
             let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
-            return Ok(
-                packed.unpacked(explore_in_team(&packed, asked, limits, &spill, *team, report)?)
-            );
+            return Ok(packed.unpacked(packed.in_team(asked, limits, &spill, *team, report)?));
         }
         #[cfg(feature = "stateright")]
         {

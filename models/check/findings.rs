@@ -73,8 +73,8 @@ impl Report {
         report: &mut dyn FnMut(&crate::search::Progress) -> bool,
     ) -> Result<Report, super::CheckError> {
         use crate::{
-            cluster_model::placements::Placements, explore::Limits, stateright::own_on_actors,
-            world::ClusterModel,
+            cluster_model::ClusterModel, cluster_model::placements::Placements, search::Limits,
+            stateright::own_on_actors,
         };
         if own.is_empty() {
             return Ok(self);

@@ -5,7 +5,7 @@ use super::shorten::shortened;
 use super::{Decision, Gap, Method};
 use crate::cluster_model::{Action, ClusterModel, Narrowed, Orders};
 use crate::scenario::{Fault, Property};
-use crate::search::{Limits, explore, explore_frontier, explore_walks};
+use crate::search::Limits;
 
 /// The states of the breadth-first search, and the steps of the random walks.
 const EFFORT: u64 = 20_000;
@@ -29,11 +29,10 @@ pub(super) fn hunt(
     let (whole, mut faults) = (model.clone().with_heartbeats().packed(), scenario.faults.budgets);
     faults[Fault::Suspicion] = u8::MAX;
     let part = Narrowed { whole: &whole, orders: Orders::Prompt, calls: None, faults };
-    let search = if every_way { explore_frontier } else { explore };
-    let near = whole.unpacked(search(&part, &open, limits, &mut |_| true));
+    let near = whole.unpacked(part.in_memory(&open, every_way, limits, &mut |_| true));
     open.retain(|it| near.trace(*it).is_none());
     let far = (!open.is_empty() && near.hit_limit())
-        .then(|| whole.unpacked(explore_walks(&part, &open, (effort, limits), &mut |_| true)));
+        .then(|| whole.unpacked(part.walk(&open, effort, limits, &mut |_| true)));
     let found = near.refuted.into_iter().chain(far.into_iter().flat_map(|it| it.refuted));
     found.map(|(property, run)| (property, shortened(model, property, run, &|| true))).collect()
 }

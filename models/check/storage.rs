@@ -4,10 +4,7 @@ use super::{CheckError, key};
 use crate::clock::Instant;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::Property;
-use crate::search::{
-    Checkpoint, Exploration, Limits, Progress, Space, Spill, Stopped, Threads, explore,
-    explore_frontier, explore_kept, explore_spilled,
-};
+use crate::search::{Checkpoint, Exhaust, Exploration, Limits, Progress, Spill, Stopped, Threads};
 use std::path::Path;
 
 #[derive(Clone, Copy, Debug)]
@@ -40,20 +37,15 @@ impl Storage<'_> {
         let (began, packed) = (Instant::now(), model.packed());
         let found = packed.unpacked(match self {
             Storage::Memory(_) => self.explore(&packed, asked, every_way, limits, report),
-            Storage::Kept(folder) => explore_kept(
-                &packed,
+            Storage::Kept(folder) => packed.with_checkpoint(
                 asked,
                 limits,
                 &Checkpoint::new(folder, &key(model, asked)),
                 report,
             )?,
-            Storage::Spilled(folder) => explore_spilled(
-                &packed,
-                asked,
-                limits,
-                &Spill::new(folder, &key(model, asked)),
-                report,
-            )?,
+            Storage::Spilled(folder) => {
+                packed.on_disk(asked, limits, &Spill::new(folder, &key(model, asked)), report)?
+            }
         });
         let holds =
             !found.hit_limit() && (every_way || asked.iter().any(|it| found.trace(*it).is_none()));
@@ -77,7 +69,7 @@ impl Storage<'_> {
     /// Runs a search in memory, without checkpoints. If memory runs out, restarts the search on
     /// disk, provided that a folder is configured and `every_way` is false. If the search on disk
     /// also fails, returns the partial result from memory.
-    pub(super) fn explore<S: Space>(
+    pub(super) fn explore<S: Exhaust>(
         self,
         space: &S,
         asked: &[Property],
@@ -85,13 +77,10 @@ impl Storage<'_> {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Exploration<S::Action> {
-        if every_way {
-            return explore_frontier(space, asked, limits, report);
-        }
         let began = Instant::now();
-        let mut found = explore(space, asked, limits, report);
+        let mut found = space.in_memory(asked, every_way, limits, report);
         let (Storage::Memory(Some(within)) | Storage::Spilled(within)) = self else { return found };
-        if found.stopped != Some(Stopped::Memory) {
+        if every_way || found.stopped != Some(Stopped::Memory) {
             return found;
         }
         let open: Vec<Property> =
@@ -103,7 +92,8 @@ impl Storage<'_> {
                     time: limits.time.map(|time| time.saturating_sub(began.elapsed())),
                     ..limits
                 };
-                explore_spilled(space, &open, limits, &Spill::new(folder.path(), ""), report)
+                space
+                    .on_disk(&open, limits, &Spill::new(folder.path(), ""), report)
                     .map_err(|error| error.to_string())
             });
         match on_disk {

@@ -6,7 +6,7 @@
 //! | `model.rs` | [`ClusterModel`], which puts the rules together. Start here |
 //! | `state.rs`, `action.rs` | [`State`] and [`Action`] |
 //! | `client.rs`, `network.rs`, `faults.rs`, `operators.rs` | the rules |
-//! | `judge.rs`, `agree.rs`, `ahead.rs` | evaluate safety, convergence and availability |
+//! | `invariants.rs`, `agree.rs`, `ahead.rs` | evaluate safety, convergence and availability |
 //! | `reductions/` | make the state space smaller |
 //! | `packed/` | the same states as rows of numbers, for speed |
 //! | [`search`] | runs `dynamo-engine` with Dynamo's properties and faults |
@@ -35,7 +35,7 @@ mod founding;
 pub mod hashed;
 mod heartbeats;
 mod inputs;
-mod judge;
+mod invariants;
 mod memo;
 mod model;
 mod network;

@@ -2,12 +2,12 @@
 //!
 //! To add a kind of fault:
 //! 1. Add a variant to [`Fault`]. The compiler asks for its names in [`Fault::words`].
-//! 2. Add an [`Action`](crate::world::Action) and its `Kind`, and map the kind to the fault in
+//! 2. Add an `Action` and its `Kind`, and map the kind to the fault in
 //!    `Kind::fault`. Compile errors then show where to add the action's effect and its text.
 //! 3. Make the action possible while the fault's budget is not used up. Do this in `node_actions`
 //!    (`cluster_model/faults.rs`) or in `network_actions`.
 //! 4. Add the action to the over-approximating model too
-//!    (`cluster_model/packed/abstraction/steps.rs`), or make `Abstraction::refusal` reject scenarios with
+//!    (`cluster_model/reductions/abstraction/steps.rs`), or make `Abstraction::refusal` reject scenarios with
 //!    this fault.
 //! 5. Write a scenario with the fault. The test `every_fault_is_an_action` reports a fault that has
 //!    no action. The test `coverage_adds_up_and_keeps_to_the_budgets` reports an action that occurs

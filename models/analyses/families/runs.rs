@@ -15,7 +15,7 @@ use crate::cluster_model::{
     ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction, PackedState, Violated,
 };
 use crate::scenario::{Property, Scenario};
-use crate::search::{Agreement, Known, Limits, Marks, Space as _, fair_steps};
+use crate::search::{Agreement, Known, Limits, Marks, Space as _};
 
 /// The number of runs for each scenario.
 const RUNS: u64 = 4;
@@ -138,7 +138,7 @@ impl Run<'_> {
     }
 
     fn settle(&mut self) -> Result<(), Property> {
-        let (stem, (tail, is_lasso)) = (self.actions.len(), fair_steps(self.space, &self.state));
+        let (stem, (tail, is_lasso)) = (self.actions.len(), self.space.fair_steps(&self.state));
         tail.into_iter().try_for_each(|action| self.take(action))?;
         if is_lasso && self.asked.contains(&Property::Converges) {
             self.actions.truncate(stem);

@@ -6,7 +6,7 @@ use crate::check::Method;
 use crate::check::shorten::shortened;
 use crate::cluster_model::{Abstraction, Action, DEVIATED, Narrowed, Orders, Packed, PremiseError};
 use crate::scenario::{FaultCounts, Property};
-use crate::search::{Threads, explore, explore_walks};
+use crate::search::Threads;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
@@ -152,8 +152,8 @@ impl Pass<'_> {
         let limits = self.limits(Some(NARROWED_STATES));
         let Ok(done) = self.count(report, |report| {
             Ok::<_, Infallible>(match search {
-                Search::BreadthFirst => explore(part, asked, limits, report),
-                Search::Walks => explore_walks(part, asked, (WALKED_STEPS, limits), report),
+                Search::BreadthFirst => part.in_memory(asked, false, limits, report),
+                Search::Walks => part.walk(asked, WALKED_STEPS, limits, report),
             })
         });
         if matches!(search, Search::Walks) && asked == self.open {

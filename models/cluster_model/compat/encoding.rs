@@ -38,37 +38,6 @@ pub type EncodedAction = ActorModelAction<Msg, OwnedTimer, ()>;
 /// - The budget of crashes limits how many actors (clients too) are down at the same time.
 /// - If any message may be lost, any number may be lost.
 /// - A message to a crashed actor waits until the actor is back.
-///
-/// ```
-/// use dynamo_models::scenario::Scenario;
-/// use dynamo_models::stateright::ActorEncoding;
-/// use stateright::{Checker, Model};
-///
-/// let scenario = Scenario::parse(
-///     r#"
-///     format = 1
-///     title = "A put and a get through two nodes"
-///     [cluster]
-///     nodes = 2
-///     n = 2
-///     r = 1
-///     w = 2
-///     quorum = "strict"
-///     anti-entropy = "off"
-///     [[client]]
-///     steps = ["put k@0", "get k@1"]
-///     [expect]
-///     no-lost-write = "holds"
-///     read-your-writes = "holds"
-///     "#,
-///     "doc.toml",
-/// )?;
-/// let model = ActorEncoding::new(&scenario)?.model();
-/// let checker = model.checker().spawn_bfs().join();
-/// assert!(checker.unique_state_count() > 10);
-/// checker.assert_properties();
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ActorEncoding {

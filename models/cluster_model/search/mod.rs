@@ -10,8 +10,10 @@
 //! | all others | an invariant |
 
 mod adapter;
+mod compiled;
 mod space;
 
+pub use compiled::Exhaust;
 pub use dynamo_engine::{
     Checkpoint, CheckpointError, Coverage, Duty, KINDS, Known, Limits, MOST_WORKERS, Marks,
     ProcessMemory, Progress, Spill, SpillError, Stopped, Taken, Team, Threads,
@@ -109,19 +111,6 @@ pub fn explore_depth_first<S: Space>(
     named(Search::space(&space, &asked).limits(limits).progress(report).depth_first())
 }
 
-/// Takes random walks with `steps` steps in total: [`Search::random_walks`]. Liveness and
-/// availability are evaluated only where a walk ends.
-#[doc(hidden)]
-pub fn explore_walks<S: Space>(
-    space: &S,
-    asked: &[Property],
-    (steps, limits): (u64, Limits),
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Exploration<S::Action> {
-    let (space, asked) = (Adapter(space), invariants(asked));
-    named(Search::space(&space, &asked).limits(limits).progress(report).random_walks(steps))
-}
-
 /// Checks whether the replicas can still come to agree from `state`, without further faults.
 /// Returns `None` if they can. Otherwise returns the number of states visited, including `state`.
 #[doc(hidden)]
@@ -146,10 +135,4 @@ pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -
 #[doc(hidden)]
 pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
     dynamo_engine::fair_run(&Adapter(space), start)
-}
-
-/// See [`dynamo_engine::fair_steps`].
-#[doc(hidden)]
-pub fn fair_steps<S: Space>(space: &S, start: &S::State) -> (Vec<S::Action>, bool) {
-    dynamo_engine::fair_steps(&Adapter(space), start)
 }

@@ -78,6 +78,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it is in the check for a backup that was restored unnoticed",
         &[
+            "each-restart-in-doubt-writes-under-a-new-name",
             "an-old-disk-lives-on",
             "a-disk-in-doubt-goes-on-with-its-names",
             "a-node-serves-before-its-neighbours-have-answered",
@@ -206,6 +207,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a put that should be refused is tried, and fails",
         &[
+            "admission-counts-on-suspects",
             "an-impossible-level-is-tried",
             "one-possible-condition-admits-a-request",
             "admission-ignores-suspects",
