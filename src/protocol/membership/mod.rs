@@ -21,9 +21,10 @@
 //! further rules, which `ring/replication.rs` lists.
 //!
 //! A change waits for all members of both layouts, except those that an operator has declared down.
-//! Once all of them are in a proposed change, no change with a larger hash can appear, because the
-//! node that would propose it is among them. So two different changes never move data at the same
-//! time. There is one exception: operators on two sides of a partition may declare each other's
+//! Once all of them are in a proposed change, only a member that is declared down can propose a
+//! rival. If there is such a member, only an awaited present member may start to move data, and it
+//! never confirms the rival. So two changes never move data at once, unless that member loses its
+//! disk or is declared down too, as when operators on two sides of a partition declare each other's
 //! live nodes down. Then both changes may begin to move data, but neither can end.
 //!
 //! A *withdrawal* cancels a proposed change. It is itself a change, back to the present layout. It

@@ -2,7 +2,7 @@
 //!
 //! Each node gossips a hash of the layouts that it knows, and whether it has finished its part of
 //! the change's current stage. A node enters the next stage when all nodes that the change waits
-//! for have finished. Gossip then spreads the new stage, so any node may be the first.
+//! for have finished. Gossip then spreads the new stage, so nearly any node may be the first.
 //! `node/layouts.rs` tells the other mechanisms about a new layout.
 
 mod commands;
@@ -74,7 +74,13 @@ impl Change {
         if !agreed || (awaited.contains(&base.id) && !done) {
             return None;
         }
-        Some(base.membership()?.advance_without(&base.rings.down))
+        // A member that is declared down may still propose a rival change, and members that have
+        // confirmed this change may switch to that one. So only a node for which the rival must
+        // wait too may start to move data.
+        let membership = base.membership()?;
+        let may_have_rival = base.rings.view.phase == Phase::Settled && !base.rings.down.is_empty();
+        let blocks_rivals = awaited.contains(&base.id) && membership.current().has(base.id);
+        (!may_have_rival || blocks_rivals).then(|| membership.advance_without(&base.rings.down))
     }
 }
 

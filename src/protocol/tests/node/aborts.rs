@@ -225,3 +225,28 @@ fn a_joiner_fetches_again_from_a_member_that_is_declared_up() {
     assert!(timers(&effects).contains(&(timer, Delay::Exchange)), "{effects:?}");
     assert_eq!(sent(&town.fire(3, timer)).len(), 1);
 }
+
+/// The member n2 is declared down, but runs and proposes a rival change. The first change's joiner
+/// already has all confirmations. If it moved data now, both changes would, and neither could end.
+#[test]
+fn a_rival_from_a_member_that_is_declared_down_does_not_split_the_cluster() {
+    // In one of the two orders, the rival has the larger hash.
+    for (first, rival) in [(3, 4), (4, 3)] {
+        let mut town = Town::new((3, 2, 2), 3, 5);
+        town.order(0, vec![Step::Join(member(first))]);
+        town.take(0, Input::Operator(down(2)));
+        town.order(2, vec![Step::Join(member(rival))]);
+        // Lose the confirmation that n1 sends to n0.
+        town.tell(1, 0, &town.membership(0));
+        town.network.clear();
+        for (from, to) in [(0, first), (first, 0), (first, 1)] {
+            town.gossip(from, to);
+        }
+        for (from, to) in [(2, 0), (0, 1), (0, rival)].repeat(3) {
+            town.gossip(from, to);
+        }
+        let views = (0..5).map(|id| town.node(id).view());
+        let moving = views.filter(|view| view.phase == Phase::Moving).map(|view| view.layout);
+        assert_eq!(BTreeSet::from_iter(moving).len(), 1);
+    }
+}
