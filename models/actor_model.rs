@@ -14,15 +14,16 @@ use crate::actor::{LocalEvent, Machine, NodeActor, NodeState};
 use crate::cluster_model::hashed::Hashed;
 use crate::cluster_model::{
     Action, ClusterModel, Envelope, Event, Handled, Host, Hosts, ModelError, Process, State,
-    Violated, client_of,
+    client_of,
 };
 use crate::properties::Claim;
-use crate::scenario::{FaultCounts, Property, Scenario};
-use crate::search::{Agreement, Duty, Known, Marks, Space};
+use crate::scenario::{Property, Scenario};
+use crate::search::{self, Duty, Goal, Known, Marks, Space, Spent};
 use crate::stateright::history::{History, reaped};
 use crate::stateright::{Msg, OwnedTimer};
 use ::stateright::actor::{self, ActorModel, ActorModelAction, ActorModelState, Id, Network};
 use ::stateright::{Model, Path};
+use dynamo_engine as engine;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Start};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::Request;
@@ -335,11 +336,16 @@ impl Space for ActorCluster {
         self.after(state, action, marks)
     }
 
-    fn violated(&self, state: &ActorState) -> Violated {
-        state.cluster.violated
+    fn violated(&self, state: &ActorState) -> engine::Violated {
+        state.cluster.violated.into()
     }
 
-    fn violated_ahead(&self, state: &ActorState, open: &[Property], known: &mut Known) -> Violated {
+    fn violated_ahead(
+        &self,
+        state: &ActorState,
+        open: &[engine::Property],
+        known: &mut Known,
+    ) -> engine::Violated {
         self.cluster.violated_ahead(&state.cluster, open, known)
     }
 
@@ -367,12 +373,12 @@ impl Space for ActorCluster {
         self.cluster.kind(action)
     }
 
-    fn spent(&self, state: &ActorState) -> FaultCounts {
-        state.cluster.spent
+    fn spent(&self, state: &ActorState) -> Spent {
+        search::spent(state.cluster.spent)
     }
 
-    fn agreement(&self, state: &ActorState) -> Agreement {
-        self.cluster.agreement(&state.cluster)
+    fn goal(&self, state: &ActorState) -> Goal {
+        self.cluster.goal(&state.cluster)
     }
 }
 

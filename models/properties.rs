@@ -3,7 +3,7 @@
 //!
 //! | property | Stateright checks |
 //! |---|---|
-//! | `no-lost-write` and the other invariants | `always`. `src/judge/property.rs` says what each means, and `cluster_model/invariants.rs` evaluates it |
+//! | `no-lost-write` and the other invariants | `always`. `src/judge/property.rs` says what each means, and `cluster_model/properties/` evaluates it |
 //! | `converges` | `always`: if nothing has to happen any more, the replicas agree |
 //! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
 //! | a mechanism of `reaches` | `sometimes` |
@@ -14,7 +14,7 @@
 use crate::actor_model::{ActorCluster, ActorState};
 use crate::cluster_model::{ClusterModel, Disk, Envelope, client_of};
 use crate::scenario::{Mechanism, Property};
-use crate::search::{Agreement, Space};
+use crate::search::{Goal, Space};
 use crate::stateright::numbered::{Numbered, numbered};
 use ::stateright::Expectation;
 use dynamo_protocol::ids::{Key, NodeId};
@@ -93,9 +93,9 @@ impl Numbered for ActorCluster {
                 let has_to_happen = |action| self.duty(state, action).is_some();
                 !state.cluster.network.is_empty()
                     || self.actions(state).iter().any(has_to_happen)
-                    || self.agreement(state) != Agreement::Apart
+                    || self.goal(state) != Goal::Missed
             }
-            Claim::Holds(property) => !self.violated(state).has(*property),
+            Claim::Holds(property) => !state.cluster().violated.has(*property),
             Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
             Claim::Goal => state.reached.include(self.goal),
             Claim::User(own) => (own.condition)(&Snapshot { state }),

@@ -1,6 +1,7 @@
 //! Tests that nodes withstand datagrams that no correct peer or client would send.
 
 use crate::support::{Cluster, PATIENCE, wait_until};
+use dynamo_fixtures::reseal;
 use dynamo_node::client::Read;
 use dynamo_node::wire::codec::{self, Acknowledgement, Frame, HEADER_BYTES, MAX_DATAGRAM_BYTES};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
@@ -31,12 +32,6 @@ fn one_datagram(frame: &Frame) -> Vec<u8> {
     let mut datagrams = codec::encode(frame, 4711).unwrap();
     assert_eq!(datagrams.len(), 1);
     datagrams.remove(0)
-}
-
-/// Corrects the checksum of a datagram that was changed.
-fn reseal(datagram: &mut [u8]) {
-    let checksum = crc32fast::hash(&datagram[8..]);
-    datagram[4..8].copy_from_slice(&checksum.to_le_bytes());
 }
 
 fn answer(socket: &UdpSocket) -> Answer {

@@ -3,16 +3,13 @@
 //! tests that each report, or each of its sections, names exactly one commit.
 #![cfg(feature = "lab")]
 
+use crate::support::root;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const INDEX: &str = "README.md";
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
 
 /// Extracts the commands from a Markdown page: from inline code, fenced blocks and indented lines.
 /// A command in inline code may span several lines.

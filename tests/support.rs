@@ -55,3 +55,8 @@ pub(crate) fn file(name: &str, text: &str) -> PathBuf {
     std::fs::write(&path, text).expect("the file can be written");
     path
 }
+
+/// The folder of the repository.
+pub(crate) fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}

@@ -1,6 +1,7 @@
 //! Checks rules that the compiler cannot check. Certain words must not occur in the protocol core,
 //! and files and functions have a maximum length.
 
+use crate::support::root;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
@@ -146,10 +147,6 @@ fn functions(lines: &[String]) -> Vec<Range<usize>> {
         Some(start..start + length + 1)
     };
     starts.filter_map(whole).collect()
-}
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 /// The paths and texts of all Rust files at or below `path`.

@@ -334,9 +334,5 @@ fn place(nodes: &[NodeId], node: NodeId) -> Option<u8> {
 
 /// A key or value, truncated to [`MAX_NAME`] characters.
 fn short(text: &impl ToString) -> String {
-    let text = text.to_string();
-    match text.char_indices().nth(MAX_NAME) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text,
-    }
+    dynamo_protocol::words::shortened(&text.to_string(), MAX_NAME)
 }

@@ -2,9 +2,10 @@
 //! without keys, values or node names. Comparing situations shows whether the checker explores the
 //! same kinds of step that real nodes take.
 
-use crate::cluster_model::{Action, ClusterModel, ModelError, State, Violated, reached};
+use crate::cluster_model::{Action, ClusterModel, ModelError, State, reached};
 use crate::scenario::Scenario;
-use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
+use crate::search::{self, Exploration, Limits, Marks, Progress, Space};
+use dynamo_engine as engine;
 use dynamo_protocol::door::{Effect, Effects, Input, Start};
 use dynamo_protocol::message::Answer;
 use std::collections::BTreeSet;
@@ -100,7 +101,7 @@ pub fn situations(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<(BTreeSet<Situation>, Exploration<Action>), ModelError> {
     let watched = Watched { model: ClusterModel::new(scenario)?, seen: Mutex::default() };
-    let done = explore(&watched, &[], limits, report);
+    let done = search::of(&watched, &[], limits, report).breadth_first();
     Ok((watched.seen.into_inner().unwrap_or_default(), done))
 }
 
@@ -133,7 +134,7 @@ impl Space for Watched {
         after
     }
 
-    fn violated(&self, state: &State) -> Violated {
+    fn violated(&self, state: &State) -> engine::Violated {
         Space::violated(&self.model, state)
     }
 }

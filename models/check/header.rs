@@ -74,6 +74,7 @@ impl Report {
         let left = faults.left(spent);
         let in_all = faults.total.map(|total| total.saturating_sub(spent.total()));
         match in_all.filter(|&in_all| in_all < left.total()) {
+            _ if left.total() == 0 && !spent.is_none() => "no further faults".into(),
             _ if left.total() == 0 => "no faults".into(),
             Some(in_all) => {
                 format!("at most {left}, {} in all", counted(in_all.into(), "fault"))

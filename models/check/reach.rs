@@ -8,7 +8,8 @@
 use super::Encoding;
 use crate::cluster_model::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
 use crate::scenario::{Mechanism, Property};
-use crate::search::{Exploration, Limits, Marks, Progress, Space, explore};
+use crate::search::{self, Exploration, Limits, Marks, Progress, Space};
+use dynamo_engine as engine;
 
 /// A placeholder property; any property would work. The engine can search only for violations. So
 /// [`Reaching`] reports this property as violated as soon as a run has used all the wanted
@@ -59,10 +60,10 @@ impl Space for Reaching {
         *marks = marks.with(of_step);
     }
 
-    fn violated(&self, (_, reached): &Self::State) -> Violated {
+    fn violated(&self, (_, reached): &Self::State) -> engine::Violated {
         let mut violated = Violated::default();
         violated.judge(GOAL, *reached != self.goal);
-        violated
+        violated.into()
     }
 
     fn is_broken(&self, marks: Marks) -> bool {
@@ -93,6 +94,6 @@ pub(super) fn search(
             return crate::stateright::example_on_actors(&model, goal, limits, report);
         }
     };
-    let done = space.packed.unpacked(explore(&space, &[GOAL], limits, report));
+    let done = space.packed.unpacked(search::of(&space, &[GOAL], limits, report).breadth_first());
     (done.trace(GOAL).map(<[Action]>::to_vec), done)
 }

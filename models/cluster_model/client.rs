@@ -7,11 +7,11 @@
 
 use crate::ClusterModel;
 use crate::action::Action;
-use crate::cart::cart_read;
 use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::network::Replies;
 use crate::plan::request_id;
+use crate::properties::cart::cart_read;
 use crate::state::{Client, Memory, State, Waiting};
 use dynamo_judge::small::{Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};

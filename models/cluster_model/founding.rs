@@ -2,11 +2,11 @@
 //! Each copy of a past write is delivered as a message, so that the protocol code itself stores it.
 
 use crate::action::Action;
-use crate::cart::cart_in;
 use crate::disk::Disk;
 use crate::hashed::Hashed;
 use crate::network;
 use crate::plan::request_id;
+use crate::properties::cart::cart_in;
 use crate::state::{Client, Host, Network, Nodes, Process, Run, State, Violated};
 use crate::{ClusterModel, ModelError};
 use dynamo_judge::small::{Ghost, Phase, Puts};

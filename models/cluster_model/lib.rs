@@ -6,7 +6,7 @@
 //! | `model.rs` | [`ClusterModel`], which puts the rules together. Start here |
 //! | `state.rs`, `action.rs` | [`State`] and [`Action`] |
 //! | `client.rs`, `network.rs`, `faults.rs`, `operators.rs` | the rules |
-//! | `invariants.rs`, `agree.rs`, `ahead.rs` | evaluate safety, convergence and availability |
+//! | `properties/` | evaluate safety, convergence and availability |
 //! | `reductions/` | make the state space smaller |
 //! | `packed/` | the same states as rows of numbers, for speed |
 //! | [`search`] | runs `dynamo-engine` with Dynamo's properties and faults |
@@ -18,9 +18,6 @@
 #![warn(missing_docs)]
 
 mod action;
-mod agree;
-mod ahead;
-mod cart;
 mod client;
 #[doc(hidden)]
 mod compat;
@@ -35,7 +32,6 @@ mod founding;
 pub mod hashed;
 mod heartbeats;
 mod inputs;
-mod invariants;
 mod memo;
 mod model;
 mod network;
@@ -47,6 +43,7 @@ mod packed;
 #[doc(hidden)]
 pub mod placements;
 mod plan;
+mod properties;
 mod reductions;
 mod refinement;
 mod rivals;
@@ -65,7 +62,6 @@ mod witness;
 
 pub use action::Action;
 pub(crate) use action::names_of;
-pub use ahead::Unanswered;
 #[doc(hidden)]
 pub use describe::write_node;
 pub use disk::Disk;
@@ -82,8 +78,9 @@ pub use model::{ClusterModel, ModelError};
 pub use observe::Seen;
 pub use packed::{Packed, PackedAction, PackedState};
 pub use plan::{Plan, client_of, request_id};
+pub use properties::availability::Unanswered;
 #[doc(hidden)]
-pub use reductions::abstraction::{Abstraction, PremiseError};
+pub use reductions::abstraction::{AbstractState, AbstractStep, Abstraction, PremiseError};
 #[doc(hidden)]
 pub use reductions::narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
 #[doc(hidden)]

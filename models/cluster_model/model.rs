@@ -71,7 +71,9 @@ pub enum ModelError {
     #[error(transparent)]
     Config(#[from] Problem),
     /// A step of the scenario's `setup` is impossible, or waits for a phase that never comes.
-    #[error("step `{0}` of the setup cannot happen at that point, or leads to no state")]
+    #[error(
+        "step `{0}` of the setup cannot happen at that point: check the steps before it, and that `[faults]` allows each fault"
+    )]
     Setup(String),
     /// The scenario's `[past]` puts a write on a node where the protocol would never store it.
     #[error(

@@ -4,17 +4,18 @@
 use crate::ClusterModel;
 use crate::Kind;
 use crate::action::Action;
-use crate::ahead::looks_ahead;
 use crate::driver::{Driver, Hosts};
 use crate::duties;
-use crate::search::{Agreement, Duty, Known, Marks, Space};
+use crate::properties::availability::looks_ahead;
+use crate::search::{self, Duty, Goal, Known, Marks, Space, Spent};
 use crate::state::{State, Violated};
+use dynamo_engine as engine;
 use dynamo_protocol::door::{Effect, Effects, Ignored, Note};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Record, Store as _};
-use dynamo_scenario::{FaultCounts, Mechanism, Property};
+use dynamo_scenario::{Mechanism, Property};
 
 /// The bit in `Marks` that is set if a step violates `only-merges`, that is, if a node drops data
 /// from a copy. Every search sets this bit, even if the scenario does not list that property.
@@ -53,19 +54,24 @@ impl Space for ClusterModel {
         self.judge_stores(before, after);
     }
 
-    fn violated(&self, state: &State) -> Violated {
-        state.violated
+    fn violated(&self, state: &State) -> engine::Violated {
+        state.violated.into()
     }
 
-    fn violated_ahead(&self, state: &State, open: &[Property], known: &mut Known) -> Violated {
-        let mut violated = Violated::default();
+    fn violated_ahead(
+        &self,
+        state: &State,
+        open: &[engine::Property],
+        known: &mut Known,
+    ) -> engine::Violated {
+        let (mut violated, open) = (Violated::default(), &search::names(open));
         if !open.iter().any(looks_ahead) {
-            return violated;
+            return violated.into();
         }
         for unanswered in self.unanswered(state, open, known) {
             violated.judge(unanswered.property, false);
         }
-        violated
+        violated.into()
     }
 
     fn wanted(&self) -> Marks {
@@ -110,11 +116,11 @@ impl Space for ClusterModel {
         self.memo.bytes()
     }
 
-    fn spent(&self, state: &State) -> FaultCounts {
-        state.spent
+    fn spent(&self, state: &State) -> Spent {
+        search::spent(state.spent)
     }
 
-    fn agreement(&self, state: &State) -> Agreement {
+    fn goal(&self, state: &State) -> Goal {
         self.agreed(state)
     }
 }

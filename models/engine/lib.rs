@@ -75,6 +75,7 @@ pub use search::{Query, Search, SpaceQuery};
 pub use space::{Marks, Space};
 pub use spill::{MOST_WORKERS, Spill, SpillError, Team};
 pub use threads::Threads;
+pub use walks::{Walk, weighted};
 
 /// The assumed average size of a whole state, in bytes. It is used to estimate a search's memory.
 const STATE_BYTES: u64 = 1024;

@@ -78,14 +78,15 @@ impl<'a, S: Space> Pass<'a, S> {
     }
 }
 
-/// A space and the properties to check: see [`Search::space`].
-pub struct SpaceQuery<'a, S> {
+/// A space and the properties to check: see [`Search::space`]. `P` is the type of their names.
+pub struct SpaceQuery<'a, S, P = Property> {
     space: &'a S,
-    asked: &'a [Property],
+    asked: Vec<Property>,
+    name: fn(Property) -> P,
 }
 
-impl<S: Space> Query for SpaceQuery<'_, S> {
-    type Answer = Exploration<S::Action>;
+impl<S: Space, P> Query for SpaceQuery<'_, S, P> {
+    type Answer = Exploration<S::Action, P>;
     type Space = S;
 
     fn answer<E>(
@@ -93,25 +94,41 @@ impl<S: Space> Query for SpaceQuery<'_, S> {
         Settings { limits, report, only_invariants }: Settings,
         mut search: impl FnMut(Pass<S>) -> Result<Found<S>, E>,
     ) -> Result<Self::Answer, E> {
-        let SpaceQuery { space, asked } = self;
+        let SpaceQuery { space, asked, name } = self;
         assert!(
             !only_invariants || asked.iter().all(|it| it.kind == PropertyKind::Invariant),
             "this search checks only invariants: use `breadth_first` for liveness and reachability"
         );
-        search(Pass { space, asked, limits, report, name: "" })
+        Ok(search(Pass { space, asked: &asked, limits, report, name: "" })?.map_properties(name))
     }
 }
 
 impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
     /// A search of `space` that checks the properties in `asked`. Its result is an [`Exploration`].
     pub fn space(space: &'a S, asked: &'a [Property]) -> Self {
-        Search::of(SpaceQuery { space, asked })
+        Search::named(space, asked.to_vec(), |property| property)
+    }
+}
+
+impl<'a, S: Space, P> Search<'a, SpaceQuery<'a, S, P>> {
+    /// Like [`Search::space`], but the result identifies each property by its `name`.
+    #[doc(hidden)]
+    pub fn named(space: &'a S, asked: Vec<Property>, name: fn(Property) -> P) -> Self {
+        Search::of(SpaceQuery { space, asked, name })
+    }
+
+    /// Treats every property as an invariant, for the strategies that keep no state graph. They
+    /// then refute a liveness property only if the space reports a state that violates it.
+    #[doc(hidden)]
+    pub fn without_graph(mut self) -> Self {
+        self.query.asked.iter_mut().for_each(|it| it.kind = PropertyKind::Invariant);
+        self
     }
 
     /// Searches breadth-first for the minimal sets of faults that violate each property.
     /// [`Space::spent`] says which faults a run has had. The counterexamples are returned shortest
     /// first. If a property is violated without any fault, the search stops checking it.
-    pub fn minimal_faults(self) -> Exploration<S::Action> {
+    pub fn minimal_faults(self) -> Exploration<S::Action, P> {
         self.in_memory(false, |pass| pass.breadth_first().with_frontier().explore())
     }
 }

@@ -1,10 +1,9 @@
 //! Seeded random walks. They find a long counterexample sooner than a breadth-first search, but can
-//! never show that a property holds. Each walk gives different weights to the kinds of action, as
-//! in swarm testing.
+//! never show that a property holds. [`Walk`] is one run, and its caller picks the actions.
 
 use crate::clock::Instant;
 use crate::hash::fingerprint;
-use crate::property::Property;
+use crate::property::{Property, Violated};
 use crate::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
 
 /// The step limit of one walk.
@@ -13,8 +12,61 @@ const LONGEST: u64 = 128;
 /// The number of walks between two checks of the limits.
 const LOOK_EVERY: u64 = 256;
 
-/// Takes random walks until they have `steps` steps in total. Properties about a state's future
-/// (`Space::violated_ahead`) are checked only in the last state of each walk.
+/// One run from the initial state. It checks the invariants in every state.
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Walk<'a, S: Space> {
+    pub space: &'a S,
+    pub state: S::State,
+    pub actions: Vec<S::Action>,
+    /// The properties that the run has not violated.
+    pub open: Vec<Property>,
+    /// The other properties with their counterexamples, shortest first.
+    pub refuted: Vec<(Property, Vec<S::Action>)>,
+}
+
+impl<'a, S: Space> Walk<'a, S> {
+    pub fn new(space: &'a S, open: Vec<Property>) -> Self {
+        let state = space.initial();
+        let mut walk = Walk { space, state, actions: Vec::new(), open, refuted: Vec::new() };
+        walk.refute(space.violated(&walk.state));
+        walk
+    }
+
+    /// Takes the actions that `next` picks, until it picks none.
+    pub fn follow(&mut self, mut next: impl FnMut(&Self) -> Option<S::Action>) {
+        while let Some(action) = next(self) {
+            self.state = self.space.step(&self.state, &action, &mut Marks::default());
+            self.actions.push(action);
+            self.refute(self.space.violated(&self.state));
+        }
+    }
+
+    /// Checks the properties about the future of the last state.
+    pub fn look_ahead(&mut self, known: &mut Known) {
+        self.refute(self.space.violated_ahead(&self.state, &self.open, known));
+    }
+
+    fn refute(&mut self, violated: Violated) {
+        let refuted = self.open.extract_if(.., |property| violated.has(*property));
+        self.refuted.extend(refuted.map(|property| (property, self.actions.clone())));
+    }
+}
+
+/// Picks one of `choices` by the number `random`, in proportion to its weight.
+#[doc(hidden)]
+pub fn weighted<T: Clone>(choices: &[T], weight: impl Fn(&T) -> u64, random: u64) -> Option<T> {
+    let mut sum = 0;
+    let sums = Vec::from_iter(choices.iter().map(|choice| {
+        sum += weight(choice);
+        sum
+    }));
+    let drawn = random.checked_rem(sum)?;
+    Some(choices[sums.partition_point(|sum| *sum <= drawn)].clone())
+}
+
+/// Takes random walks until they have `steps` steps in total. Each walk gives different weights to
+/// the kinds of action, as in swarm testing.
 pub(crate) fn explore<S: Space>(
     space: &S,
     asked: &[Property],
@@ -25,21 +77,18 @@ pub(crate) fn explore<S: Space>(
     let mut known = Known::default();
     known.keep_to(limits, began);
     for seed in 0_u64.. {
-        let (mut state, mut walk) = (space.initial(), Vec::new());
-        let weights = std::array::from_fn(|kind| 1 << (2 * (fingerprint(&(seed, kind as u8)) % 4)));
-        loop {
-            let next = choose(space, &state, &weights, (seed, walk.len() as u64));
-            let mut violated = space.violated(&state);
-            if next.is_none() {
-                violated = violated.with(space.violated_ahead(&state, &open, &mut known));
-            }
-            let refuted = open.extract_if(.., |property| violated.has(*property));
-            found.refuted.extend(refuted.map(|property| (property, walk.clone())));
-            let Some(action) = next else { break };
-            state = space.step(&state, &action, &mut Marks::default());
-            walk.push(action);
-        }
-        found.progress.generated += 1 + walk.len() as u64;
+        let weights: [u64; KINDS] =
+            std::array::from_fn(|kind| 1 << (2 * (fingerprint(&(seed, kind as u8)) % 4)));
+        let weight = |action: &S::Action| weights[usize::from(space.kind(action))];
+        let mut walk = Walk::new(space, open);
+        walk.follow(|walk| {
+            let step = Some(walk.actions.len() as u64).filter(|step| *step < LONGEST)?;
+            weighted(&space.actions(&walk.state), weight, fingerprint(&(seed, step)))
+        });
+        walk.look_ahead(&mut known);
+        open = walk.open;
+        found.refuted.extend(walk.refuted);
+        found.progress.generated += 1 + walk.actions.len() as u64;
         let limit = || {
             let interrupted = || (!report(&found.progress)).then_some(Stopped::Interrupted);
             limits.met(&found.progress, 0, began.elapsed()).or_else(interrupted)
@@ -54,22 +103,4 @@ pub(crate) fn explore<S: Space>(
         }
     }
     Exploration { elapsed: began.elapsed(), ..found }
-}
-
-/// Picks the next action of a walk at random, using the `weights` of the action kinds. Returns
-/// `None` if no action is possible, or if the walk has reached its step limit.
-fn choose<S: Space>(
-    space: &S,
-    state: &S::State,
-    weights: &[u64; KINDS],
-    (seed, step): (u64, u64),
-) -> Option<S::Action> {
-    let weight = |action: &S::Action| weights[usize::from(space.kind(action))];
-    let actions = if step < LONGEST { space.actions(state) } else { Vec::new() };
-    let mut left = fingerprint(&(seed, step)).checked_rem(actions.iter().map(weight).sum())?;
-    actions.into_iter().find(|action| {
-        let (rest, is_it) = left.overflowing_sub(weight(action));
-        left = rest;
-        is_it
-    })
 }

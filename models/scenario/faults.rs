@@ -16,6 +16,7 @@
 use super::zones::{self, ZoneFaults};
 use super::{Cluster, MAX_BUDGET, Problem};
 use dynamo_protocol::named;
+use dynamo_protocol::words::listed;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -224,12 +225,8 @@ impl fmt::Display for FaultCounts {
             1 => format!("one {}", fault.words().one),
             _ => format!("{times} {}", fault.words().many),
         };
-        let counts: Vec<String> = self.iter().map(count).collect();
-        match &counts[..] {
-            [] => f.write_str("none"),
-            [one] => f.write_str(one),
-            [others @ .., last] => write!(f, "{} and {last}", others.join(", ")),
-        }
+        let counts = listed(self.iter().map(count), " and ");
+        f.write_str(if counts.is_empty() { "none" } else { &counts })
     }
 }
 

@@ -26,7 +26,7 @@ pub enum Order {
 
 impl Judged for ActorCluster {
     fn false_at(&self, state: &Self::State) -> Violated {
-        self.violated(state)
+        state.cluster().violated
     }
 
     fn after(

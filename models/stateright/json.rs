@@ -14,11 +14,11 @@
 use super::Msg;
 use crate::actor::now;
 use crate::cluster_model::Disk;
-use crate::trace::json::hex;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Context, Written};
+use dynamo_protocol::words::hex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -6,7 +6,7 @@
 //! | cluster | [`ClusterModel`](crate::cluster_model::ClusterModel) | the model itself, with a cache |
 
 mod checker;
-mod explorer;
+pub(crate) mod explorer;
 pub(crate) mod history;
 pub mod json;
 pub(crate) mod numbered;
@@ -20,8 +20,5 @@ pub use crate::compat::stateright::*;
 pub(crate) use crate::properties::UserProperty;
 pub use crate::properties::{Snapshot, Stored};
 pub use checker::{Order, can_judge, check, run};
-pub use explorer::{
-    Browsable, Encodes, Explorable, Explorer, ExplorerError, Opening, browse_cluster,
-    explorer_path, free_address, listen, serve,
-};
+pub use explorer::{Encodes, Explorer, ExplorerError, free_address, listen};
 pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};

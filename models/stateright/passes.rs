@@ -5,7 +5,7 @@ use crate::actor_model::ActorCluster;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::properties::{Claim, UserProperty};
 use crate::scenario::Property;
-use crate::search::{Exploration, Limits, Marks, Progress, explore};
+use crate::search::{self, Exploration, Limits, Marks, Progress};
 use ::stateright::{Expectation, Model as _};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
@@ -21,7 +21,9 @@ pub(crate) fn on_actors(
     report: Report<'_>,
 ) -> Exploration<Action> {
     let actors = ActorCluster::new(cluster.clone());
-    let Some(order) = order else { return explore(&actors, asked, limits, report) };
+    let Some(order) = order else {
+        return search::of(&actors, asked, limits, report).breadth_first();
+    };
     let mut properties = actors.properties();
     let is_asked = |name| asked.iter().any(|property| property.name() == name);
     properties.retain(|it| it.expectation == Expectation::Sometimes || is_asked(it.name));
@@ -33,7 +35,7 @@ pub(crate) fn on_actors(
         return first;
     }
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
-    let mut second = explore(&actors, &open, Limits { time, ..limits }, report);
+    let mut second = search::of(&actors, &open, Limits { time, ..limits }, report).breadth_first();
     first.refuted.append(&mut second.refuted);
     // A `holds` verdict needs only one of the two searches to be exhaustive. So report an early
     // stop only if both searches stopped early, or if the second one hit a limit.

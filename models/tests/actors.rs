@@ -2,12 +2,13 @@
 //! actors, and our own cluster model. Also tests that `Check` accepts user-defined protocol
 //! variants and properties.
 
+use crate::named;
 use crate::{SCENARIOS, is_thorough, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
 use dynamo_models::cluster_model::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::search::Limits;
-use dynamo_models::search::{Marks, Space, explore};
+use dynamo_models::search::{self, Marks, Space};
 use dynamo_models::stateright::{ActorCluster, Order, json, run};
 use dynamo_protocol::door::{Effect, Effects, Input};
 use dynamo_protocol::ids::NodeId;
@@ -18,10 +19,6 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use stateright::{Checker as _, Model as _};
 use std::collections::BTreeSet;
-
-fn named(name: &str) -> Scenario {
-    Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()
-}
 
 fn as_actors(scenario: &Scenario) -> Report {
     Check::new(scenario).encoding(Encoding::Actor).run().unwrap()
@@ -62,7 +59,7 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
             ClusterModel::new(&scenario).unwrap(),
             Limits { states: Some(2_000), ..Limits::default() },
         );
-        let ours = explore(&cluster.packed(), &[], limits, &mut |_| true);
+        let ours = search::of(&cluster.packed(), &[], limits, &mut |_| true).breadth_first();
         if ours.stopped.is_none() {
             let theirs = run(
                 ActorCluster::new(cluster),

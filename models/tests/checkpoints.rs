@@ -1,14 +1,17 @@
 //! Tests that a search which resumes from a checkpoint gives the same result as an uninterrupted
 //! search. Also tests that a damaged checkpoint, or one of a different search, is refused.
 
+#![expect(deprecated, reason = "these tests also show that the released `explore::Space` works")]
+
+use crate::named;
 use dynamo_models::check::{Options, Outcome, check};
 use dynamo_models::clock::Instant;
 use dynamo_models::cluster_model::{Action, ClusterModel, Violated};
-use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::search::{
+use dynamo_models::explore::{
     Agreement, Checkpoint, Exploration, Known, Limits, Marks, Progress, Space, Stopped, explore,
     explore_depth_first, explore_kept,
 };
+use dynamo_models::scenario::{Property, Scenario};
 use std::fmt::Debug;
 use std::fs;
 use std::num::NonZero;
@@ -28,11 +31,6 @@ const SCENARIOS: [&str; 6] = [
     "disk-322-read",
     "four-writers",
 ];
-
-fn load(name: &str) -> Scenario {
-    let file = Scenario::find(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios"), name);
-    file.and_then(Scenario::load).unwrap_or_else(|error| panic!("{error}"))
-}
 
 fn passes(scenario: &Scenario) -> impl Iterator<Item = ClusterModel> {
     let model = ClusterModel::new(scenario).expect("a cluster").up_to_symmetry();
@@ -77,7 +75,7 @@ fn only_file(folder: &Path) -> PathBuf {
 fn whoever_is_interrupted_again_and_again_finds_the_same() {
     let mut interruptions = 0;
     for name in crate::thinned(SCENARIOS) {
-        for model in passes(&load(name)) {
+        for model in passes(&named(name)) {
             let asked: Vec<Property> = model.asked().collect();
             let whole = explore(&model, &asked, Limits::default(), &mut |_| true);
             let folder = TempDir::new().expect("a folder");
@@ -112,7 +110,7 @@ fn whoever_is_interrupted_again_and_again_finds_the_same() {
 
 #[test]
 fn a_higher_limit_goes_on_where_a_lower_one_ended() {
-    let scenario = load("plans-race");
+    let scenario = named("plans-race");
     let folder = TempDir::new().expect("a folder");
     let how = |states| {
         let limits = Limits { states, ..Limits::default() };
@@ -138,7 +136,7 @@ fn a_higher_limit_goes_on_where_a_lower_one_ended() {
 
 #[test]
 fn what_is_not_as_it_was_written_is_refused() {
-    let model = passes(&load("plans-race")).next().expect("a pass");
+    let model = passes(&named("plans-race")).next().expect("a pass");
     let folder = TempDir::new().expect("a folder");
     let checkpoint = Checkpoint::new(folder.path(), "it");
     a_while(&model, &checkpoint, 20, 1, 0);
@@ -174,14 +172,14 @@ fn what_is_not_as_it_was_written_is_refused() {
         }
     }
     is_refused(&other);
-    let another = passes(&load("join-put")).next().expect("a pass");
+    let another = passes(&named("join-put")).next().expect("a pass");
     assert!(goes_on(&another, &checkpoint).is_err(), "its actions lead to other states");
     assert!(goes_on(&model, &checkpoint).is_ok());
 }
 
 #[test]
 fn what_cannot_be_kept_is_found_all_the_same() {
-    let model = passes(&load("plans-race")).next().expect("a pass");
+    let model = passes(&named("plans-race")).next().expect("a pass");
     let asked: Vec<Property> = model.asked().collect();
     let folder = TempDir::new().expect("a folder");
     let file = folder.path().join("file");
@@ -203,7 +201,7 @@ fn what_cannot_be_kept_is_found_all_the_same() {
 /// After a kill, the exploration resumes from the last checkpoint.
 #[test]
 fn it_is_kept_on_the_way() {
-    let model = passes(&load("plans-race")).next().expect("a pass");
+    let model = passes(&named("plans-race")).next().expect("a pass");
     let asked: Vec<Property> = model.asked().collect();
     let folder = TempDir::new().expect("a folder");
     let often = Checkpoint::new(folder.path(), "it").eager();

@@ -8,7 +8,7 @@ use dynamo_models::cluster_model::Phase::{Returned, Stored};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{Action, ClusterModel, Operation, State};
 use dynamo_models::scenario::{Fault, Membership, Property, Scenario};
-use dynamo_models::search::{Exploration, Known, Limits, Stopped, cut_off, explore};
+use dynamo_models::search::{self, Exploration, Known, Limits, Stopped, cut_off_within};
 use dynamo_models::trace::{
     Found, TraceFile, counterexample, mermaid, replay_on_core, shiviz, svg, text,
 };
@@ -17,19 +17,15 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::atomic::AtomicBool;
 
 fn converge(space: &ClusterModel) -> Exploration<Action> {
-    explore(space, &[Property::CanConverge], Limits::default(), &mut |_| true)
+    search::of(space, &[Property::CanConverge], Limits::default(), &mut |_| true).breadth_first()
 }
 
 fn scenario(cluster: &str, scripts: &[&str], f: u8, faults: &str) -> Scenario {
-    let lines = |settings: &str| settings.replace(' ', "\n");
-    let mut text =
-        format!("format=1\ntitle=\"t\"\nf={f}\n[cluster]\n{}\n", crate::plain::cluster(cluster));
-    for script in scripts {
-        let steps: Vec<String> = script.split('|').map(|step| format!("{step:?}")).collect();
-        text += &format!("[[client]]\nsteps=[{}]\n", steps.join(","));
-    }
-    text += &format!("[faults]\n{}\n", lines(faults));
-    Scenario::parse(&text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
+    crate::plain::scenario(
+        cluster,
+        scripts,
+        &format!("f={f}\n[faults]\n{}", faults.replace(' ', "\n")),
+    )
 }
 
 fn judged(scenario: &Scenario, property: Property) -> Option<usize> {
@@ -87,7 +83,7 @@ fn the_first_state_that_is_cut_off_is_found() {
         let model = ClusterModel::new(&scenario(cluster, scripts, 1, faults)).expect("a model");
         let mut layer = vec![model.initial()];
         let mut seen: HashSet<State> = layer.iter().cloned().collect();
-        let is_cut_off = |state: &State| cut_off(&model, state).is_some();
+        let is_cut_off = |state: &State| cut_off_within(&model, state, usize::MAX).is_some();
         let mut first = None;
         for depth in 0.. {
             if layer.is_empty() || layer.iter().any(is_cut_off) {
@@ -191,7 +187,7 @@ fn a_limit_ends_a_search_ahead() {
         (Limits { states: Some(few), ..Limits::default() }, Stopped::StatesAhead),
         (Limits { memory_bytes: Some(few << 10), ..Limits::default() }, Stopped::Memory),
     ] {
-        let found = explore(&model, &asked, limits, &mut |_| true);
+        let found = search::of(&model, &asked, limits, &mut |_| true).breadth_first();
         assert!(found.stopped == Some(stopped) && found.refuted.is_empty());
         assert!(found.progress.unique < few);
     }
@@ -247,7 +243,7 @@ fn an_exploration_can_be_stopped() {
     let model = ClusterModel::new(&scenario).expect("a model");
     let limits = Limits { stop: Some(&STOP), ..Limits::default() };
     let asked = [Property::AvailableWrites];
-    let found = explore(&model, &asked, limits, &mut |_| true);
+    let found = search::of(&model, &asked, limits, &mut |_| true).breadth_first();
     assert_eq!(found.stopped, Some(Stopped::Interrupted));
 }
 

@@ -2,10 +2,11 @@
 //! number of states, and an exact breadth-first search confirms the length of each trace.
 
 use crate::exact::explore_exactly;
+use dynamo_engine as engine;
 use dynamo_models::check::{Verdict, check};
 use dynamo_models::cluster_model::{ClusterModel, Violated};
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::search::{Limits, Marks, Progress, Space, Stopped, explore};
+use dynamo_models::search::{self, Limits, Marks, Progress, Space, Stopped};
 use std::num::NonZero;
 use std::time::Duration;
 
@@ -52,15 +53,7 @@ const SCENARIOS: &[(&str, &str, &[&str], &str)] = &[
 ];
 
 fn scenario(cluster: &str, scripts: &[&str], faults: &str) -> Scenario {
-    let lines = |settings: &str| settings.replace(' ', "\n");
-    let mut text =
-        format!("format=1\ntitle=\"t\"\n[cluster]\n{}\n", crate::plain::cluster(cluster));
-    for script in scripts {
-        let steps: Vec<String> = script.split('|').map(|step| format!("{step:?}")).collect();
-        text += &format!("[[client]]\nsteps=[{}]\n", steps.join(","));
-    }
-    text += &format!("[faults]\n{}\n", lines(faults));
-    Scenario::parse(&text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
+    crate::plain::scenario(cluster, scripts, &format!("[faults]\n{}", faults.replace(' ', "\n")))
 }
 
 fn models() -> impl Iterator<Item = (String, ClusterModel)> {
@@ -173,18 +166,19 @@ impl Space for Grid {
         if up { (x, y + 1) } else { (x + 1, y) }
     }
 
-    fn violated(&self, &(x, y): &(u32, u32)) -> Violated {
+    fn violated(&self, &(x, y): &(u32, u32)) -> engine::Violated {
         let mut violated = Violated::default();
         violated.judge(Property::NoLostWrite, x < 2);
         violated.judge(Property::UniqueDots, (x, y) != (3, 4));
-        violated
+        violated.into()
     }
 }
 
 #[test]
 fn a_known_shortest_path_is_found() {
     let properties = [Property::NoLostWrite, Property::UniqueDots, Property::DurableF];
-    let found = explore(&Grid { size: 20 }, &properties, Limits::default(), &mut |_| true);
+    let found = search::of(&Grid { size: 20 }, &properties, Limits::default(), &mut |_| true)
+        .breadth_first();
     assert_eq!(found.trace(Property::NoLostWrite), Some([false, false].as_slice()));
     let trace = found.trace(Property::UniqueDots).expect("a trace");
     assert_eq!((trace.len(), trace.iter().filter(|up| **up).count()), (7, 4));
@@ -198,7 +192,8 @@ fn a_known_shortest_path_is_found() {
 #[test]
 fn it_ends_when_all_is_refuted() {
     let found =
-        explore(&Grid { size: 500 }, &[Property::NoLostWrite], Limits::default(), &mut |_| true);
+        search::of(&Grid { size: 500 }, &[Property::NoLostWrite], Limits::default(), &mut |_| true)
+            .breadth_first();
     assert_eq!(found.stopped, Some(Stopped::AllRefuted));
     assert!(!found.hit_limit());
     assert!(found.progress.unique < 20, "{} states for a path of 2", found.progress.unique);
@@ -213,16 +208,18 @@ fn limits_stop_it() {
         (Limits { time: Some(Duration::ZERO), ..none }, Stopped::Time),
     ];
     for (limits, stopped) in limits {
-        let found = explore(&Grid { size: 500 }, &[Property::DurableF], limits, &mut |_| true);
+        let found = search::of(&Grid { size: 500 }, &[Property::DurableF], limits, &mut |_| true)
+            .breadth_first();
         assert_eq!(found.stopped, Some(stopped));
         assert!(found.hit_limit() && found.refuted.is_empty());
         assert!(found.progress.unique < 501 * 501, "{stopped:?} came too late");
     }
     let mut reports = 0;
-    let found = explore(&Grid { size: 500 }, &[Property::DurableF], none, &mut |_| {
+    let found = search::of(&Grid { size: 500 }, &[Property::DurableF], none, &mut |_| {
         reports += 1;
         reports < 3
-    });
+    })
+    .breadth_first();
     assert_eq!((found.stopped, reports), (Some(Stopped::Interrupted), 3));
     assert!(found.hit_limit());
 }

@@ -2,12 +2,15 @@
 //! Stateright supplies its own network. Without timers, both must reach exactly the same node
 //! states and give clients the same answers.
 
+#![expect(deprecated, reason = "`ActorEncoding` has only the released `explore::Space`")]
+
 use crate::exact::explore_exactly;
+use crate::plain::scenario;
 use dynamo_models::cluster_model::{
     Action, ClusterModel, Disk, Process, State, Violated, client_of,
 };
+use dynamo_models::explore::{Limits, Marks, Space, explore};
 use dynamo_models::scenario::{Fault, Property, Scenario};
-use dynamo_models::search::{Limits, Marks, Space, explore};
 use dynamo_models::stateright::{
     ActorEncoding, Encoded, EncodedState, EncodingError, ParticipantState, explorer_path, seen,
 };
@@ -87,16 +90,6 @@ fn of_actors(scenario: &Scenario) -> HashSet<Projection> {
     let exact = explore_exactly(&actors(scenario));
     println!("  actors: {} states", exact.states.len());
     exact.states.iter().map(actor_projection).collect()
-}
-
-fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
-    let mut text =
-        format!("format=1\ntitle=\"t\"\n{rest}\n[cluster]\n{}\n", crate::plain::cluster(cluster));
-    for script in scripts {
-        let steps: Vec<String> = script.split('|').map(|step| format!("{step:?}")).collect();
-        text += &format!("[[client]]\nsteps=[{}]\n", steps.join(","));
-    }
-    Scenario::parse(&text, "test.toml").unwrap_or_else(|error| panic!("{error}\n{text}"))
 }
 
 /// The test scenarios. Each has a name, cluster settings, the clients' requests, and a second value

@@ -6,7 +6,7 @@ use crate::{enough, suite_up_to, thinned};
 use dynamo_models::check::{Check, Engine, Verdict, can_judge_depth_first};
 use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
 use dynamo_models::scenario::{Fault, Property, Scenario};
-use dynamo_models::search::{Exploration, Known, Limits, Space, explore, explore_depth_first};
+use dynamo_models::search::{self, Exploration, Known, Limits, Space};
 use std::num::NonZero;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const SMALL: u64 = 3_000;
 /// Explores all states of a model; `None` if there are more than [`SMALL`].
 fn whole(model: &ClusterModel) -> Option<Exploration<Action>> {
     let limits = Limits { states: Some(SMALL), ..Limits::default() };
-    let found = explore(model, &[], limits, &mut |_| true);
+    let found = search::of(model, &[], limits, &mut |_| true).breadth_first();
     model.forget_steps();
     (!found.hit_limit()).then_some(found)
 }
@@ -81,7 +81,7 @@ fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
     let by = |threads: usize, states: u64| {
         let threads = NonZero::new(threads);
         let limits = Limits { states: Some(states), threads, ..Limits::default() };
-        let found = explore(&model, &[], limits, &mut |_| true);
+        let found = search::of(&model, &[], limits, &mut |_| true).breadth_first();
         assert!(found.hit_limit());
         let all = found.coverage.all();
         assert_eq!((all.steps, all.new + 1), (found.progress.generated, found.progress.unique));
@@ -101,7 +101,8 @@ fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
 fn depth_first_finds_what_breadth_first_finds() {
     let (mut refuted, mut held, mut longer) = (0, 0, 0);
     for (name, model, whole) in passes() {
-        let found = explore_depth_first(&model, &[], Limits::default(), &mut |_| true);
+        let found =
+            search::of(&model, &[], Limits::default(), &mut |_| true).without_graph().depth_first();
         let steps = |found: &Exploration<Action>| {
             Kind::ALL.iter().map(|&kind| found.coverage.of(kind as u8).steps).collect::<Vec<_>>()
         };
@@ -118,7 +119,9 @@ fn depth_first_finds_what_breadth_first_finds() {
         let can_judge = |&property: &Property| can_judge_depth_first(property);
         let asked: Vec<Property> = model.asked().filter(can_judge).collect();
         let ours = model.search(&asked, Limits::default(), &mut |_| true);
-        let theirs = explore_depth_first(&model, &asked, Limits::default(), &mut |_| true);
+        let theirs = search::of(&model, &asked, Limits::default(), &mut |_| true)
+            .without_graph()
+            .depth_first();
         model.forget_steps();
         for &property in &asked {
             let (Some(short), Some(trace)) = (ours.trace(property), theirs.trace(property)) else {
@@ -131,9 +134,10 @@ fn depth_first_finds_what_breadth_first_finds() {
                 model.step(&state, action)
             };
             let end = trace.iter().fold(model.initial(), step);
-            let ahead = model.violated_ahead(&end, &[property], &mut Known::default());
+            let ahead =
+                model.violated_ahead(&end, &[search::number(property)], &mut Known::default());
             assert!(
-                end.violated.with(ahead).has(property),
+                end.violated.has(property) || ahead.has(search::number(property)),
                 "{name}: {property} is true where its trace leads"
             );
             refuted += 1;

@@ -1,14 +1,10 @@
 //! Tests tombstones and hints that expire, and gets that return a deleted value.
 
-use crate::SCENARIOS;
+use crate::named;
 use dynamo_models::check::{Check, Encoding};
 use dynamo_models::cluster_model::Kind;
 use dynamo_models::scenario::{Scenario, Switch};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
-
-fn named(name: &str) -> Scenario {
-    Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()
-}
 
 /// Checks a scenario in which n2 can miss a delete and then coordinates a get. Returns the
 /// counterexample to `no-resurrection`, if there is one.

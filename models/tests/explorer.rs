@@ -1,10 +1,12 @@
 //! Tests that the library behind `dynamo explore` reports every failure. `tests/explore_cli.rs` and
 //! `tests/browser/` test the web page.
 
+#![expect(deprecated, reason = "these tests also show that the released `explore::Space` works")]
+
 use dynamo_models::check::Check;
 use dynamo_models::cluster_model::{ClusterModel, Violated};
+use dynamo_models::explore::{Marks, Space};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::search::{Marks, Space};
 use dynamo_models::stateright::{
     ActorCluster, EXPLORE_EVERYTHING, Explorable, Explorer, ExplorerError, free_address, listen,
     serve,

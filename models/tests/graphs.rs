@@ -1,11 +1,13 @@
 //! Tests `can-converge` on random graphs, against a naive fixpoint, and on some graphs with known
 //! answers.
 
+#![expect(deprecated, reason = "these tests also show that the released `explore::Space` works")]
+
 use dynamo_models::cluster_model::Violated;
-use dynamo_models::scenario::Property;
-use dynamo_models::search::{
+use dynamo_models::explore::{
     Agreement, Exploration, Limits, Marks, Space, Stopped, cut_off, explore,
 };
+use dynamo_models::scenario::Property;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};

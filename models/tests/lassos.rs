@@ -1,12 +1,11 @@
 //! Tests `converges`: on random graphs against the definition of a fair run, and on the cluster
 //! model.
 
+use dynamo_engine as engine;
 use dynamo_models::check::{Options, Verdict, check};
-use dynamo_models::cluster_model::{ClusterModel, Violated};
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::search::{
-    Agreement, Duty, Limits, Marks, Space, Spill, explore, explore_spilled,
-};
+use dynamo_models::search::{self, Duty, Goal, Limits, Marks, Space, Spill};
 use dynamo_models::trace::{
     Found, Lasso, Trace, TraceFile, counterexample, mermaid, replay_on_core, svg, text,
 };
@@ -46,8 +45,8 @@ impl Space for Graph {
         step.0
     }
 
-    fn violated(&self, _: &usize) -> Violated {
-        Violated::default()
+    fn violated(&self, _: &usize) -> engine::Violated {
+        engine::Violated::default()
     }
 
     fn is_fault(&self, step: &Step) -> bool {
@@ -62,8 +61,8 @@ impl Space for Graph {
         self.0[*state].held_back.iter().copied().map(Duty::Recurring).collect()
     }
 
-    fn agreement(&self, state: &usize) -> Agreement {
-        if self.0[*state].agrees { Agreement::OnSomething } else { Agreement::Apart }
+    fn goal(&self, state: &usize) -> Goal {
+        if self.0[*state].agrees { Goal::Met } else { Goal::Missed }
     }
 }
 
@@ -138,7 +137,7 @@ proptest! {
     #[test]
     fn the_engine_finds_a_lasso_exactly_if_the_definition_has_one(graph in graphs()) {
         let asked = [Property::Converges, Property::CanConverge];
-        let found = explore(&graph, &asked, Limits::default(), &mut |_| true);
+        let found = search::of(&graph, &asked, Limits::default(), &mut |_| true).breadth_first();
         let lasso = found.trace(Property::Converges);
         prop_assert_eq!(lasso.is_some(), graph.has_lasso());
         prop_assert!(lasso.is_none_or(|lasso| graph.is_lasso(lasso)), "{:?}", lasso);
@@ -157,9 +156,9 @@ fn a_livelock_refutes_only_the_strong_property_in_memory_and_on_disk() {
     let (asked, folder) = ([Property::Converges, Property::CanConverge], tempfile::tempdir());
     let (graph, spill) =
         (Graph(turns.into()), Spill::new(folder.as_ref().expect("a folder").path(), ""));
-    let in_memory = explore(&graph, &asked, Limits::default(), &mut |_| true);
+    let in_memory = search::of(&graph, &asked, Limits::default(), &mut |_| true).breadth_first();
     assert_eq!(in_memory.refuted, [(Property::Converges, vec![(1, 1), (0, 2)])]);
-    let on_disk = explore_spilled(&graph, &asked, Limits::default(), &spill, &mut |_| true);
+    let on_disk = search::of(&graph, &asked, Limits::default(), &mut |_| true).on_disk(&spill);
     assert_eq!(on_disk.expect("it ends").refuted, in_memory.refuted);
 }
 

@@ -34,6 +34,7 @@ mod plain;
 mod promises;
 mod reductions;
 mod refinement;
+mod released_space;
 mod scenario_files;
 mod setups;
 mod spill;
@@ -86,4 +87,9 @@ fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
     };
     suite.retain(|(name, _)| is_whole() || is_small(name));
     suite
+}
+
+/// The scenario of the suite with this name.
+fn named(name: &str) -> Scenario {
+    Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()
 }

@@ -1,14 +1,16 @@
 //! Tests that the search on disk finds the same results as the search in memory, with any number of
 //! workers and after any interruption.
 
+#![expect(deprecated, reason = "these tests also show that the released `explore::Space` works")]
+
 use crate::{sampled, suite_up_to};
 use dynamo_models::check::{Check, Options, check};
 use dynamo_models::cluster_model::Violated;
-use dynamo_models::scenario::Property;
-use dynamo_models::search::{
+use dynamo_models::explore::{
     Agreement, Exploration, Limits, Marks, Space, Spill, SpillError, Stopped, Team, explore,
     explore_in_team, explore_spilled,
 };
+use dynamo_models::scenario::Property;
 use rand::{RngExt, SeedableRng};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::fmt::Debug;

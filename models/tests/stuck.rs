@@ -1,9 +1,10 @@
 //! Tests that no client waits for ever. In every state, an unfinished client must be able to
 //! continue without another fault.
 
-use dynamo_models::cluster_model::{Action, ClusterModel, State, Violated};
+use dynamo_engine as engine;
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::search::{Limits, Marks, Space, explore};
+use dynamo_models::search::{self, Limits, Marks, Space};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Wraps the cluster model, and counts the stuck states. In a stuck state, a client is unfinished
@@ -44,8 +45,8 @@ impl Space for Watched {
         self.model.step(state, action)
     }
 
-    fn violated(&self, state: &State) -> Violated {
-        state.violated
+    fn violated(&self, state: &State) -> engine::Violated {
+        state.violated.into()
     }
 }
 
@@ -58,7 +59,7 @@ fn no_client_waits_for_ever() {
         let scenario = file.and_then(Scenario::load).unwrap_or_else(|error| panic!("{error}"));
         let model = ClusterModel::new(&scenario).expect("a valid cluster");
         let watched = Watched { model, stuck: AtomicUsize::new(0) };
-        let done = explore(&watched, &[], Limits::default(), &mut |_| true);
+        let done = search::of(&watched, &[], Limits::default(), &mut |_| true).breadth_first();
         assert_eq!(done.stopped, None, "the space is explored to its end");
         assert_eq!(watched.stuck.into_inner(), 0, "{name}");
     }

@@ -32,6 +32,9 @@ mod lab {
     }
 }
 
+#[doc(hidden)]
+pub use dynamo_protocol::words::hex;
+
 use anyhow::Context as _;
 use clap::{FromArgMatches as _, Parser, Subcommand};
 use comfy_table::{ContentArrangement, Table, presets};
@@ -202,12 +205,6 @@ fn visible(text: &str) -> String {
         false => char.to_string(),
     };
     text.chars().map(shown).collect()
-}
-
-/// Bytes as hexadecimal digits.
-#[doc(hidden)]
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn say(text: impl Display) -> anyhow::Result<()> {

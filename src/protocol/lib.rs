@@ -126,3 +126,5 @@ pub mod ring;
 pub mod settings;
 pub mod store;
 pub mod versions;
+#[doc(hidden)]
+pub mod words;

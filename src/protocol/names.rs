@@ -2,7 +2,7 @@
 //! the error for an unknown name, with a suggestion.
 
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -103,12 +103,7 @@ pub fn nearest<'n>(text: &str, names: &[&'n str]) -> Option<&'n str> {
 
 /// Formats names as a list of alternatives: "`a`, `b` or `c`".
 pub fn one_of(names: &[&str]) -> String {
-    let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
-    match quoted.split_last() {
-        Some((last, [])) => last.to_string(),
-        Some((last, others)) => format!("{} or {last}", others.join(", ")),
-        None => String::new(),
-    }
+    crate::words::listed(names.iter().map(|name| format!("`{name}`")), " or ")
 }
 
 /// The optimal string alignment distance: how many letters must be added, removed, replaced or
@@ -134,6 +129,7 @@ fn edits(from: &str, to: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::string::ToString as _;
 
     #[test]
     fn edits_are_counted() {

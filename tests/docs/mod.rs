@@ -26,6 +26,7 @@ mod page;
 mod reader;
 mod reference;
 
+use crate::support::root;
 use dynamo::report::topics::TOPICS;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_protocol::settings::SETTINGS;
@@ -34,10 +35,6 @@ use reader::Reader;
 use std::fs;
 use std::path::Path;
 use std::thread;
-
-fn root() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
 
 /// README.md and the pages of docs/, by name.
 fn pages() -> Vec<(String, String)> {
@@ -179,11 +176,11 @@ fn every_counter_is_explained() {
 
 #[test]
 fn every_setting_is_explained() {
-    let page = fs::read_to_string(root().join("docs/cluster.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/settings.md")).unwrap();
     let is_missing = |key: &&str| !page.contains(&format!("`{key}`"));
     let missing: Vec<&str> =
         SETTINGS.iter().map(|setting| setting.key).filter(is_missing).collect();
-    assert!(missing.is_empty(), "docs/cluster.md does not explain these settings: {missing:?}");
+    assert!(missing.is_empty(), "docs/settings.md does not explain these settings: {missing:?}");
 }
 
 /// Every key of a scenario file must be documented. The test gets the keys of each TOML table from

@@ -203,24 +203,17 @@ pub const FAMILIES: &[Family] = &[
 struct Rng(u64);
 
 impl Rng {
-    fn below(&mut self, bound: usize) -> usize {
+    fn draw(&mut self) -> u64 {
         self.0 = fingerprint(&self.0);
-        (self.0 % bound as u64) as usize
+        self.0
+    }
+
+    fn below(&mut self, bound: usize) -> usize {
+        (self.draw() % bound as u64) as usize
     }
 
     fn one_of<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.below(choices.len())]
-    }
-
-    fn weighted<T: Copy>(&mut self, choices: &[T], weight: impl Fn(T) -> usize) -> T {
-        let mut sum = 0;
-        let mut add = |choice: &T| {
-            sum += weight(*choice);
-            sum
-        };
-        let sums = Vec::from_iter(choices.iter().map(&mut add));
-        let drawn = self.below(sum);
-        choices[sums.partition_point(|sum| *sum <= drawn)]
     }
 }
 

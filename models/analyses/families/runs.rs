@@ -11,11 +11,10 @@ use super::{Family, Rng};
 use crate::check::Report;
 use crate::clock::Instant;
 use crate::cluster_model::hashed::{fingerprint, mixed};
-use crate::cluster_model::{
-    ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction, PackedState, Violated,
-};
+use crate::cluster_model::{ClusterModel, Kind, MOST_STATES_AHEAD, Packed, PackedAction};
 use crate::scenario::{Property, Scenario};
-use crate::search::{Agreement, Known, Limits, Marks, Space as _};
+use crate::search::{Goal, Known, Limits, Space as _, name, number};
+use dynamo_engine::{Walk, weighted};
 
 /// The number of runs for each scenario.
 const RUNS: u64 = 4;
@@ -52,114 +51,93 @@ fn model_of(scenario: &Scenario) -> ClusterModel {
 }
 
 fn runs_of(model: &ClusterModel, seed: u64) -> Sample {
-    let (space, asked) = (model.packed(), Vec::from_iter(model.asked()));
+    let (space, asked) = (model.packed(), Vec::from_iter(model.asked().map(number)));
     let mut sample = Sample { runs: 0, steps: 0, refuted: None };
     while sample.runs < RUNS && sample.refuted.is_none() {
-        let mut run =
-            Run { space: &space, asked: &asked, state: space.initial(), actions: Vec::new() };
-        let rng = &mut Rng(fingerprint(&(seed, sample.runs)));
-        let mut result = run.wander(rng).and_then(|()| run.settle());
-        if sample.runs == 0 {
-            result = result.and_then(|()| run.look_ahead());
+        let mut walk = Walk::new(&space, asked.clone());
+        wander(&mut walk, &mut Rng(fingerprint(&(seed, sample.runs))));
+        if walk.refuted.is_empty() {
+            settle(&mut walk);
+        }
+        if walk.refuted.is_empty() && sample.runs == 0 {
+            let (mut known, states) = (Known::default(), Some(MOST_STATES_AHEAD as u64));
+            known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
+            walk.look_ahead(&mut known);
         }
         sample.runs += 1;
-        sample.steps += run.actions.len() as u64;
-        let actions = run.actions.into_iter().map(|action| space.unpack_action(action));
-        sample.refuted = result.err().map(|it| Report::of_run(model, it, actions.collect()));
+        sample.steps += walk.actions.len() as u64;
+        sample.refuted = walk.refuted.first().map(|(property, run)| {
+            let run = run.iter().map(|&action| space.unpack_action(action));
+            Report::of_run(model, name(*property), run.collect())
+        });
     }
     sample
 }
 
-/// One random run. Its methods return the first violated property as an error.
-struct Run<'a> {
-    space: &'a Packed,
-    asked: &'a [Property],
-    state: PackedState,
-    actions: Vec<PackedAction>,
+/// Takes random steps, until the replicas agree after the final read or a property is violated.
+fn wander(walk: &mut Walk<Packed>, rng: &mut Rng) {
+    let (faults_in, phases_in) = (rng.one_of(&[5, 12, 30]), rng.one_of(&[8, 25, 80]));
+    let (run, mut phase, mut has_read) = (rng.0, rng.0, false);
+    walk.follow(|Walk { space, state, actions, refuted, .. }| {
+        has_read |= actions.last().is_some_and(|it| it.kind == Kind::FinalRead);
+        let has_ended = has_read && space.goal(state) != Goal::Missed;
+        if has_ended || actions.len() >= LONGEST || !refuted.is_empty() {
+            return None;
+        }
+        if rng.below(phases_in) == 0 {
+            phase = rng.0;
+        }
+        let (faults, others): (Vec<_>, Vec<_>) =
+            space.actions(state).into_iter().partition(|it| space.is_fault(it));
+        match !faults.is_empty() && rng.below(faults_in) == 0 {
+            true => fault(faults, actions.last().map(|it| it.node), rng),
+            false => weighted(&others, |&action| speed(space, action, run, phase), rng.draw()),
+        }
+    });
 }
 
-impl Run<'_> {
-    fn wander(&mut self, rng: &mut Rng) -> Result<(), Property> {
-        let (faults_in, phases_in) = (rng.one_of(&[5, 12, 30]), rng.one_of(&[8, 25, 80]));
-        let (run, mut phase, mut has_read) = (rng.0, rng.0, false);
-        while self.actions.len() < LONGEST
-            && !(has_read && self.space.agreement(&self.state) != Agreement::Apart)
-        {
-            if rng.below(phases_in) == 0 {
-                phase = rng.0;
-            }
-            let (faults, others): (Vec<_>, Vec<_>) =
-                self.space.actions(&self.state).into_iter().partition(|it| self.space.is_fault(it));
-            let action = match !faults.is_empty() && rng.below(faults_in) == 0 {
-                true => self.fault(faults, rng),
-                false if others.is_empty() => break,
-                false => rng.weighted(&others, |action| self.speed(action, run, phase)),
-            };
-            has_read |= action.kind == Kind::FinalRead;
-            self.take(action)?;
+/// Continues under fair scheduling. If that leads into a cycle, the run so far refutes `converges`.
+fn settle(walk: &mut Walk<Packed>) {
+    let (stem, (tail, is_lasso)) = (walk.actions.len(), walk.space.fair_steps(&walk.state));
+    let (mut tail, converges) = (tail.into_iter(), number(Property::Converges));
+    walk.follow(|walk| tail.next().filter(|_| walk.refuted.is_empty()));
+    if is_lasso && walk.refuted.is_empty() && walk.open.contains(&converges) {
+        walk.actions.truncate(stem);
+        walk.refuted.push((converges, walk.actions.clone()));
+    }
+}
+
+/// Picks one of the possible fault actions. It first picks the kind of fault uniformly, so that a
+/// kind with many possible actions is not favoured. `last` is the node that has just acted.
+fn fault(mut faults: Vec<PackedAction>, last: Option<u8>, rng: &mut Rng) -> Option<PackedAction> {
+    let mut kinds = Vec::from_iter(faults.iter().map(|action| action.kind));
+    kinds.sort();
+    kinds.dedup();
+    let kind = rng.one_of(&kinds);
+    faults.retain(|action| action.kind == kind);
+    let others = faults.len() as u64;
+    weighted(&faults, |action| if Some(action.node) == last { others } else { 1 }, rng.draw())
+}
+
+/// Returns the weight with which a non-fault action is chosen: a lower weight delays the
+/// action. The weight is pseudo-random, and depends on the seeds `run` and `phase`.
+fn speed(space: &Packed, action: PackedAction, run: u64, phase: u64) -> u64 {
+    let by =
+        |time: u64, name: u64, speeds: [u64; 4]| speeds[(mixed([time, name]) >> 32) as usize % 4];
+    let (kind, node) = (action.kind as u64, u64::from(action.node) << 8);
+    match action.kind {
+        Kind::Deliver | Kind::Lose => {
+            let message = space.hash_of_message(action);
+            let time = if message.is_multiple_of(2) { run } else { phase };
+            by(phase, node + 0xff, [1, 64, 64, 64]) * by(time, message, [1, 64, 64, 64])
         }
-        Ok(())
-    }
-
-    /// Picks one of the possible fault actions. It first picks the kind of fault uniformly, so that
-    /// a kind with many possible actions is not favoured.
-    fn fault(&self, mut faults: Vec<PackedAction>, rng: &mut Rng) -> PackedAction {
-        let mut kinds = Vec::from_iter(faults.iter().map(|action| action.kind));
-        kinds.sort();
-        kinds.dedup();
-        let (kind, last) = (rng.one_of(&kinds), self.actions.last().map(|action| action.node));
-        faults.retain(|action| action.kind == kind);
-        let others = faults.len();
-        rng.weighted(&faults, |action| if Some(action.node) == last { others } else { 1 })
-    }
-
-    /// Returns the weight with which a non-fault action is chosen: a lower weight delays the
-    /// action. The weight is pseudo-random, and depends on the seeds `run` and `phase`.
-    fn speed(&self, action: PackedAction, run: u64, phase: u64) -> usize {
-        let by = |time: u64, name: u64, speeds: [usize; 4]| {
-            speeds[(mixed([time, name]) >> 32) as usize % 4]
-        };
-        let (kind, node) = (action.kind as u64, u64::from(action.node) << 8);
-        match action.kind {
-            Kind::Deliver | Kind::Lose => {
-                let message = self.space.hash_of_message(action);
-                let time = if message.is_multiple_of(2) { run } else { phase };
-                by(phase, node + 0xff, [1, 64, 64, 64]) * by(time, message, [1, 64, 64, 64])
-            }
-            Kind::Call | Kind::FinalRead | Kind::Order => {
-                by(phase, kind, [32, 64, 128, 512]) * by(phase, node + kind, [1, 1, 2, 8])
-            }
-            Kind::Recover | Kind::Heal | Kind::MakeRoom => by(phase, kind, [4, 32, 256, 4096]),
-            Kind::Exchange | Kind::Handoff | Kind::Retry | Kind::Flush => {
-                by(run, kind, [1, 1, 32, 32]) * by(phase, node + kind, [1, 4, 16, 64])
-            }
-            _ => by(phase, node + kind, [16, 256, 1024, 4096]),
+        Kind::Call | Kind::FinalRead | Kind::Order => {
+            by(phase, kind, [32, 64, 128, 512]) * by(phase, node + kind, [1, 1, 2, 8])
         }
-    }
-
-    fn settle(&mut self) -> Result<(), Property> {
-        let (stem, (tail, is_lasso)) = (self.actions.len(), self.space.fair_steps(&self.state));
-        tail.into_iter().try_for_each(|action| self.take(action))?;
-        if is_lasso && self.asked.contains(&Property::Converges) {
-            self.actions.truncate(stem);
-            return Err(Property::Converges);
+        Kind::Recover | Kind::Heal | Kind::MakeRoom => by(phase, kind, [4, 32, 256, 4096]),
+        Kind::Exchange | Kind::Handoff | Kind::Retry | Kind::Flush => {
+            by(run, kind, [1, 1, 32, 32]) * by(phase, node + kind, [1, 4, 16, 64])
         }
-        Ok(())
-    }
-
-    fn look_ahead(&self) -> Result<(), Property> {
-        let (mut known, states) = (Known::default(), Some(MOST_STATES_AHEAD as u64));
-        known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
-        self.none_of(self.space.violated_ahead(&self.state, self.asked, &mut known))
-    }
-
-    fn take(&mut self, action: PackedAction) -> Result<(), Property> {
-        self.state = self.space.step(&self.state, &action, &mut Marks::default());
-        self.actions.push(action);
-        self.none_of(self.space.violated(&self.state))
-    }
-
-    fn none_of(&self, violated: Violated) -> Result<(), Property> {
-        self.asked.iter().copied().find(|property| violated.has(*property)).map_or(Ok(()), Err)
+        _ => by(phase, node + kind, [16, 256, 1024, 4096]),
     }
 }

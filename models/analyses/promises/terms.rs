@@ -7,6 +7,7 @@
 use super::{Promise, ample_nodes, proved, settled};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Cluster, Faults, Quorum, Versioning};
+use dynamo_protocol::words::listed;
 
 /// A condition that clients or operators must meet for a guarantee to hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +91,7 @@ impl Terms {
     /// The kinds of fault, such as `a crash, a lost message or a partition`.
     pub(super) fn kinds(&self) -> String {
         let kinds = self.faults.budgets.iter().map(|(it, _)| format!("a {}", it.words().one));
-        listed(kinds.collect(), " or ")
+        listed(kinds, " or ")
     }
 }
 
@@ -110,10 +111,4 @@ fn of_versions(versioning: Versioning, promise: Promise, most: u8) -> Vec<Condit
     // failed put, and the next put replaces that value without having read it.
     conditions.extend((promise == Promise::MonotonicReads && most > 0).then_some(PutsSucceed));
     conditions
-}
-
-/// Joins the items with commas, but uses the separator `last` before the last item.
-pub(super) fn listed(mut items: Vec<String>, last: &str) -> String {
-    let end = items.pop().unwrap_or_default();
-    if items.is_empty() { end } else { format!("{}{last}{end}", items.join(", ")) }
 }

@@ -2,7 +2,6 @@
 
 pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 
-use super::terms::listed;
 use super::{
     Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
     explored, is_searchable, may_be_down, may_be_down_by_rule, needs_fault, proved, remedies,
@@ -13,6 +12,7 @@ use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Property, Quorum, Settings};
 use crate::search::{Limits, Progress};
+use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
 
 /// Whether a cluster gives one guarantee, and if not, what breaks it.

@@ -7,6 +7,7 @@ use super::answers_needed;
 use crate::scenario::{Property, Quorum, Settings};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member, PreferenceList, Ring};
+use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
 
 /// Whether a property holds for all keys when any one zone is lost and nothing else fails.
@@ -138,7 +139,7 @@ impl ZoneAnswer {
     /// Returns the answer as a full sentence. The sentence does not start with "yes" or "no".
     pub fn sentence(&self) -> String {
         let other = |(zone, share): &(String, f64)| format!("{zone} ({})", share_of_keys(*share));
-        let others = super::terms::listed(self.others.iter().map(other).collect(), " and ");
+        let others = listed(self.others.iter().map(other), " and ");
         let first = self.about(self.broken_by.as_ref());
         if others.is_empty() { first } else { format!("{first} The same goes for {others}.") }
     }

@@ -7,11 +7,9 @@
 
 use super::participant::{Participant, ParticipantState};
 use crate::hashed::Hashed;
-use crate::search::{Marks, Space};
 use crate::stateright::{Judged, Msg, OwnedTimer};
 use crate::stateright::{properties, with_dummy};
 use crate::{ClusterModel, Envelope, Host, ModelError, Process, Seen, State, Violated, client_of};
-use ::stateright::Model;
 use ::stateright::actor::{ActorModel, ActorModelAction, ActorModelState, LossyNetwork, Network};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::Answer;
@@ -206,33 +204,8 @@ pub fn observed(model: &ClusterModel, state: &EncodedState) -> State {
     model.observed(nodes.collect(), network, &seen(state))
 }
 
-/// Lets our own engine explore the actors too, because it finds shortest traces.
-impl Space for Encoded {
-    type State = EncodedState;
-    type Action = EncodedAction;
-
-    fn initial(&self) -> EncodedState {
-        self.init_states().remove(0)
-    }
-
-    fn actions(&self, state: &EncodedState) -> Vec<EncodedAction> {
-        let mut actions = Vec::new();
-        Model::actions(self, state, &mut actions);
-        actions
-    }
-
-    /// Applies an action. If Stateright ignores the action, returns the unchanged state.
-    fn step(&self, state: &EncodedState, action: &EncodedAction, _: &mut Marks) -> EncodedState {
-        self.next_state(state, action.clone()).unwrap_or_else(|| state.clone())
-    }
-
-    fn violated(&self, state: &EncodedState) -> Violated {
-        observed(&self.cfg, state).violated
-    }
-}
-
 impl Judged for Encoded {
     fn false_at(&self, state: &Self::State) -> Violated {
-        self.violated(state)
+        observed(&self.cfg, state).violated
     }
 }

@@ -10,9 +10,6 @@ use crate::{Action, ClusterModel, Plan, client_of, request_id};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::RequestId;
 
-#[deprecated(note = "use `search::Threads`")]
-pub type Crew = crate::search::Threads;
-
 #[deprecated(note = "read `TraceFile::core_version`")]
 pub const CORE_VERSION: &str = env!("CARGO_PKG_VERSION");
 

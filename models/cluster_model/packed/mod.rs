@@ -18,14 +18,14 @@ pub(crate) mod parts;
 pub(crate) mod reads;
 mod steps;
 
-use super::ahead::looks_ahead;
 use super::{Action, ClusterModel, Envelope, Kind, Violated, duties};
+use crate::properties::availability::looks_ahead;
 use crate::search::{
-    Agreement, Duty, Exploration, Known, Limits, Marks, Progress, Space, explore,
-    explore_depth_first, explore_frontier,
+    self, Duty, Exhaust as _, Exploration, Goal, Known, Limits, Marks, Progress, Space, Spent,
 };
 use cache::{Shards, spread};
-use dynamo_scenario::{FaultCounts, MAX_NODES, Property};
+use dynamo_engine as engine;
+use dynamo_scenario::{MAX_NODES, Property};
 use parts::{Packet, Parts};
 use std::hash::{Hash, Hasher};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -87,7 +87,7 @@ impl ClusterModel {
         packed
     }
 
-    /// Runs the breadth-first search [`explore`] on a compact, cached encoding of this model. The
+    /// Runs a breadth-first search on a compact, cached encoding of this model. The
     /// result is the same as on the model itself, but the search is much faster.
     #[doc(hidden)]
     pub fn search(
@@ -97,10 +97,10 @@ impl ClusterModel {
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Exploration<Action> {
         let packed = self.packed();
-        packed.unpacked(explore(&packed, asked, limits, report))
+        packed.unpacked(packed.in_memory(asked, false, limits, report))
     }
 
-    /// Finds the minimal sets of faults that violate each property ([`explore_frontier`]). Uses a
+    /// Finds the minimal sets of faults that violate each property. Uses a
     /// compact, cached encoding of this model, which gives the same result much faster.
     #[doc(hidden)]
     pub fn search_frontier(
@@ -110,11 +110,13 @@ impl ClusterModel {
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Exploration<Action> {
         let packed = self.packed();
-        packed.unpacked(explore_frontier(&packed, asked, limits, report))
+        packed.unpacked(packed.in_memory(asked, true, limits, report))
     }
 
-    /// Runs [`explore_depth_first`] on a compact, cached encoding of this model. The result is the
+    /// Runs a depth-first search on a compact, cached encoding of this model. The result is the
     /// same as on the model itself, but the search is much faster.
+    ///
+    /// Cannot check `converges` or `can-converge`, so `asked` must not contain them.
     #[doc(hidden)]
     pub fn search_depth_first(
         &self,
@@ -123,7 +125,7 @@ impl ClusterModel {
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Exploration<Action> {
         let packed = self.packed();
-        packed.unpacked(explore_depth_first(&packed, asked, limits, report))
+        packed.unpacked(search::of(&packed, asked, limits, report).without_graph().depth_first())
     }
 }
 
@@ -220,19 +222,19 @@ impl Space for Packed {
         caches.scratch = (actions, after);
     }
 
-    fn violated(&self, state: &PackedState) -> Violated {
-        state.violated.with(self.false_of_stores(&mut self.caches.mine(), state))
+    fn violated(&self, state: &PackedState) -> engine::Violated {
+        state.violated.with(self.false_of_stores(&mut self.caches.mine(), state)).into()
     }
 
     fn violated_ahead(
         &self,
         state: &PackedState,
-        open: &[Property],
+        open: &[engine::Property],
         known: &mut Known,
-    ) -> Violated {
-        match open.iter().any(looks_ahead) {
+    ) -> engine::Violated {
+        match open.iter().any(|&it| looks_ahead(&search::name(it))) {
             true => self.model.violated_ahead(&self.unpack(state), open, known),
-            false => Violated::default(),
+            false => engine::Violated::default(),
         }
     }
 
@@ -268,17 +270,17 @@ impl Space for Packed {
         self.model.bytes() + self.parts.bytes()
     }
 
-    fn spent(&self, state: &PackedState) -> FaultCounts {
-        self.parts.scenes[state.scene].spent
+    fn spent(&self, state: &PackedState) -> Spent {
+        search::spent(self.parts.scenes[state.scene].spent)
     }
 
-    fn agreement(&self, state: &PackedState) -> Agreement {
+    fn goal(&self, state: &PackedState) -> Goal {
         // With pruning, the network holds only messages that can still have an effect. So the
         // replicas count as agreed only if the network is empty. Test the network first: in most
         // cases, that avoids unpacking the state.
         match state.network.is_empty() || !self.model.prunes() {
-            true => self.model.agreement(&self.unpack(state)),
-            false => Agreement::Apart,
+            true => self.model.goal(&self.unpack(state)),
+            false => Goal::Missed,
         }
     }
 }

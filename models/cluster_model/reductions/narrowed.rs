@@ -4,9 +4,10 @@
 
 use crate::packed::cache::Caches;
 use crate::packed::{Packed, PackedAction, PackedState};
-use crate::search::{Agreement, Duty, Known, Marks, Space, cut_off_within, fair_run};
+use crate::search::{Duty, Goal, Known, Marks, Space, Spent, cut_off_within, fair_run, names};
 use crate::state::is_cut_off;
 use crate::{Action, Kind, Violated};
+use dynamo_engine as engine;
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
 use dynamo_scenario::{Fault, FaultCounts, Property};
@@ -126,7 +127,7 @@ impl Space for Narrowed<'_> {
         self.whole.step(state, action, marks)
     }
 
-    fn violated(&self, state: &PackedState) -> Violated {
+    fn violated(&self, state: &PackedState) -> engine::Violated {
         self.whole.violated(state)
     }
 
@@ -136,10 +137,11 @@ impl Space for Narrowed<'_> {
     fn violated_ahead(
         &self,
         state: &PackedState,
-        open: &[Property],
+        open: &[engine::Property],
         known: &mut Known,
-    ) -> Violated {
-        let mut violated = self.whole.violated_ahead(state, open, known);
+    ) -> engine::Violated {
+        let ahead = self.whole.violated_ahead(state, open, known);
+        let (mut violated, open) = (Violated::default(), names(open));
         let has_ended =
             || state.network.is_empty() && self.whole.model.has_ended(&self.whole.unpack(state));
         if open.contains(&Property::Converges) && has_ended() {
@@ -149,13 +151,13 @@ impl Space for Narrowed<'_> {
             let is_cut_off = cut_off_within(self.whole, state, MOST_STATES_AHEAD).is_some();
             violated.judge(Property::CanConverge, !is_cut_off);
         }
-        violated
+        ahead.with(violated.into())
     }
 
     /// Always reports that the replicas agree, which turns off the engine's own convergence check.
     /// That check would find false violations, because this reduced model omits some actions.
-    fn agreement(&self, _: &PackedState) -> Agreement {
-        Agreement::OnNothing
+    fn goal(&self, _: &PackedState) -> Goal {
+        Goal::Vacuous
     }
 
     fn duty(&self, _: &PackedState, _: &PackedAction) -> Option<Duty> {
@@ -170,7 +172,7 @@ impl Space for Narrowed<'_> {
         self.whole.bytes()
     }
 
-    fn spent(&self, state: &PackedState) -> FaultCounts {
+    fn spent(&self, state: &PackedState) -> Spent {
         self.whole.spent(state)
     }
 }

@@ -1,21 +1,30 @@
 //! The searches whose speed matters. A generic search is compiled in each crate that calls it. These
 //! are not generic, so they are compiled once, and in one unit with the steps of the model.
 
-use super::adapter::{Adapter, invariants, named};
-use super::{
-    Checkpoint, CheckpointError, Exploration, Limits, Progress, Space, Spill, SpillError, Team,
-    explore, explore_frontier, explore_in_team, explore_kept, explore_spilled,
+use crate::search::{
+    self, Checkpoint, CheckpointError, Exploration, Limits, Progress, Space, Spill, SpillError,
+    Team,
 };
 use crate::{Abstraction, Narrowed, Packed, PackedAction, PackedState};
-use dynamo_engine::Search;
 use dynamo_scenario::Property;
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
+fn in_memory<S: Space>(
+    space: &S,
+    asked: &[Property],
+    every_way: bool,
+    limits: Limits,
+    report: Report<'_>,
+) -> Exploration<S::Action> {
+    let search = search::of(space, asked, limits, report);
+    if every_way { search.minimal_faults() } else { search.breadth_first() }
+}
+
 /// A space that a check exhausts.
 #[doc(hidden)]
 pub trait Exhaust: Space {
-    /// [`explore_frontier`] if `every_way` is set, and otherwise [`explore`].
+    /// Searches breadth-first. With `every_way`, finds each minimal set of faults.
     fn in_memory(
         &self,
         asked: &[Property],
@@ -24,7 +33,7 @@ pub trait Exhaust: Space {
         report: Report<'_>,
     ) -> Exploration<Self::Action>;
 
-    /// [`explore_spilled`].
+    /// Keeps the visited states on disk.
     fn on_disk(
         &self,
         asked: &[Property],
@@ -40,14 +49,13 @@ macro_rules! exhaust {
             fn in_memory(
                 &self, asked: &[Property], every_way: bool, limits: Limits, report: Report<'_>,
             ) -> Exploration<Self::Action> {
-                let search = if every_way { explore_frontier } else { explore };
-                search(self, asked, limits, report)
+                in_memory(self, asked, every_way, limits, report)
             }
 
             fn on_disk(
                 &self, asked: &[Property], limits: Limits, spill: &Spill, report: Report<'_>,
             ) -> Result<Exploration<Self::Action>, SpillError> {
-                explore_spilled(self, asked, limits, spill, report)
+                search::of(self, asked, limits, report).on_disk(spill)
             }
         }
     )*};
@@ -56,7 +64,7 @@ macro_rules! exhaust {
 exhaust!(Packed, Abstraction);
 
 impl Packed {
-    /// [`explore_kept`].
+    /// Searches breadth-first, and continues from a checkpoint.
     pub fn with_checkpoint(
         &self,
         asked: &[Property],
@@ -64,10 +72,10 @@ impl Packed {
         checkpoint: &Checkpoint,
         report: Report<'_>,
     ) -> Result<Exploration<PackedAction>, CheckpointError> {
-        explore_kept(self, asked, limits, checkpoint, report)
+        search::of(self, asked, limits, report).with_checkpoint(checkpoint)
     }
 
-    /// [`explore_in_team`].
+    /// Runs one worker of a distributed search on disk.
     pub fn in_team(
         &self,
         asked: &[Property],
@@ -76,12 +84,12 @@ impl Packed {
         team: &mut dyn Team,
         report: Report<'_>,
     ) -> Result<Exploration<PackedAction>, SpillError> {
-        explore_in_team(self, asked, limits, spill, team, report)
+        search::of(self, asked, limits, report).in_team(spill, team)
     }
 
     /// See [`dynamo_engine::fair_steps`].
     pub fn fair_steps(&self, start: &PackedState) -> (Vec<PackedAction>, bool) {
-        dynamo_engine::fair_steps(&Adapter(self), start)
+        dynamo_engine::fair_steps(self, start)
     }
 }
 
@@ -94,11 +102,10 @@ impl Narrowed<'_> {
         limits: Limits,
         report: Report<'_>,
     ) -> Exploration<PackedAction> {
-        let search = if every_way { explore_frontier } else { explore };
-        search(self, asked, limits, report)
+        in_memory(self, asked, every_way, limits, report)
     }
 
-    /// Takes random walks with `steps` steps in total: [`Search::random_walks`]. Liveness and
+    /// Takes random walks with `steps` steps in total. Liveness and
     /// availability are evaluated only where a walk ends.
     pub fn walk(
         &self,
@@ -107,7 +114,6 @@ impl Narrowed<'_> {
         limits: Limits,
         report: Report<'_>,
     ) -> Exploration<PackedAction> {
-        let (space, asked) = (Adapter(self), invariants(asked));
-        named(Search::space(&space, &asked).limits(limits).progress(report).random_walks(steps))
+        search::of(self, asked, limits, report).without_graph().random_walks(steps)
     }
 }

@@ -1,6 +1,5 @@
-//! The searches of [`dynamo_engine`], specialised for Dynamo. This module's [`Space`] uses Dynamo's
-//! properties, faults and replicas; `adapter.rs` translates them for the engine. Each function
-//! forwards to a method of [`dynamo_engine::Search`].
+//! Runs [`dynamo_engine::Search`] with Dynamo's properties and faults. The engine identifies both
+//! by number.
 //!
 //! | property | for the engine |
 //! |---|---|
@@ -9,130 +8,75 @@
 //! | `available-*` | an invariant that the space decides by a nested search from each state |
 //! | all others | an invariant |
 
-mod adapter;
 mod compiled;
-mod space;
 
 pub use compiled::Exhaust;
 pub use dynamo_engine::{
-    Checkpoint, CheckpointError, Coverage, Duty, KINDS, Known, Limits, MOST_WORKERS, Marks,
-    ProcessMemory, Progress, Spill, SpillError, Stopped, Taken, Team, Threads,
+    Checkpoint, CheckpointError, Coverage, Duty, Goal, KINDS, Known, Limits, MOST_WORKERS, Marks,
+    ProcessMemory, Progress, Space, Spent, Spill, SpillError, Stopped, Taken, Team, Threads,
+    cut_off_within, fair_run, stem,
 };
-pub use space::{Agreement, Space};
 
-use adapter::{Adapter, invariants, named, numbered};
-use dynamo_engine::Search;
-use dynamo_scenario::Property;
-
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::compat::Crew;
+use crate::Violated;
+use dynamo_engine::{self as engine, FAULT_KINDS, PropertyKind, Search, SpaceQuery};
+use dynamo_scenario::{Fault, FaultCounts, Property};
+use smallvec::SmallVec;
 
 /// The result of a search, with Dynamo's properties.
-pub type Exploration<A> = dynamo_engine::Exploration<A, Property>;
+pub type Exploration<A> = engine::Exploration<A, Property>;
 
-/// Explores `space` breadth-first and checks the properties in `asked`, see
-/// [`Search::breadth_first`]. Calls `report` from time to time with the progress, and stops if it
-/// returns false.
+/// A search of `space` for the properties in `asked`. It calls `report` from time to time, and
+/// stops if that returns false.
 #[doc(hidden)]
-pub fn explore<S: Space>(
-    space: &S,
+pub fn of<'a, S: Space>(
+    space: &'a S,
     asked: &[Property],
     limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Exploration<S::Action> {
-    let (space, asked) = (Adapter(space), numbered(asked));
-    named(Search::space(&space, &asked).limits(limits).progress(report).breadth_first())
+    report: &'a mut dyn FnMut(&Progress) -> bool,
+) -> Search<'a, SpaceQuery<'a, S, Property>> {
+    Search::named(space, numbers(asked), name).limits(limits).progress(report)
 }
 
-/// Finds every minimal set of faults that violates a property: [`Search::minimal_faults`].
+/// A property's number is its index in [`Property::ALL`], which is also its bit in [`Violated`].
 #[doc(hidden)]
-pub fn explore_frontier<S: Space>(
-    space: &S,
-    asked: &[Property],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Exploration<S::Action> {
-    let (space, asked) = (Adapter(space), numbered(asked));
-    named(Search::space(&space, &asked).limits(limits).progress(report).minimal_faults())
+#[inline]
+pub fn number(property: Property) -> engine::Property {
+    let kind = match property {
+        Property::Converges => PropertyKind::Liveness,
+        Property::CanConverge => PropertyKind::Reachability,
+        _ => PropertyKind::Invariant,
+    };
+    engine::Property::new(property as u8, kind)
 }
 
-/// Explores like [`explore`], and continues from a checkpoint: [`Search::with_checkpoint`].
 #[doc(hidden)]
-pub fn explore_kept<S: Space>(
-    space: &S,
-    asked: &[Property],
-    limits: Limits,
-    checkpoint: &Checkpoint,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Exploration<S::Action>, CheckpointError> {
-    let (space, asked) = (Adapter(space), numbered(asked));
-    let search = Search::space(&space, &asked).limits(limits).progress(report);
-    search.with_checkpoint(checkpoint).map(named)
+pub fn numbers(properties: &[Property]) -> Vec<engine::Property> {
+    properties.iter().copied().map(number).collect()
 }
 
-/// Explores like [`explore`], with the visited states on disk: [`Search::on_disk`].
 #[doc(hidden)]
-pub fn explore_spilled<S: Space>(
-    space: &S,
-    asked: &[Property],
-    limits: Limits,
-    spill: &Spill,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Exploration<S::Action>, SpillError> {
-    let (space, asked) = (Adapter(space), numbered(asked));
-    Search::space(&space, &asked).limits(limits).progress(report).on_disk(spill).map(named)
+#[inline]
+pub fn name(property: engine::Property) -> Property {
+    Property::ALL[usize::from(property.number())]
 }
 
-/// Runs one worker of a distributed [`explore_spilled`]: [`Search::in_team`].
 #[doc(hidden)]
-pub fn explore_in_team<S: Space>(
-    space: &S,
-    asked: &[Property],
-    limits: Limits,
-    spill: &Spill,
-    team: &mut dyn Team,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Exploration<S::Action>, SpillError> {
-    let (space, asked) = (Adapter(space), numbered(asked));
-    Search::space(&space, &asked).limits(limits).progress(report).in_team(spill, team).map(named)
+#[inline]
+pub fn names(properties: &[engine::Property]) -> SmallVec<[Property; 16]> {
+    properties.iter().copied().map(name).collect()
 }
 
-/// Explores on one thread, in a fraction of the memory: [`Search::depth_first`]. It cannot check
-/// `converges` or `can-converge`, so `asked` must not contain them.
+/// A fault's number is its index in [`Fault::ALL`].
 #[doc(hidden)]
-pub fn explore_depth_first<S: Space>(
-    space: &S,
-    asked: &[Property],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Exploration<S::Action> {
-    let (space, asked) = (Adapter(space), invariants(asked));
-    named(Search::space(&space, &asked).limits(limits).progress(report).depth_first())
+#[inline]
+pub fn spent(faults: FaultCounts) -> Spent {
+    const { assert!(Fault::ALL.len() <= FAULT_KINDS, "the engine counts too few kinds of fault") };
+    Spent(std::array::from_fn(|kind| Fault::ALL.get(kind).map_or(0, |&fault| faults[fault])))
 }
 
-/// Checks whether the replicas can still come to agree from `state`, without further faults.
-/// Returns `None` if they can. Otherwise returns the number of states visited, including `state`.
-#[doc(hidden)]
-pub fn cut_off<S: Space>(space: &S, state: &S::State) -> Option<usize> {
-    cut_off_within(space, state, usize::MAX)
-}
-
-/// Like [`cut_off`], but also `None` if the search would visit more than `most` states.
-#[doc(hidden)]
-pub fn cut_off_within<S: Space>(space: &S, state: &S::State, most: usize) -> Option<usize> {
-    dynamo_engine::cut_off_within(&Adapter(space), state, most)
-}
-
-/// If the run is a lasso (a path followed by a cycle), returns the number of steps before the
-/// cycle. See [`dynamo_engine::stem`].
-#[doc(hidden)]
-pub fn stem<S: Space>(space: &S, states: &[&S::State], actions: &[&S::Action]) -> Option<usize> {
-    dynamo_engine::stem(&Adapter(space), states, actions)
-}
-
-/// See [`dynamo_engine::fair_run`].
-#[doc(hidden)]
-pub fn fair_run<S: Space>(space: &S, start: &S::State) -> Option<Vec<S::Action>> {
-    dynamo_engine::fair_run(&Adapter(space), start)
+impl From<Violated> for engine::Violated {
+    #[inline]
+    fn from(violated: Violated) -> Self {
+        engine::Violated(violated.0.into())
+    }
 }

@@ -6,7 +6,7 @@
 use super::Trace;
 use crate::hashed::fingerprint;
 use crate::numbers::counted;
-use crate::search::{Known, cut_off, cut_off_within};
+use crate::search::{Known, cut_off_within};
 use crate::{State, Unanswered};
 use dynamo_scenario::Property;
 use std::collections::HashSet;
@@ -27,7 +27,7 @@ impl Trace {
     }
 
     fn never_agrees(&self) -> Option<String> {
-        let states = cut_off(&self.model, self.last())?;
+        let states = cut_off_within(&self.model, self.last(), usize::MAX)?;
         if states == 1 {
             return Some("nothing can happen any more, and the replicas are not equal".into());
         }

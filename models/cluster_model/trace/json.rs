@@ -3,6 +3,7 @@
 use super::{Lasso, Trace};
 use crate::{Action, Envelope, names_of};
 use dynamo_protocol::membership::Phase;
+use dynamo_protocol::words::hex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -232,9 +233,4 @@ impl MessageName {
 /// in hexadecimal.
 pub(super) fn named((node, digest): (usize, &[u8; 32])) -> (String, String) {
     (format!("n{node}"), hex(digest))
-}
-
-#[doc(hidden)]
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

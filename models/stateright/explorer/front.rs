@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 const MAX_BODY_BYTES: usize = 64 << 10;
 
 /// Corrects the responses of Stateright's Explorer before the proxy sends them to the browser.
-pub(super) trait Corrections: Sync {
+pub(crate) trait Corrections: Sync {
     /// JavaScript that runs before Stateright's `app.js`, in the same file.
     fn script(&self) -> String {
         String::new()
@@ -42,7 +42,7 @@ pub(super) trait Corrections: Sync {
 
 /// Starts Stateright's server for `model` on a private port, and forwards the requests from
 /// `listener` to that server. Returns only on failure.
-pub(super) fn serve<M>(
+pub(crate) fn serve<M>(
     model: M,
     listener: TcpListener,
     corrections: &dyn Corrections,

@@ -10,7 +10,8 @@ use super::{Encodes, follow};
 use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{Mechanism, Property};
-use crate::search::{Marks, Space};
+use crate::search::{Marks, Space as _, number};
+use crate::stateright::space;
 use crate::trace::{Trace, svg};
 use ::stateright::{Model, Path};
 use serde_json::{Value, json};
@@ -102,7 +103,7 @@ impl<M: Encodes> Start<M> {
     /// Corrects the JSON that Stateright sends to the browser for one state. Adds readable text,
     /// and says whether each property is true in that state.
     pub(super) fn correct(&self, indexes: &[usize], view: &mut Value) -> Option<()> {
-        let (actions, state) = follow(&self.model, indexes)?;
+        let (actions, state) = follow(&space(&self.model), indexes)?;
         let action = actions.last().map_or(self.purpose.label(), Action::to_string);
         view["action"] = self.cluster.readable(&action).into();
         // Append the state's fingerprint. The page treats states with equal text as the same state,
@@ -121,12 +122,12 @@ impl<M: Encodes> Start<M> {
     /// comes first. A liveness or availability property is listed only in the last state of its
     /// counterexample, because its truth is unknown in other states.
     fn truths(&self, actions: &[Action], state: &<M as Model>::State) -> Vec<(Property, bool)> {
-        let (own, violated) = (self.purpose.refuted(), self.model.violated(state));
+        let (own, violated) = (self.purpose.refuted(), space(&self.model).violated(state));
         let others = self.cluster.asked().filter(|&property| Some(property) != own);
         let truth = |property: Property| match property.is_about_continuations() {
             _ if Some(property) == own && actions == self.run => Some((property, false)),
             true => None,
-            false => Some((property, !violated.has(property))),
+            false => Some((property, !violated.has(number(property)))),
         };
         own.into_iter().chain(others).filter_map(truth).collect()
     }
@@ -177,15 +178,15 @@ impl<M: Encodes> Model for Starts<M> {
     type Action = Action;
 
     fn init_states(&self) -> Vec<Self::State> {
-        self.0.iter().map(|start| start.model.initial()).enumerate().collect()
+        self.0.iter().map(|start| space(&start.model).initial()).enumerate().collect()
     }
 
     fn actions(&self, (start, state): &Self::State, actions: &mut Vec<Action>) {
-        actions.extend(Space::actions(&self.0[*start].model, state));
+        actions.extend(space(&self.0[*start].model).actions(state));
     }
 
     fn next_state(&self, (start, state): &Self::State, action: Action) -> Option<Self::State> {
-        Some((*start, self.0[*start].model.step(state, &action, &mut Marks::default())))
+        Some((*start, space(&self.0[*start].model).step(state, &action, &mut Marks::default())))
     }
 
     /// Returns nothing: [`Start::correct`] supplies the text of a state.

@@ -171,7 +171,7 @@ impl<M: Encodes> Explorer<M> {
         let (cluster, model) = (trace.model.clone(), (self.encode)(trace.model.clone()));
         let steps = trace.steps.iter().skip(cluster.setup().len());
         let run = Vec::from_iter(steps.map(|step| step.action.clone()));
-        let indexes = indexes(&model, &run);
+        let indexes = indexes(&crate::stateright::space(&model), &run);
         if let Some(impossible) = run.get(indexes.len()) {
             return Err(ExplorerError::Action(cluster.readable(&impossible.to_string())));
         }

@@ -1,12 +1,11 @@
 //! Runs a canary: a small scenario whose properties hold with the real protocol, and are refuted
 //! when one mechanism is broken.
 
+use dynamo_engine as engine;
 use dynamo_models::cluster_model::hashed::Hashed;
-use dynamo_models::cluster_model::{
-    Action, ClusterModel, Disk, Envelope, Process, State, Violated,
-};
+use dynamo_models::cluster_model::{Action, ClusterModel, Disk, Envelope, Process, State};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
-use dynamo_models::search::{Agreement, Duty, Exploration, Limits, Marks, Space, explore};
+use dynamo_models::search::{self, Duty, Exploration, Goal, Limits, Marks, Space};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Message;
 
@@ -35,7 +34,7 @@ impl World {
     pub(crate) fn explore(&self, step: Option<Step>) -> Exploration<Action> {
         let asked: Vec<Property> = self.model.asked().collect();
         let limits = Limits { states: Some(2_000_000), ..Limits::default() };
-        explore(&Stepped { world: self, step }, &asked, limits, &mut |_| true)
+        search::of(&Stepped { world: self, step }, &asked, limits, &mut |_| true).breadth_first()
     }
 
     /// Asserts that every property holds in all reachable states, and that each mechanism in the
@@ -98,8 +97,8 @@ impl Space for Stepped<'_> {
         }
     }
 
-    fn violated(&self, state: &State) -> Violated {
-        state.violated
+    fn violated(&self, state: &State) -> engine::Violated {
+        state.violated.into()
     }
 
     fn is_fault(&self, action: &Action) -> bool {
@@ -114,8 +113,8 @@ impl Space for Stepped<'_> {
         self.world.model.held_back(state)
     }
 
-    fn agreement(&self, state: &State) -> Agreement {
-        self.world.model.agreement(state)
+    fn goal(&self, state: &State) -> Goal {
+        self.world.model.goal(state)
     }
 }
 

@@ -1,7 +1,9 @@
 //! An explorer that is too simple to be wrong: it keeps whole states and compares them by `Eq`.
 
+#![expect(deprecated, reason = "`ActorEncoding` has only the released `explore::Space`")]
+
+use dynamo_models::explore::{Marks, Space};
 use dynamo_models::scenario::Property;
-use dynamo_models::search::{Marks, Space};
 use std::collections::{BTreeMap, HashSet};
 use std::hash::Hash;
 

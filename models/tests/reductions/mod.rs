@@ -11,11 +11,10 @@ mod random;
 mod symmetry;
 mod verdicts;
 
-use dynamo_models::cluster_model::{Action, ClusterModel, State, Violated};
-use dynamo_models::scenario::{FaultCounts, Property, Scenario};
-use dynamo_models::search::{
-    Agreement, Exploration, Known, Limits, Marks, Space, explore_frontier,
-};
+use dynamo_engine as engine;
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::{self, Exploration, Goal, Known, Limits, Marks, Space, Spent};
 use std::collections::BTreeMap;
 
 /// The state limit of these tests. They skip scenarios with more states.
@@ -37,7 +36,7 @@ fn explored_up_to<S: Space<Action = Action>>(
     asked: &[Property],
 ) -> Exploration<Action> {
     let limits = Limits { states: Some(states), ..Limits::default() };
-    explore_frontier(space, asked, limits, &mut |_| true)
+    search::of(space, asked, limits, &mut |_| true).minimal_faults()
 }
 
 /// Maps each violated property and set of faults to the length of its counterexample.
@@ -130,11 +129,16 @@ impl Space for Bold {
         after
     }
 
-    fn violated(&self, state: &State) -> Violated {
-        state.violated
+    fn violated(&self, state: &State) -> engine::Violated {
+        state.violated.into()
     }
 
-    fn violated_ahead(&self, state: &State, open: &[Property], known: &mut Known) -> Violated {
+    fn violated_ahead(
+        &self,
+        state: &State,
+        open: &[engine::Property],
+        known: &mut Known,
+    ) -> engine::Violated {
         self.model.violated_ahead(state, open, known)
     }
 
@@ -142,12 +146,12 @@ impl Space for Bold {
         action.is_fault()
     }
 
-    fn spent(&self, state: &State) -> FaultCounts {
-        state.spent
+    fn spent(&self, state: &State) -> Spent {
+        search::spent(state.spent)
     }
 
-    fn agreement(&self, state: &State) -> Agreement {
-        Space::agreement(&self.model, state)
+    fn goal(&self, state: &State) -> Goal {
+        Space::goal(&self.model, state)
     }
 }
 

@@ -18,8 +18,8 @@ fn compare(
     (model, packed): (&ClusterModel, &Packed),
     (state, twin): &(State, PackedState),
 ) -> Vec<(State, PackedState)> {
-    assert_eq!(packed.violated(twin), state.violated, "{name}: verdicts");
-    assert_eq!(packed.agreement(twin), model.agreement(state), "{name}: agreement");
+    assert_eq!(packed.violated(twin), state.violated.into(), "{name}: verdicts");
+    assert_eq!(packed.goal(twin), model.goal(state), "{name}: agreement");
     let (actions, twins) = (model.actions(state), packed.actions(twin));
     let unpacked: Vec<_> = twins.iter().map(|action| packed.unpack_action(*action)).collect();
     assert_eq!(unpacked, actions, "{name}: actions");

@@ -1,7 +1,8 @@
 //! Tests the search for example runs. An example is a shortest run in which all mechanisms that a
 //! scenario requires, such as a handoff, occur.
 
-use crate::{SCENARIOS, suite_up_to};
+use crate::named;
+use crate::suite_up_to;
 use dynamo_models::cluster_model::{ClusterModel, State};
 use dynamo_models::scenario::{Mechanism, Scenario};
 use dynamo_models::search::{Limits, Marks, Space};
@@ -11,10 +12,6 @@ use std::collections::HashSet;
 
 const LIFE_OF_A_HINT: [Mechanism; 3] =
     [Mechanism::HintKept, Mechanism::HintDelivered, Mechanism::HintReleased];
-
-fn of_suite(name: &str) -> Scenario {
-    Scenario::load(Scenario::find(SCENARIOS, name).expect("in the suite")).expect("a good file")
-}
 
 fn search(scenario: &Scenario, mechanisms: &[Mechanism], limits: Limits) -> Found {
     example(scenario, mechanisms, limits, &mut |_| true).expect("a cluster")
@@ -80,7 +77,7 @@ fn fewest_steps(scenario: &Scenario, mechanisms: &[Mechanism]) -> usize {
 
 #[test]
 fn no_run_to_the_life_of_a_hint_is_shorter() {
-    let scenario = of_suite("hint");
+    let scenario = named("hint");
     for mechanisms in [&LIFE_OF_A_HINT[..1], &LIFE_OF_A_HINT, &scenario.reaches] {
         let run = run_to(&scenario, mechanisms);
         assert_eq!(run.steps.len(), fewest_steps(&scenario, mechanisms), "{mechanisms:?}");
@@ -91,7 +88,7 @@ fn no_run_to_the_life_of_a_hint_is_shorter() {
 
 #[test]
 fn a_mechanism_out_of_reach_has_no_run_and_a_limit_is_no_such_proof() {
-    let (scenario, both) = (of_suite("hint"), [Mechanism::HintKept, Mechanism::Reaped]);
+    let (scenario, both) = (named("hint"), [Mechanism::HintKept, Mechanism::Reaped]);
     assert!(matches!(search(&scenario, &both, Limits::default()), Found::Holds));
     let limits = Limits { states: Some(1), ..Limits::default() };
     assert!(matches!(search(&scenario, &both, limits), Found::Inconclusive));
@@ -99,7 +96,7 @@ fn a_mechanism_out_of_reach_has_no_run_and_a_limit_is_no_such_proof() {
 
 #[test]
 fn every_format_names_the_step_that_reaches_a_mechanism() {
-    let run = run_to(&of_suite("hint"), &LIFE_OF_A_HINT);
+    let run = run_to(&named("hint"), &LIFE_OF_A_HINT);
     for printed in [text(&run), mermaid(&run), diagram(&run), shiviz(&run)] {
         for mechanism in LIFE_OF_A_HINT {
             assert_eq!(printed.matches(&format!("reached: {mechanism}")).count(), 1, "{printed}");
@@ -109,7 +106,7 @@ fn every_format_names_the_step_that_reaches_a_mechanism() {
 
 #[test]
 fn a_saved_example_replays_only_if_it_reaches_what_it_names() {
-    let run = run_to(&of_suite("hint"), &LIFE_OF_A_HINT);
+    let run = run_to(&named("hint"), &LIFE_OF_A_HINT);
     let file = TraceFile::from_json(&TraceFile::of(&run).to_json()).expect("a trace file");
     assert_eq!(text(&replay_on_core(&file).expect("the same run")), text(&run));
     let refusal = |file: &TraceFile| replay_on_core(file).err().expect("a mismatch").to_string();
@@ -124,7 +121,7 @@ fn a_saved_example_replays_only_if_it_reaches_what_it_names() {
 /// Its versions D1 to D5 are v1 to v5.
 #[test]
 fn figure_3_has_the_five_versions_of_the_paper() {
-    let scenario = of_suite("figure-3");
+    let scenario = named("figure-3");
     let run = run_to(&scenario, &scenario.reaches);
     let puts = run.steps.iter().filter(|step| step.text.contains(": put k="));
     let copies = puts.flat_map(|step| &step.events).filter(|it| matches!(it, Event::Holds { .. }));
@@ -142,7 +139,7 @@ fn figure_3_has_the_five_versions_of_the_paper() {
 
 #[test]
 fn a_put_that_has_not_read_the_siblings_does_not_reconcile_them() {
-    let mut scenario = of_suite("figure-3-dotted");
+    let mut scenario = named("figure-3-dotted");
     scenario.clients[2].remove(0);
     let found = search(&scenario, &[Mechanism::Reconciled], Limits::default());
     assert!(matches!(found, Found::Holds));

@@ -44,14 +44,6 @@ pub(super) fn paragraph(head: &str, text: &str) -> String {
     lines
 }
 
-/// The first `max` characters of a text, and `…` if there are more.
-pub(super) fn shortened(text: &str, max: usize) -> String {
-    match text.char_indices().nth(max) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.into(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::{WIDTH, paragraph};

@@ -2,7 +2,7 @@
 
 use super::check::progress::Meters;
 use super::check::question::{self, Question, duration};
-use super::check::{Encoding, Search};
+use super::check::{Encoding, EngineArgs};
 use super::{heed_interruptions, interruptible, is_interrupted, museum, say, scenarios, trace};
 use anyhow::{Context, bail};
 use dynamo_models::analyses::museum::CATALOGUE;
@@ -46,7 +46,7 @@ pub(crate) struct ExploreArgs {
     question: Question,
 
     #[command(flatten)]
-    search: Search,
+    search: EngineArgs,
 
     /// Time limit for the check. Properties that are undecided by then are inconclusive. A second
     /// search, which looks for examples of the scenario's required protocol events, has the same

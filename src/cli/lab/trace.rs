@@ -14,6 +14,7 @@ use dynamo_models::scenario::{Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::find::{counterexample_in, example_in};
 use dynamo_models::trace::{self, Found, TraceFile, continuation, replay_on_core};
+use dynamo_protocol::words::listed;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -134,7 +135,7 @@ impl TraceArgs {
     /// scenario requires. If that search finds no run, tries each event alone, and returns the
     /// first run that it finds.
     fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
-        let all = listed(&scenario.reaches);
+        let all = listed(&scenario.reaches, " and ");
         eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");
         let mut found = self.example(scenario, &scenario.reaches)?;
         for &mechanism in &scenario.reaches {
@@ -171,7 +172,7 @@ impl TraceArgs {
 
     /// Searches for a run that reaches all `mechanisms`, and says so if it finds none.
     fn example(&self, scenario: &Scenario, mechanisms: &[Mechanism]) -> anyhow::Result<Found> {
-        let what = listed(mechanisms);
+        let what = listed(mechanisms, " and ");
         let search = |limits, report: Report<'_>| {
             example_in(self.encoding.into(), scenario, mechanisms, limits, report)
         };
@@ -228,15 +229,6 @@ impl TraceArgs {
 }
 
 const ENDED_EARLY: &str = "inconclusive, the search stopped before the bounds were exhausted";
-
-/// Joins mechanism names into a phrase, such as `hint-kept, hint-delivered and hint-released`.
-fn listed(mechanisms: &[Mechanism]) -> String {
-    let names = Vec::from_iter(mechanisms.iter().map(|mechanism| mechanism.name()));
-    match names.split_last() {
-        Some((last, others)) if !others.is_empty() => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
-    }
-}
 
 pub(super) fn read(path: &Path) -> anyhow::Result<TraceFile> {
     let file = TraceFile::from_json(&super::read(path)?);

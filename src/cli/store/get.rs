@@ -9,6 +9,7 @@ use anyhow::{Context, Result, ensure};
 use dynamo_node::client::Read;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::versions::Written;
+use dynamo_protocol::words::shortened;
 use serde_json::{Value, json};
 use std::fs;
 use std::io::IsTerminal;
@@ -116,7 +117,7 @@ fn refuse(siblings: &[Written]) {
         siblings.len()
     ));
     for written in siblings {
-        tell(format_args!("  {}", shortened(line(written))));
+        tell(format_args!("  {}", shortened(&line(written), 60)));
     }
     tell(
         "Blind or concurrent writes leave siblings. To keep one value: dynamo put KEY VALUE --replace",
@@ -181,14 +182,6 @@ pub(super) fn escaped(bytes: &[u8]) -> String {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\\') && visible(text) == text => text.into(),
         _ => bytes.escape_ascii().to_string(),
-    }
-}
-
-fn shortened(line: String) -> String {
-    const LONGEST: usize = 60;
-    match line.char_indices().nth(LONGEST) {
-        Some((end, _)) => format!("{}...", &line[..end]),
-        None => line,
     }
 }
 

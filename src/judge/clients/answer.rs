@@ -11,6 +11,7 @@ use alloc::{
     vec::Vec,
 };
 use core::fmt::Display;
+use dynamo_protocol::words::listed;
 
 /// The maximum number of values that the description of a violation lists.
 const MOST_LISTED: usize = 10;
@@ -138,14 +139,10 @@ pub(super) fn sentence(
 pub(super) fn list(values: &[Name]) -> String {
     match values {
         [] => "nothing".into(),
-        [one] => one.to_string(),
         _ if values.len() > MOST_LISTED => {
             let first: Vec<String> = values[..MOST_LISTED].iter().map(Name::to_string).collect();
             format!("{} and {} more", first.join(", "), values.len() - MOST_LISTED)
         }
-        [all @ .., last] => {
-            let all: Vec<String> = all.iter().map(ToString::to_string).collect();
-            format!("{} and {last}", all.join(", "))
-        }
+        _ => listed(values, " and "),
     }
 }

@@ -1,5 +1,6 @@
 //! Tests the wire format: every frame decodes to itself, and nothing else decodes.
 
+use dynamo_fixtures::reseal;
 use dynamo_node::wire::codec::{
     self, Frame, HEADER_BYTES, Header, MAX_CLIENT_FRAME_BYTES, MAX_DATAGRAM_BYTES,
     MAX_PEER_FRAME_BYTES, Refused,
@@ -325,12 +326,6 @@ fn receive(datagrams: &[Vec<u8>]) -> Result<Option<Frame>, Refused> {
     }
     assert!(frame.is_none() || (fragments.is_empty() && fragments.bytes() == 0));
     Ok(frame)
-}
-
-/// Corrects the checksum of a datagram that was changed.
-fn reseal(datagram: &mut [u8]) {
-    let checksum = crc32fast::hash(&datagram[8..]);
-    datagram[4..8].copy_from_slice(&checksum.to_le_bytes());
 }
 
 proptest! {

@@ -11,10 +11,10 @@
 //! work has finished. The violation must be confirmed on the real model.
 
 use super::{AbstractState, Abstraction, cached};
-use crate::ahead::{FRESH_SESSION, Question, is_good};
 use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::packed::cache::{Caches, key, spread};
+use crate::properties::availability::{FRESH_SESSION, Question, is_good};
 use crate::{Envelope, Host, request_id};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::RequestId;

@@ -20,7 +20,6 @@ use crate::hashed::long_fingerprint;
 use crate::packed::PackedAction;
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
-use crate::search::Space as _;
 use dynamo_scenario::Fault;
 
 impl Abstraction {
@@ -61,7 +60,7 @@ impl Abstraction {
         let mut begun = Packets::from_slice(&state.real.network);
         begun.retain(|it| pair.contains(&it.from()) && pair.contains(&it.to()));
         begun.retain(|it| self.facts(caches, *it).is_exchange);
-        if self.amnesias(self.spent(state)) + self.amnesias(self.left(state)) > 1
+        if self.amnesias(self.faults(state)) + self.amnesias(self.left(state)) > 1
             || self.left(state)[Fault::Duplicate] > 0
             || !self.only_sends(caches, state, action)
         {

@@ -21,7 +21,7 @@ use super::steps::Meet;
 use super::{AbstractState, Abstraction, cached};
 use crate::packed::PackedState;
 use crate::packed::cache::Caches;
-use crate::search::{Agreement, Marks, Space as _};
+use crate::search::{Goal, Marks, Space as _};
 use crate::{Kind, Violated};
 use dynamo_scenario::Property;
 
@@ -162,7 +162,7 @@ impl Abstraction {
         if self.asks_convergence && !self.left(state).is_none() {
             let rests = self.rests(caches, state).into_iter();
             rests
-                .filter(|rest| self.spent(rest) != self.spent(state))
+                .filter(|rest| self.faults(rest) != self.faults(state))
                 .for_each(|rest| meet(None, true, rest));
         }
     }
@@ -172,7 +172,7 @@ impl Abstraction {
     /// must reach agreement.
     pub(super) fn converges_at_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut rests = self.rests(caches, state);
-        rests.retain(|rest| self.spent(rest) == self.spent(state));
+        rests.retain(|rest| self.faults(rest) == self.faults(state));
         rests.iter().all(|state| {
             let read = self.hosts_hash(&state.real).wrapping_add(self.pools[state.pool].hash);
             cached(
@@ -214,7 +214,7 @@ impl Abstraction {
             walked.push(read);
             match self.next_round(caches, &here) {
                 Some(next) => here = next,
-                None => break self.real.agreement(&here) != Agreement::Apart,
+                None => break self.real.goal(&here) != Goal::Missed,
             }
         };
         for read in walked {

@@ -36,12 +36,13 @@ mod stragglers;
 
 pub use premises::PremiseError;
 
-use crate::ahead::looks_ahead;
 use crate::packed::cache::{Cache, Caches, Key, List, Lists, spread};
 use crate::packed::parts::Pool;
 use crate::packed::{Packed, PackedAction, PackedState};
-use crate::search::{Agreement, Known, Marks, Space};
+use crate::properties::availability::looks_ahead;
+use crate::search::{Goal, Known, Marks, Space, Spent, name};
 use crate::{Action, ClusterModel, State, Violated};
+use dynamo_engine as engine;
 use dynamo_protocol::policy::Wrong;
 use dynamo_scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
 use losses::Lossy;
@@ -202,7 +203,7 @@ impl Abstraction {
         let step = |state, step| self.step(&state, step, &mut Marks::default());
         let last = candidate.iter().fold(self.initial(), step);
         let leads = candidate.iter().filter_map(|step| step.lead);
-        (leads.map(|action| self.real.unpack_action(action)).collect(), self.spent(&last))
+        (leads.map(|action| self.real.unpack_action(action)).collect(), self.faults(&last))
     }
 
     /// Returns the real model, in its compact form. Use it to search for a real counterexample,
@@ -232,6 +233,11 @@ impl Abstraction {
         0..self.model().scenario().cluster.nodes
     }
 
+    /// The faults that have happened.
+    fn faults(&self, state: &AbstractState) -> FaultCounts {
+        self.real.parts.scenes[state.real.scene].spent
+    }
+
     fn left(&self, state: &AbstractState) -> FaultCounts {
         self.real.parts.scenes[state.real.scene].left
     }
@@ -239,7 +245,7 @@ impl Abstraction {
     /// The total for this kind of fault: how many have happened in the run, plus how many may still
     /// happen.
     fn in_all(&self, state: &AbstractState, fault: Fault) -> u8 {
-        self.spent(state)[fault] + self.left(state)[fault]
+        self.faults(state)[fault] + self.left(state)[fault]
     }
 
     /// Whether every disk will accept and keep all writes from now on. Two conditions must hold:
@@ -312,21 +318,26 @@ impl Space for Abstraction {
         });
     }
 
-    fn violated(&self, state: &AbstractState) -> Violated {
+    fn violated(&self, state: &AbstractState) -> engine::Violated {
         let (of_stores, _) = self.false_of_stores(&mut self.real.caches.mine(), state);
-        state.real.violated.with(of_stores)
+        state.real.violated.with(of_stores).into()
     }
 
-    fn violated_ahead(&self, state: &AbstractState, open: &[Property], _: &mut Known) -> Violated {
+    fn violated_ahead(
+        &self,
+        state: &AbstractState,
+        open: &[engine::Property],
+        _: &mut Known,
+    ) -> engine::Violated {
         let (mut violated, caches) = (Violated::default(), &mut *self.real.caches.mine());
-        for &property in open {
+        for property in open.iter().copied().map(name) {
             if looks_ahead(&property) {
                 violated.judge(property, self.is_available(caches, state, property));
             } else if property == Property::CanConverge {
                 violated.judge(property, self.converges_at_rest(caches, state));
             }
         }
-        violated
+        violated.into()
     }
 
     fn is_fault(&self, step: &AbstractStep) -> bool {
@@ -341,14 +352,14 @@ impl Space for Abstraction {
         self.real.bytes()
     }
 
-    fn spent(&self, state: &AbstractState) -> FaultCounts {
+    fn spent(&self, state: &AbstractState) -> Spent {
         self.real.spent(&state.real)
     }
 
-    fn agreement(&self, state: &AbstractState) -> Agreement {
+    fn goal(&self, state: &AbstractState) -> Goal {
         match self.comes_to_rest(&mut self.real.caches.mine(), state) {
-            true => Agreement::OnSomething,
-            false => Agreement::Apart,
+            true => Goal::Met,
+            false => Goal::Missed,
         }
     }
 }

@@ -9,7 +9,6 @@ use super::{AbstractState, Abstraction, cached};
 use crate::packed::PackedAction;
 use crate::packed::cache::{Caches, List};
 use crate::packed::parts::Packet;
-use crate::search::Space as _;
 use crate::{Action, Kind, Violated};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -43,7 +42,7 @@ impl Abstraction {
         let state = &state;
         for action in self.client_actions(caches, state) {
             match action.kind {
-                Kind::FinalRead if self.reads_after_faults || self.spent(state).is_none() => {
+                Kind::FinalRead if self.reads_after_faults || self.faults(state).is_none() => {
                     self.unblocked(caches, state, action, &state.real.network, meet);
                 }
                 Kind::FinalRead => {}

@@ -4,6 +4,7 @@ use crate::lab::columns;
 use dynamo_journal::replay::{Difference, Mismatch};
 use dynamo_journal::words;
 use dynamo_protocol::store::RecordKey;
+use dynamo_protocol::words::shortened;
 use humantime::format_rfc3339_millis;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -60,7 +61,7 @@ pub(super) fn facts(difference: &Difference) -> Vec<(&'static str, Vec<String>)>
 }
 
 pub(super) fn short(text: String) -> String {
-    columns::shortened(&text, MAX_TEXT)
+    shortened(&text, MAX_TEXT)
 }
 
 /// Formats microseconds since 1970 as a time in UTC.

@@ -24,6 +24,7 @@ use dynamo_models::search::Limits;
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::versions::Versioning;
+use dynamo_protocol::words::shortened;
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use std::cell::RefCell;
@@ -271,7 +272,7 @@ fn from(
 fn line(number: u64, name: &str, step: &Step) -> String {
     let effects = step.effects.0.iter().filter_map(words::of_effect);
     let all = std::iter::once(words::of_input(&step.input)).chain(effects);
-    let all: Vec<String> = all.map(|text| columns::shortened(&text, MAX_STEP_TEXT)).collect();
+    let all: Vec<String> = all.map(|text| shortened(&text, MAX_STEP_TEXT)).collect();
     format!("{number} {} {name}: {}\n", time(step.time_us), all.join("; "))
 }
 

@@ -6,7 +6,7 @@ use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
 
 #[derive(Args, Clone, Copy, Debug, Default)]
-pub(in crate::lab) struct Search {
+pub(in crate::lab) struct EngineArgs {
     /// How the cluster is modelled. Both models have the same runs and give the same verdicts
     #[arg(long, value_enum, default_value_t)]
     pub(in crate::lab) encoding: Encoding,
@@ -63,7 +63,7 @@ pub(super) fn name(value: impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().into()).unwrap_or_default()
 }
 
-impl Search {
+impl EngineArgs {
     pub(super) fn engine(self) -> Engine {
         self.engine.unwrap_or(match self.encoding {
             Encoding::Cluster => Engine::Dynamo,

@@ -1,6 +1,6 @@
 //! `--json`: prints one object for each scenario, and sums up such objects for `dynamo merge`.
 
-use super::engine::{Search, name as name_of};
+use super::engine::{EngineArgs, name as name_of};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::tally::Tally;
@@ -18,7 +18,7 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
 
-pub(super) fn of(name: &str, report: &Report, search: Search) -> Value {
+pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
     let property = |judgement: &Judgement| {
         let mut object = json!({
             "name": judgement.property.name(),

@@ -13,7 +13,7 @@ mod summary;
 mod table;
 mod verdicts;
 
-pub(super) use engine::{Encoding, Search};
+pub(super) use engine::{Encoding, EngineArgs};
 pub(super) use json::merged;
 
 use super::colour::say_findings;
@@ -75,7 +75,7 @@ pub(crate) struct CheckArgs {
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     without: Vec<Part>,
     #[command(flatten)]
-    search: Search,
+    search: EngineArgs,
     /// Use state-space reductions, and search a simplified model of each large scenario. `off`
     /// explores every run: it gives the same verdicts, but visits many more states [default: on]
     #[arg(long, value_name = "on|off")]

@@ -33,6 +33,7 @@ pub(super) struct Answerable<'a> {
     found: Vec<Smaller>,
     /// See [`Report::extent`].
     extent: Option<(u32, u64)>,
+    is_safety_open: bool,
 }
 
 /// Returns the part of `--timeout` that the main check may use. The rest is kept for checking
@@ -55,6 +56,10 @@ pub(super) fn answerable<'a>(
         was_searched: false,
         found: Vec::new(),
         extent: report.extent(),
+        is_safety_open: report
+            .judgements
+            .iter()
+            .any(|it| it.verdict == Verdict::Inconclusive && !it.property.is_about_continuations()),
     };
     let limited = report.limited_by().is_some_and(|by| by != Stopped::Interrupted.reason());
     if !limited || args.checkpoint.is_some() {
@@ -102,7 +107,8 @@ pub(super) fn answerable<'a>(
 impl Answerable<'_> {
     /// The result as text; empty if the check has decided everything.
     pub(super) fn text(&self) -> String {
-        let mut text = self.extent.filter(|(depth, _)| *depth > 0).map(how_far).unwrap_or_default();
+        let extent = self.extent.filter(|(depth, _)| self.is_safety_open && *depth > 0);
+        let mut text = extent.map(how_far).unwrap_or_default();
         if self.found.is_empty() {
             let none = "No smaller scenario with the same faults and changes was decided in the time that was \
                         left. Try fewer clients, steps or nodes, or give more time with --timeout.";

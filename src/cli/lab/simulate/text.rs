@@ -2,6 +2,7 @@
 
 use crate::lab::{columns, refinement};
 use comfy_table::presets;
+use dynamo_protocol::words::shortened;
 use dynamo_sim::pbs::{Histogram, Proportion, Quantile, wilson};
 use dynamo_sim::{
     AGES_MS, Deviation, Judgement, Outcome, Property, Refine, Refinement, Sum, Violation, judgement,
@@ -88,7 +89,7 @@ fn steps(sum: &Sum, file: Option<&Path>) -> String {
     }
     text = columns::paragraph("", &text);
     if let Some(Deviation { seed, at_ms, node, what, .. }) = sum.deviation() {
-        let first = format!("seed {seed}, {at_ms} ms, {node}: {}", columns::shortened(what, 500));
+        let first = format!("seed {seed}, {at_ms} ms, {node}: {}", shortened(what, 500));
         let file = file.map_or(String::new(), |file| format!(" {}", file.display()));
         text += &format!("\n{}", columns::paragraph("  First:        ", &first));
         text += &format!("\n  See it again: dynamo simulate{file} --seed {seed} --refine all");

@@ -3,15 +3,19 @@
 
 #![allow(deprecated)]
 
+pub mod explore;
+#[cfg(feature = "stateright")]
+pub(crate) mod stateright;
+
 use crate::trace::Trace;
 
 /// The earlier paths of modules.
 pub(crate) mod paths {
-    pub use super::seal;
+    pub use super::{explore, seal};
     pub use crate::analyses::{
         families, incident, moment, museum, promises, shrink, situation, theorems, ways,
     };
-    pub use dynamo_cluster_model::{self as world, hashed, numbers, search as explore};
+    pub use dynamo_cluster_model::{self as world, hashed, numbers};
 }
 
 pub mod seal {
@@ -112,21 +116,5 @@ impl crate::analyses::ways::Way {
     ) -> Result<Trace, crate::cluster_model::ModelError> {
         let model = crate::trace::model_for(&self.world, Some(property))?;
         Ok(Trace::new(&model, Some(property), &self.trace))
-    }
-}
-
-#[cfg(feature = "stateright")]
-pub(crate) mod stateright {
-    pub use crate::cluster_model::stateright::{
-        ActorEncoding, DynamoNode, Encoded, EncodedAction, EncodedState, EncodingError,
-        Participant, ParticipantState, Saved, observed, seen,
-    };
-    use crate::stateright::{Browsable, Explorable};
-
-    impl Explorable for Encoded {}
-
-    #[inline] // Compiled only by a caller.
-    pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
-        Box::new(model)
     }
 }

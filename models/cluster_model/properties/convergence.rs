@@ -4,7 +4,7 @@
 use crate::ClusterModel;
 use crate::Disk;
 use crate::hashed::Hashed;
-use crate::search::Agreement;
+use crate::search::Goal;
 use crate::shown::is_outside;
 use crate::state::{Host, State};
 use dynamo_judge::small::Puts;
@@ -46,12 +46,12 @@ impl Disagreement {
 }
 
 impl ClusterModel {
-    pub(crate) fn agreed(&self, state: &State) -> Agreement {
+    pub(crate) fn agreed(&self, state: &State) -> Goal {
         let holds = |host: &Hashed<Host>| !self.disk(host).copies.is_empty();
         match self.is_quiet(state) && self.disagreement(state).is_none() {
-            false => Agreement::Apart,
-            true if state.nodes.iter().any(holds) => Agreement::OnSomething,
-            true => Agreement::OnNothing,
+            false => Goal::Missed,
+            true if state.nodes.iter().any(holds) => Goal::Met,
+            true => Goal::Vacuous,
         }
     }
 

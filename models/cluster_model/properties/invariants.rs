@@ -1,4 +1,4 @@
-//! Evaluates properties on the states and steps of the model. `dynamo_judge` defines what each
+//! Evaluates invariants on the states and steps of the model. `dynamo_judge` defines what each
 //! property means. This file decides which parts of a state a property reads, and after which steps
 //! it must be evaluated again.
 
@@ -225,29 +225,13 @@ impl ClusterModel {
     fn false_of_stores(&self, state: &State, disks: &Disks) -> Violated {
         let ghost = &state.run.ghost;
         self.stores(disks, ghost, || {
-            let durable =
-                self.removals(state).all(|set| self.lost_by(disks, ghost, set).is_empty());
-            let lost = self.lost_by(disks, ghost, 0);
             let mut violated = Violated::default();
-            violated.judge(Property::NoLostWrite, lost.is_empty());
-            violated.judge(Property::DurableF, durable);
+            violated.judge(Property::NoLostWrite, self.no_lost_write(disks, ghost));
+            violated.judge(Property::DurableF, self.durable_f(state, disks));
             violated.judge(Property::NoFalseConcurrency, no_false_concurrency(disks, ghost));
             violated.judge(Property::BoundedSiblings, self.bounded_siblings(disks, ghost));
             violated
         })
-    }
-
-    /// Returns the acknowledged puts that would be lost if the disks in the bit set `removed`
-    /// failed. The function merges the owners' copies and the hints on the remaining disks. A put
-    /// survives if the merged data contains that put, or a put that replaced it. A put also counts
-    /// as surviving if it was deleted and the tombstone was garbage-collected.
-    #[doc(hidden)]
-    pub fn lost(&self, state: &State, removed: u32) -> Puts {
-        self.lost_by(&self.disks(state), &state.run.ghost, removed)
-    }
-
-    fn lost_by(&self, disks: &Disks, ghost: &Ghost, removed: u32) -> Puts {
-        ghost.lost(self.held_by(disks, removed))
     }
 
     /// Merges the copies and hints on all disks, and returns the puts that the result contains, for
@@ -282,15 +266,6 @@ impl ClusterModel {
                 ghost.reaped = ghost.reaped.with(self.puts(tombstones.map(|written| written.by)));
             }
         }
-    }
-
-    /// Returns the sets of disks whose loss `durable-f` must tolerate, as bit sets. Each set spans
-    /// exactly `f` zones, or all zones if the cluster has fewer than `f`.
-    #[doc(hidden)]
-    pub fn removals(&self, state: &State) -> impl Iterator<Item = u32> {
-        let (placement, sets) = (&self.scenario().placement, 1u32 << state.nodes.len());
-        let f = u32::from(self.scenario().f).min(placement.zones_of(sets - 1));
-        (0..sets).filter(move |&set| placement.zones_of(set) == f)
     }
 
     fn unique_dots(&self, state: &State, disks: &Disks) -> bool {

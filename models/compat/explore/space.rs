@@ -1,16 +1,13 @@
-//! [`Space`]: a state space with Dynamo's properties and faults. `adapter.rs` hands it to the
-//! engine.
+//! The earlier trait for a state space.
 
 use super::{Duty, Known, Marks};
-use crate::Violated;
-use crate::hashed::long_fingerprint;
-use dynamo_scenario::{FaultCounts, Property};
+use crate::cluster_model::Violated;
+use crate::scenario::{FaultCounts, Property};
+use dynamo_engine::long_fingerprint;
 use std::hash::Hash;
 
-/// A state space with Dynamo's properties and faults. Each method means the same as in
-/// [`dynamo_engine::Space`]. The liveness goal is that the replicas agree. `Marks` record which
-/// protocol mechanisms a step used, such as read repair.
-#[doc(hidden)]
+/// Each method means the same as in [`dynamo_engine::Space`].
+#[deprecated(note = "use `dynamo_engine::Space`")]
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;
     type Action: Clone;
@@ -102,7 +99,7 @@ pub trait Space: Sync {
     }
 }
 
-#[doc(hidden)]
+#[deprecated(note = "use `dynamo_engine::Goal`")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Agreement {
     /// The replicas differ, or some background work is unfinished.

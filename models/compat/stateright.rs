@@ -1,0 +1,187 @@
+//! The Explorer of a bare model, and the earlier actor model. `stateright::Explorer` and
+//! `ActorCluster` replace them. `Explorer` was released with the bound [`Explorable`], so it still
+//! reaches its model through [`space`].
+
+pub use crate::cluster_model::stateright::{
+    ActorEncoding, DynamoNode, Encoded, EncodedAction, EncodedState, EncodingError, Participant,
+    ParticipantState, Saved, observed, seen,
+};
+
+use super::explore::{Adapter, Space, explore};
+use crate::cluster_model::{ClusterModel, Violated};
+use crate::scenario::Property;
+use crate::search::{self, Exploration, Limits, Marks, Progress, Stopped};
+use crate::stateright::explorer::front::{self, Corrections};
+use crate::stateright::explorer::{follow, indexes, joined};
+use crate::stateright::{ActorCluster, EXPLORE_EVERYTHING, ExplorerError, Judged as _, listen};
+use ::stateright::Model;
+use serde_json::Value;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::net::SocketAddr;
+
+/// A model that both Stateright's Explorer and our own engine can explore. The cluster model and
+/// both actor models implement this trait.
+pub trait Explorable:
+    Model<
+        State: Debug + Hash + Clone + PartialEq + Send + Sync,
+        Action: Debug + Clone + PartialEq + Send + Sync,
+    > + Space<State = <Self as Model>::State, Action = <Self as Model>::Action>
+    + Clone
+    + Send
+    + Sync
+    + 'static
+{
+    /// Searches with our engine.
+    fn explore(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<<Self as Model>::Action> {
+        explore(self, asked, limits, report)
+    }
+}
+
+impl Explorable for ClusterModel {}
+
+impl Explorable for ActorCluster {}
+
+impl Explorable for Encoded {}
+
+/// The model as a space of the engine.
+pub(crate) fn space<M: Explorable>(
+    model: &M,
+) -> impl search::Space<State = <M as Model>::State, Action = <M as Model>::Action> {
+    Adapter(model)
+}
+
+/// The page at which to open the Explorer.
+#[derive(Clone, Debug)]
+pub struct Opening {
+    pub progress: Progress,
+    pub stopped: Option<Stopped>,
+    /// The property with the shortest counterexample, and its length.
+    pub refuted: Option<(Property, usize)>,
+    /// The URL path at which to open the Explorer. It shows the end of the shortest counterexample,
+    /// or the initial state if there is none.
+    pub path: String,
+}
+
+/// The object-safe form of [`Explorable`].
+pub trait Browsable: Send {
+    fn search(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Opening;
+
+    fn serve(self: Box<Self>, address: SocketAddr) -> ExplorerError;
+}
+
+impl<M: Explorable> Browsable for M {
+    fn search(
+        &self,
+        asked: &[Property],
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Opening {
+        let found = self.explore(asked, limits, report);
+        let shortest = found.refuted.iter().min_by_key(|(_, trace)| trace.len());
+        Opening {
+            progress: found.progress,
+            stopped: found.stopped,
+            refuted: shortest.map(|(property, trace)| (*property, trace.len())),
+            path: explorer_path(self, shortest.map_or(&[][..], |(_, trace)| trace)),
+        }
+    }
+
+    fn serve(self: Box<Self>, address: SocketAddr) -> ExplorerError {
+        serve(*self, address)
+    }
+}
+
+#[inline] // Compiled only by a caller.
+pub fn browse_cluster(model: ClusterModel) -> Box<dyn Browsable> {
+    Box::new(model)
+}
+
+#[inline]
+pub fn browse_actors(model: Encoded) -> Box<dyn Browsable> {
+    Box::new(model)
+}
+
+/// Serves Stateright's Explorer at `address`. Returns only on failure. No properties are checked
+/// until the user starts a complete search from the page.
+pub fn serve<M: Explorable>(model: M, address: SocketAddr) -> ExplorerError {
+    match listen(address) {
+        Ok(listener) => front::serve(model.clone(), listener, &OnDemand(model)),
+        Err(error) => error,
+    }
+}
+
+/// Corrects the JSON that Stateright's Explorer sends to the browser. Used when no check has run
+/// beforehand, so that Stateright searches the model on demand.
+struct OnDemand<M>(M);
+
+impl<M: Explorable> Corrections for OnDemand<M> {
+    fn status(&self, status: &mut Value) {
+        hide_the_dummy(status);
+    }
+
+    /// Shows a warning for a property only in the states where the property is false. Stateright
+    /// 0.31 would instead warn along the one counterexample that it found, and would show all other
+    /// states as safe.
+    fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
+        hide_the_dummy(view);
+        let violated = self.0.violated(&follow(&space(&self.0), &path[1..])?.1);
+        for property in view["properties"].as_array_mut()? {
+            let name = property[1].as_str()?.parse::<Property>();
+            let is_false = name.is_ok_and(|property| violated.has(property));
+            property[2] = is_false.then(|| joined(path)).into();
+        }
+        Some(())
+    }
+}
+
+fn hide_the_dummy(answer: &mut Value) {
+    if let Some(properties) = answer["properties"].as_array_mut() {
+        properties.retain(|property| property[1] != EXPLORE_EVERYTHING);
+    }
+}
+
+/// The path of the page that shows the state after `actions`, such as `/#/steps/0/3/1`. The first
+/// number is the initial state. Each further number is the index of an action among the possible
+/// ones.
+pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action]) -> String {
+    match actions {
+        [] => "/#/steps".into(),
+        _ => format!("/#/steps/{}", joined(&[vec![0], indexes(&space(model), actions)].concat())),
+    }
+}
+
+/// Lets our own engine explore the actors too, because it finds shortest traces.
+impl Space for Encoded {
+    type State = EncodedState;
+    type Action = EncodedAction;
+
+    fn initial(&self) -> EncodedState {
+        self.init_states().remove(0)
+    }
+
+    fn actions(&self, state: &EncodedState) -> Vec<EncodedAction> {
+        let mut actions = Vec::new();
+        Model::actions(self, state, &mut actions);
+        actions
+    }
+
+    /// Applies an action. If Stateright ignores the action, returns the unchanged state.
+    fn step(&self, state: &EncodedState, action: &EncodedAction, _: &mut Marks) -> EncodedState {
+        self.next_state(state, action.clone()).unwrap_or_else(|| state.clone())
+    }
+
+    fn violated(&self, state: &EncodedState) -> Violated {
+        self.false_at(state)
+    }
+}
