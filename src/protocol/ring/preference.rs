@@ -142,9 +142,16 @@ impl Lists {
         let mut walk: Vec<u16> = nodes.indexes().collect();
         ring.iter().rev().for_each(|node| move_to_front(&mut walk, *node));
         let mut primaries = alloc::vec![NodeId(0); ring.len() * nodes.n];
+        // If each node is a zone of its own, the owners are simply the first N nodes of the walk.
+        let has_zones = !nodes.zones.iter().copied().eq(nodes.indexes());
         for (node, first) in ring.iter().zip(primaries.chunks_exact_mut(nodes.n)).rev() {
             move_to_front(&mut walk, *node);
-            first.iter_mut().zip(nodes.first(&walk)).for_each(|(place, node)| *place = node);
+            let places = first.iter_mut();
+            if has_zones {
+                places.zip(nodes.first(&walk)).for_each(|(place, node)| *place = node);
+            } else {
+                places.zip(&walk).for_each(|(place, node)| *place = nodes.ids[usize::from(*node)]);
+            }
         }
         let begins = (0..ring.len() as u32).collect();
         Lists { nodes, ring, primaries, begins }

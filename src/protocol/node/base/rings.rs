@@ -146,8 +146,15 @@ impl Rings {
 
     fn neighbours_of(&self, node: NodeId) -> BTreeSet<NodeId> {
         let mut neighbours = BTreeSet::new();
+        if !self.contains(node) {
+            return neighbours;
+        }
+        let members = BTreeSet::from_iter(self.live().flat_map(Ring::nodes)).len();
         for position in self.positions().filter(|&position| self.owns_at(node, position)) {
             neighbours.extend(self.lists_at(position).flat_map(PreferenceList::primaries));
+            if neighbours.len() == members {
+                break;
+            }
         }
         neighbours.remove(&node);
         neighbours
