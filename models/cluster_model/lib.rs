@@ -32,6 +32,7 @@ mod founding;
 pub mod hashed;
 mod heartbeats;
 mod inputs;
+mod members;
 mod memo;
 mod model;
 mod network;

@@ -3,6 +3,7 @@
 use crate::ClusterModel;
 use crate::disk::Disk;
 use crate::hashed::{Hashed, mixed};
+use crate::members::Roster;
 use crate::state::{Envelope, Host, State, Violated};
 use crate::table::{Table, shared};
 use dynamo_judge::small::{Ghost, Puts};
@@ -21,6 +22,7 @@ pub(crate) struct DiskSummary {
     pub(crate) dots: Vec<(Dot, usize)>,
     /// Whether the node has left the cluster. Then its copies cannot be read any more.
     pub(crate) is_outside: bool,
+    pub(crate) roster: Option<Roster>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -86,8 +88,12 @@ impl ClusterModel {
             || {
                 let all = || objects(host.disk());
                 let copies = host.disk().records().filter_map(|it| self.copy(it)).collect();
-                let shown =
-                    DiskSummary { copies, dots: self.dots(all()), is_outside: is_outside(host) };
+                let shown = DiskSummary {
+                    copies,
+                    dots: self.dots(all()),
+                    is_outside: is_outside(host),
+                    roster: Roster::of(host.disk()),
+                };
                 (host.clone(), shared(&self.views.shown, Hashed::new(shown)))
             },
         )

@@ -276,9 +276,11 @@ impl Space for Packed {
 
     fn goal(&self, state: &PackedState) -> Goal {
         // With pruning, the network holds only messages that can still have an effect. So the
-        // replicas count as agreed only if the network is empty. Test the network first: in most
-        // cases, that avoids unpacking the state.
-        match state.network.is_empty() || !self.model.prunes() {
+        // replicas count as agreed only if no message between members is in flight. Test the
+        // network first: in most cases, that avoids unpacking the state.
+        let is_outside = |node: u8| self.parts.hosts[state.hosts[usize::from(node)]].is_outside;
+        let is_quiet = state.network.iter().all(|it| is_outside(it.from()) || is_outside(it.to()));
+        match is_quiet || !self.model.prunes() {
             true => self.model.goal(&self.unpack(state)),
             false => Goal::Missed,
         }

@@ -34,6 +34,7 @@ pub(crate) struct HostPart {
     pub(crate) shown: u128,
     pub(crate) dots: Dots,
     pub(crate) is_up: bool,
+    pub(crate) is_outside: bool,
     /// A bit set of message categories (`reads::Topic`). This node's possible actions depend on
     /// whether a message of such a category is in flight.
     pub(crate) interests: u128,
@@ -239,6 +240,7 @@ impl Packed {
                 outline: long_fingerprint(&(node, reads::outline(&self.model, host))),
                 shown: long_fingerprint(&(node, &shown)),
                 dots: Dots::of(&shown.dots),
+                is_outside: shown.is_outside,
                 is_up: host.up().is_some(),
                 interests: self.topics(reads::interests(NodeId(node as u64), host, nodes)),
                 looks_at: if reads::looks_at_all(host) { (1 << nodes) - 1 } else { 1 << node },

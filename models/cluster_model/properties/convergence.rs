@@ -70,7 +70,10 @@ impl ClusterModel {
         };
         unless(is_whole, Disagreement::Fault)
             .or_else(|| {
-                unless(!nodes().flatten().any(|it| it.is_refilling()), Disagreement::Refill)
+                unless(
+                    !nodes().flatten().any(|it| it.is_member() && it.is_refilling()),
+                    Disagreement::Refill,
+                )
             })
             .or_else(|| unless(!records().any(is_hint), Disagreement::Hint))
             .or_else(|| self.owners_agree(state).err())
@@ -80,7 +83,7 @@ impl ClusterModel {
     }
 
     fn is_quiet(&self, state: &State) -> bool {
-        state.network.iter().all(|envelope| self.is_dead(state, envelope))
+        state.network.iter().all(|it| self.is_dead(state, it) || self.is_idle_outside(state, it))
     }
 
     /// Checks that the owners of each key have equal copies. Also checks that the owners have

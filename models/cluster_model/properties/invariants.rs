@@ -5,6 +5,7 @@
 use crate::client::{Answered, Answers};
 use crate::disk::Disk;
 use crate::hashed::Hashed;
+use crate::members::former;
 use crate::shown::{Copy, Disks, Dot, is_outside};
 use crate::state::{Envelope, Host, State, Violated};
 use crate::{Action, ClusterModel};
@@ -234,11 +235,12 @@ impl ClusterModel {
         })
     }
 
-    /// Merges the copies and hints on all disks, and returns the puts that the result contains, for
-    /// all keys.
+    /// Merges the copies and hints on the members' disks, and returns the puts that the result
+    /// contains, for all keys.
     #[doc(hidden)]
     pub fn held(&self, state: &State) -> Puts {
-        self.held_by(&self.disks(state), 0)
+        let disks = self.disks(state);
+        self.held_by(&disks, former(&disks))
     }
 
     /// Checks `no-resurrection` after a step, and records which values are now gone from the

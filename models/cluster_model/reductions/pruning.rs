@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// The maximum number of replies that the model follows when it tests whether a message is useless.
 /// The test applies to gossip, and to messages sent under an outdated ring layout. Such a message
 /// is removed only if neither it nor its replies change a node.
-const LONGEST_CHAT: u8 = 3;
+pub(crate) const LONGEST_CHAT: u8 = 3;
 
 impl ClusterModel {
     /// Turns off the removal (pruning) of steps that change nothing. Anti-entropy then runs even if
@@ -101,7 +101,7 @@ impl ClusterModel {
     /// Whether delivering this message would change neither its sender nor its receiver. The two
     /// nodes may exchange up to `replies` further messages as a result, but those must not change
     /// them either.
-    fn is_idle(&self, state: &State, envelope: &Hashed<Envelope>, replies: u8) -> bool {
+    pub(crate) fn is_idle(&self, state: &State, envelope: &Hashed<Envelope>, replies: u8) -> bool {
         self.sends_only(state, envelope, |sent| {
             replies > 0 && sent.to == envelope.from && self.is_idle(state, sent, replies - 1)
         })
