@@ -1,7 +1,7 @@
 //! Says which `holds` verdicts are empty, because their premise never occurs (`cluster_model/witness.rs`).
 
 use super::Report;
-use crate::cluster_model::placements::Placements;
+use crate::cluster_model::placements::{Placements, has_changes};
 use crate::cluster_model::{ClusterModel, Premise};
 use crate::scenario::Property;
 
@@ -9,6 +9,11 @@ impl Report {
     /// If `property` holds only because nothing can break it, returns the reason, such as "no
     /// client reads after its own write".
     pub fn why_empty(&self, property: Property) -> Option<String> {
+        // Convergence also demands one layout, so it can fail even if no key moves.
+        let stays = has_changes(self.model.scenario()) && !self.placed.moves;
+        if stays && self.holds(property) && !property.is_about_convergence() {
+            return Some("no key moves in the change".into());
+        }
         let mut premises = Premise::of(&self.model, property).filter(|_| self.holds(property));
         let absent = |premise| {
             self.unwitnessed

@@ -4,9 +4,9 @@
 use super::{CheckError, Judgement, Method, Options, Report, Verdict};
 use crate::clock::Instant;
 use crate::cluster_model::numbers::counted;
-use crate::cluster_model::placements::Placements;
+use crate::cluster_model::placements::{Placements, has_changes};
 use crate::cluster_model::{Action, ClusterModel};
-use crate::scenario::{Placement, Property, Scenario};
+use crate::scenario::{Property, Scenario};
 use crate::search::{Exploration, Limits};
 
 /// Records which positions of the keys on the ring (*placements*) were checked for a report.
@@ -18,6 +18,8 @@ pub(super) struct Placed {
     /// The number of ring positions that were skipped, because no key name was found that hashes to
     /// them.
     missed: usize,
+    /// Whether a change moves a key in some placement.
+    pub(super) moves: bool,
     /// The properties that were refuted only after a key was moved to another position on the ring.
     /// Each entry includes the model with the moved key.
     refuting: Vec<(Property, ClusterModel)>,
@@ -37,7 +39,12 @@ pub(super) fn in_each(
     let began = Instant::now();
     let Placements { scenarios, missed } = Placements::of(scenario)?;
     let mut all = check(scenario, options, scenarios.len() == 1)?;
-    all.placed = Placed { count: scenarios.len(), missed, refuting: Vec::new() };
+    all.placed = Placed {
+        count: scenarios.len(),
+        missed,
+        moves: all.model.moves_a_key(),
+        refuting: Vec::new(),
+    };
     for mut other in scenarios.into_iter().skip(1) {
         other.expect.retain(|(property, _)| all.holds(*property));
         if other.expect.is_empty() {
@@ -82,6 +89,7 @@ impl Report {
             let mine = self.judgements.iter_mut().filter(|it| it.property == *property);
             mine.for_each(|it| it.verdict = verdict.clone());
         }
+        self.placed.moves |= other.model.moves_a_key();
         self.omits_repair |= other.omits_repair;
         self.no_abstraction = self.no_abstraction.take().or(other.no_abstraction);
         for (mine, theirs) in [(&mut self.main, other.main), (&mut self.history, other.history)] {
@@ -99,17 +107,21 @@ impl Report {
     }
 
     /// Returns the part of [`Report::bounds`] that says how many ring positions of the keys were
-    /// checked. The text is empty if the cluster has neither zones nor weights.
+    /// checked. The text is empty if the cluster has no zones, weights or changes.
     pub(super) fn placements(&self) -> String {
         let Placed { count, missed, .. } = self.placed;
         let scenario = self.model.scenario();
-        let placements = counted(count, "placement");
-        let keys = if scenario.keys().len() > 1 { "one key at a time" } else { "the key" };
-        match missed {
-            _ if scenario.placement == Placement::default() => String::new(),
-            0 => format!(", {placements} of {keys} on the ring"),
-            _ => format!(", {placements} of {keys} on the ring, without {missed} very rare ones"),
+        if self.model.placement().is_none() {
+            return String::new();
         }
+        if scenario.pins_keys() {
+            return ", keys pinned to one placement".into();
+        }
+        let keys = if scenario.keys().len() > 1 { "one key at a time" } else { "the key" };
+        let mut text = format!(", {} of {keys} on the ring", counted(count, "placement"));
+        text.extend(has_changes(scenario).then_some(" (the owners of each in one order)"));
+        text.extend((missed > 0).then(|| format!(", without {missed} very rare ones")));
+        text
     }
 }
 

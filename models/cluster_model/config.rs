@@ -12,10 +12,22 @@ use dynamo_scenario::{Batches, Placement, Scenario, Settings};
 pub(crate) fn config(scenario: &Scenario, first_key: &Key) -> Result<Config, ModelError> {
     let settings = &scenario.cluster.settings;
     let founders = u64::from(scenario.founders());
-    let draft = Ring::new(&layout(settings, (0..founders).collect(), &Placement::default())?);
-    let walk: Vec<u64> = draft.preference_list(first_key).all().map(|n| n.0).collect();
-    let rank = |member: u64| walk.iter().position(|&m| m == member).unwrap_or(0) as u64;
-    let layout = layout(settings, (0..founders).map(rank).collect(), &scenario.placement)?;
+    // The ids of the draft are unused ones, so that its members can be renumbered one by one.
+    let drafted = (founders..2 * founders).collect();
+    let draft = layout(settings, drafted, &Placement::default())?;
+    let walk = |layout: &Layout| Vec::from_iter(Ring::new(layout).preference_list(first_key).all());
+    let order = walk(&draft);
+    let rank = |member: &Member| order.iter().position(|&it| it == member.id).unwrap_or(0) as u64;
+    let ranks = draft.members().iter().map(rank).collect();
+    let mut layout = layout(settings, ranks, &scenario.placement)?;
+    // Ids break ties when partitions are assigned, so the new ids can give the key other owners.
+    // Only then is the draft renumbered instead: saved traces depend on the layout above.
+    let is_plain = scenario.placement == Placement::default();
+    if is_plain && !scenario.has_old_numbering() && !walk(&layout).is_sorted() {
+        layout = draft.members().iter().try_fold(draft.clone(), |layout, member| {
+            layout.replace(member.id, Member { id: NodeId(rank(member)), ..member.clone() })
+        })?;
+    }
     let config = Config::founded_on(*settings, layout)?.with_policy(scenario.cluster.policy);
     let config =
         if scenario.batches == Batches::Small { config.with_small_batches() } else { config };

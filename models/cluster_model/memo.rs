@@ -20,6 +20,7 @@ use dynamo_protocol::message::{AnyLayout, Message, Request};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Incarnation, Object};
+use dynamo_scenario::Order;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
@@ -77,6 +78,7 @@ pub(crate) struct Memo {
     steps: Table<(Hashed<Host>, Event), Option<Arc<Handled>>>,
     hosts: Table<Hashed<Host>, Hashed<Host>>,
     envelopes: Table<Hashed<Envelope>, Hashed<Envelope>>,
+    pub(crate) orders: Table<(Hashed<Host>, Order), Option<Vec<Command>>>,
     orphans: Table<Hashed<Envelope>, Hashed<Envelope>>,
 }
 
@@ -125,6 +127,7 @@ impl Memo {
         self.steps.clear();
         self.hosts.clear();
         self.envelopes.clear();
+        self.orders.clear();
         self.orphans.clear();
     }
 

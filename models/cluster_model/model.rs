@@ -31,11 +31,11 @@ use crate::{Action, Disk, Host, Plan, State, Variant, Violated, network};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
 use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::ring::LayoutError;
+use dynamo_protocol::ring::{LayoutError, Ring};
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use dynamo_scenario::{Faults, Problem, Property, Scenario, Schedule, Subject};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// A scenario as a transition system. `Check` searches it; to step through
 /// it by hand, use [`initial`](Self::initial), [`actions`](Self::actions) and [`step`](Self::step).
@@ -58,6 +58,7 @@ pub struct ClusterModel {
     /// A cache of node steps. Clones of this model share it, because their settings are equal.
     pub(crate) memo: Arc<Memo>,
     pub(crate) views: Arc<Views>,
+    pub(crate) rings: Arc<OnceLock<Vec<Ring>>>,
 }
 
 /// Why the model of a scenario cannot be built.
@@ -117,6 +118,7 @@ impl ClusterModel {
             reached: None,
             memo: Arc::new(Memo::of(variant)),
             views: Arc::default(),
+            rings: Arc::default(),
         };
         model.check_past(&model.founded())?;
         model.setup = Arc::new(model.follow_setup()?);

@@ -4,16 +4,18 @@
 
 use crate::ClusterModel;
 use crate::action::Action;
+use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::network;
-use crate::state::{Envelope, State};
+use crate::state::{Envelope, Host, State};
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::node::Node;
-use dynamo_protocol::ring::Member;
+use dynamo_protocol::ring::{Layout, Member, Ring};
 use dynamo_scenario::{Fault, Move, Order, Placement};
+use std::collections::BTreeSet;
 
 use crate::Disk;
 
@@ -26,12 +28,51 @@ impl ClusterModel {
     pub(crate) fn next_order(&self, state: &State, operator: usize) -> Option<Action> {
         let order = self.operators()[operator].get(usize::from(state.run.ordered[operator]))?;
         let contact = NodeId(order.contact.into());
-        self.commands(state.up(contact)?, order)?;
+        self.commands(state.host(contact), order)?;
         Some(Action::Order { operator, node: contact, what: order.to_string() })
     }
 
     pub(crate) fn operators(&self) -> &[Vec<Order>] {
         self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
+    }
+
+    /// The founding ring, and then the ring of each other layout that the operators can reach. Their
+    /// orders may come in any sequence, and a change may be aborted or lose against a rival.
+    pub(crate) fn rings(&self) -> &[Ring] {
+        self.rings.get_or_init(|| {
+            let mut rings = vec![Ring::clone(self.config().ring())];
+            let founding = self.config().founding().map(|it| it.current().clone());
+            let start = founding.map(|layout| (vec![0; self.operators().len()], layout));
+            let mut level = BTreeSet::from_iter(start);
+            while !level.is_empty() {
+                level = level.iter().flat_map(|it| self.next_layouts(&it.0, &it.1)).collect();
+                for ring in level.iter().map(|(_, layout)| Ring::new(layout)) {
+                    if !rings.contains(&ring) {
+                        rings.push(ring);
+                    }
+                }
+            }
+            rings
+        })
+    }
+
+    /// The layouts after one more order, each with the number of orders that each operator has given.
+    fn next_layouts(&self, given: &[usize], layout: &Layout) -> Vec<(Vec<usize>, Layout)> {
+        let mut moves = self.operators().iter().flatten().flat_map(|order| &order.what);
+        let may_forget = self.faults()[Fault::DiskLoss] > 0 || self.faults().restored_disks;
+        let contacts = BTreeSet::from_iter(self.operators().iter().flatten().map(|it| it.contact));
+        let may_fail = may_forget || contacts.len() > 1 || moves.any(|it| *it == Move::Abort);
+        let mut next = Vec::new();
+        for (operator, orders) in self.operators().iter().enumerate() {
+            let Some(order) = orders.get(given[operator]) else { continue };
+            let mut given = given.to_vec();
+            given[operator] += 1;
+            let steps = order.what.iter().filter_map(|it| step(*it, &self.scenario().placement));
+            let planned = plan(layout, &Vec::from_iter(steps)).ok();
+            let layouts = planned.into_iter().chain(may_fail.then(|| layout.clone()));
+            next.extend(layouts.map(|layout| (given.clone(), layout)));
+        }
+        next
     }
 
     /// Takes the next command (order) of an operator. Returns the node that receives the command,
@@ -41,13 +82,23 @@ impl ClusterModel {
         let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
         state.run.ordered[operator] += 1;
         let contact = NodeId(order.contact.into());
-        let commands = state.up(contact).and_then(|node| self.commands(node, order));
+        let commands = self.commands(state.host(contact), order);
         (contact, Event::Commands(commands.unwrap_or_default()))
+    }
+
+    /// Like [`Self::translate`], but cached, because planning a layout hashes every partition.
+    fn commands(&self, host: &Hashed<Host>, order: &Order) -> Option<Vec<Command>> {
+        let node = host.up()?;
+        self.memo.orders.answer(
+            host.short_hash(),
+            |known| (&known.0, &known.1) == (host, order),
+            || ((host.clone(), order.clone()), self.translate(node, order)),
+        )
     }
 
     /// Translates an operator's order into protocol commands. Returns `None` if `node` would refuse
     /// one of the commands.
-    fn commands(&self, node: &Node<Disk>, order: &Order) -> Option<Vec<Command>> {
+    fn translate(&self, node: &Node<Disk>, order: &Order) -> Option<Vec<Command>> {
         let mut commands = Vec::new();
         obey(&mut node.clone(), order, &self.scenario().placement, &mut |node, command| {
             node.check_command(&command).ok()?;
@@ -139,19 +190,23 @@ fn obey(
     }
     tell(node, Command::Clear)?;
     for part in &order.what {
-        let step = match *part {
-            Move::Join(joiner) => Step::Join(member(joiner.into(), placement)),
-            Move::Leave(leaver) => Step::Leave(NodeId(leaver.into())),
-            Move::Replace(old, new) => {
-                Step::Replace { old: NodeId(old.into()), new: member(new.into(), placement) }
-            }
-            Move::Replication(replication) => Step::Replication(replication),
-            Move::Down(_) | Move::Up(_) | Move::Abort => return None,
-        };
-        tell(node, Command::Stage(step))?;
+        tell(node, Command::Stage(step(*part, placement)?))?;
     }
     let layout = plan(node.membership()?.current(), &node.staged()).ok()?;
     tell(node, Command::Commit(LayoutHash::of_layout(&layout)))
+}
+
+/// The step of a plan that `part` asks for; `None` if it acts on a change that is in progress.
+fn step(part: Move, placement: &Placement) -> Option<Step> {
+    Some(match part {
+        Move::Join(joiner) => Step::Join(member(joiner.into(), placement)),
+        Move::Leave(leaver) => Step::Leave(NodeId(leaver.into())),
+        Move::Replace(old, new) => {
+            Step::Replace { old: NodeId(old.into()), new: member(new.into(), placement) }
+        }
+        Move::Replication(replication) => Step::Replication(replication),
+        Move::Down(_) | Move::Up(_) | Move::Abort => return None,
+    })
 }
 
 fn member(id: u64, placement: &Placement) -> Member {

@@ -1,11 +1,15 @@
 //! Enumerates the *placements* of a scenario's keys. A placement is a preference list that a key
 //! can have, depending on its position on the ring. Symmetric lists count once.
 //!
-//! Without zones and weights, all nodes are interchangeable, so one placement is enough. With zones
-//! or weights, a verdict can depend on the key's position on the ring. The scenario is then checked
+//! Without zones, weights and changes, all nodes are interchangeable, so one placement is enough.
+//! Otherwise a verdict can depend on the key's position on the ring, and the scenario is checked
 //! once for each placement. To move the key `k`, it is renamed to a key such as `k~7` that hashes
 //! to the new position. The result is an ordinary scenario, so its traces can be replayed. A key
-//! whose name already has such a suffix is not moved.
+//! whose name already has such a suffix is not moved, nor is any key with `keys = "pinned"`.
+//!
+//! In a change, placements differ by the key's set of owners in each layout. The first owner counts
+//! too if it has a task of its own. Of all other orders only one is tried, and the bounds say so: a
+//! join of a fourth node has 4 pairs of sets, but over a hundred pairs of lists.
 //!
 //! Two preference lists count as the same placement if renaming the nodes turns one into the other.
 //! The renaming must not change nodes that the scenario refers to by number. For `durable-f` and
@@ -14,8 +18,8 @@
 
 use crate::{ClusterModel, ModelError};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::ring::{PreferenceList, Ring};
-use dynamo_scenario::{Durability, Placement, Property, Scenario, stem};
+use dynamo_protocol::ring::{Position, PreferenceList, Ring};
+use dynamo_scenario::{Durability, Move, Placement, Property, Scenario, stem};
 use std::collections::BTreeSet;
 
 /// The maximum number of key names (`k~1`, `k~2`, ...) that are hashed to find a key for each
@@ -42,33 +46,37 @@ type Shape = Vec<(Option<NodeId>, usize)>;
 impl Placements {
     pub fn of(scenario: &Scenario) -> Result<Placements, ModelError> {
         let mut all = Placements { scenarios: vec![scenario.clone()], missed: 0 };
-        if scenario.placement == Placement::default() {
+        if scenario.pins_keys() || !has_placements(scenario) {
             return Ok(all);
         }
         let model = ClusterModel::new(scenario)?;
         for key in scenario.keys().into_iter().filter(|key| stem(key) == *key) {
-            all.add(scenario, model.config().ring(), key);
+            all.add(scenario, model.rings(), key);
         }
         Ok(all)
     }
 
     /// Adds a scenario for each other distinct position of `key` on the ring. Each scenario renames
     /// the key, for example to `k~7`, so that it hashes to that position.
-    fn add(&mut self, scenario: &Scenario, ring: &Ring, key: &str) {
+    fn add(&mut self, scenario: &Scenario, rings: &[Ring], key: &str) {
         let has_zones = scenario.expect.iter().any(|(property, _)| counts_zones(*property));
-        let shapes = ring.ranges().map(|(_, list)| shape(scenario, list, has_zones));
-        let shapes: Vec<Shape> = shapes.collect();
-        let sizes = ring.ranges().map(|(size, _)| size);
-        let mut left: BTreeSet<&Shape> =
-            shapes.iter().zip(sizes).filter(|(_, size)| *size > 0).map(|it| it.0).collect();
-        let mut without_zones = BTreeSet::new();
+        let class = |position, has_zones| {
+            let lists = rings.iter().map(|ring| ring.preference_list_at(position));
+            let founding = lists.clone().next().filter(|_| is_uneven(scenario));
+            let owners = lists.filter(|_| rings.len() > 1).map(|list| owners(scenario, list));
+            (founding.map(|list| shape(scenario, list, has_zones)), Vec::from_iter(owners))
+        };
+        let starts = BTreeSet::from_iter(rings.iter().flat_map(Ring::starts));
+        let mut left = BTreeSet::from_iter(starts.iter().map(|&start| class(start, has_zones)));
+        let (mut without_zones, mut ranges) = (BTreeSet::new(), BTreeSet::new());
         let names = (1..=MAX_KEYS_TRIED).map(|number| format!("{key}~{number}"));
         for name in [key.to_string()].into_iter().chain(names) {
-            let bytes = Key::from(name.as_str());
-            if !left.remove(&shapes[ring.range_of(&bytes).0 as usize]) {
+            let position = Position::of(name.as_bytes());
+            let is_new_range = ranges.insert(starts.range(..=position).next_back());
+            if !is_new_range || !left.remove(&class(position, has_zones)) {
                 continue;
             }
-            let is_new = without_zones.insert(shape(scenario, ring.preference_list(&bytes), false));
+            let is_new = without_zones.insert(class(position, false));
             let mut moved = moved(scenario, key, &name);
             moved.expect.retain(|(property, _)| is_new || counts_zones(*property));
             // Skip this ring position if the scenario's `[past]` or `setup` is impossible there.
@@ -82,6 +90,29 @@ impl Placements {
         }
         self.missed += left.len();
     }
+}
+
+fn is_uneven(scenario: &Scenario) -> bool {
+    scenario.placement != Placement::default()
+}
+
+/// Whether an operator plans another layout.
+#[doc(hidden)]
+pub fn has_changes(scenario: &Scenario) -> bool {
+    let orders = scenario.membership.iter().flat_map(|it| &it.operators).flatten();
+    orders.flat_map(|order| &order.what).any(Move::is_planned)
+}
+
+fn has_placements(scenario: &Scenario) -> bool {
+    is_uneven(scenario) || has_changes(scenario)
+}
+
+/// The owners in ascending order. The first stays in front if it reaps or writes durably.
+fn owners(scenario: &Scenario, list: PreferenceList<'_>) -> Vec<NodeId> {
+    let has_task = scenario.cluster.reap || scenario.cluster.durability == Durability::OneDurable;
+    let mut owners = list.primaries().to_vec();
+    owners[usize::from(has_task)..].sort_unstable();
+    owners
 }
 
 /// Whether the property must hold despite `f` failures. In a cluster with zones, `f` counts whole
@@ -134,20 +165,41 @@ fn shape(scenario: &Scenario, list: PreferenceList<'_>, has_zones: bool) -> Shap
 
 impl ClusterModel {
     /// Describes which nodes store each key, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`.
-    /// Zones are in brackets. Returns `None` if the cluster has neither zones nor weights.
+    /// Zones are in brackets. In a change it gives the old and the new owners, as in
+    /// `k on n0 n1 -> n2 n0`. Returns `None` if the cluster has no zones, weights or changes.
     pub fn placement(&self) -> Option<String> {
-        let placement = &self.scenario().placement;
-        let node = |node: NodeId| match placement.zone(node.0) {
+        let node = |node: NodeId| match self.scenario().placement.zone(node.0) {
             Some(zone) => format!(" {node} ({zone})"),
             None => format!(" {node}"),
         };
         let of_key = |key: &Key| {
-            let list = self.config().ring().preference_list(key);
-            let owners: String = list.primaries().iter().copied().map(node).collect();
-            let others: String = list.fallbacks().map(node).collect();
-            format!("{key} on{owners}{}{others}", if others.is_empty() { "" } else { ", then" })
+            let owners = |ring: &Ring| {
+                String::from_iter(ring.preference_list(key).primaries().iter().copied().map(node))
+            };
+            let founding = self.config().ring();
+            let mut later = Vec::from_iter(self.rings()[1..].iter().map(owners));
+            later.dedup();
+            let others = String::from_iter(founding.preference_list(key).fallbacks().map(node));
+            let rest = match (later.is_empty(), others.is_empty()) {
+                (false, _) => format!(" ->{}", later.join(" or")),
+                (true, false) => format!(", then{others}"),
+                (true, true) => String::new(),
+            };
+            format!("{key} on{}{rest}", owners(founding))
         };
         let keys = self.plan().keys().iter().map(of_key);
-        (*placement != Placement::default()).then(|| Vec::from_iter(keys).join("; "))
+        has_placements(self.scenario()).then(|| Vec::from_iter(keys).join("; "))
+    }
+
+    /// Whether a planned change gives some key other owners, or other quorums.
+    #[doc(hidden)]
+    pub fn moves_a_key(&self) -> bool {
+        self.plan().keys().iter().any(|key| {
+            let home = |ring: &Ring| {
+                let owners = ring.preference_list(key).primaries().iter().copied();
+                (BTreeSet::from_iter(owners), ring.replication(self.config().settings()))
+            };
+            self.rings().iter().any(|ring| home(ring) != home(self.config().ring()))
+        })
     }
 }

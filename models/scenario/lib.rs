@@ -56,6 +56,9 @@
 //! # [expiry]                   # what other stores drop after a time ([`Expiry`])
 //! # tombstones = "on"          # and `hints`
 //!
+//! # [search]                   # limits the runs that a check covers
+//! # keys = "pinned"            # the keys stay where their names hash to
+//!
 //! [expect]                     # without it every property is checked
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
@@ -87,6 +90,7 @@ mod past;
 mod placement;
 mod print;
 mod proof;
+mod scope;
 mod setup;
 mod steps;
 mod table;

@@ -6,7 +6,7 @@ use super::{
     Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch, Tier, exhibit,
     expiry,
     faults::{self, Fault, FaultCounts},
-    levels, past, setup,
+    levels, past, scope, setup,
     table::{Source, Table, wrong_type},
     zones,
 };
@@ -33,6 +33,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "membership",
     "faults",
     "expiry",
+    "search",
     "expect",
 ];
 const CLIENT_KEYS: &[&str] = &["steps"];
@@ -51,6 +52,7 @@ const SCHEMA: &[(&str, &[&str])] = &[
     ("in [membership]", MEMBERSHIP_KEYS),
     ("in [faults]", faults::KEYS),
     ("in [expiry]", expiry::KEYS),
+    ("in [search]", scope::KEYS),
 ];
 
 /// Parses TOML text and passes its root table to `read`. `file` is the file name for error
@@ -97,6 +99,7 @@ pub(super) fn of_root<'t>(
     };
     levels::check(root, &scenario)?;
     zones::read(root, &mut scenario)?;
+    scope::read(root, &mut scenario)?;
     scenario.past = past::read(root, &scenario)?;
     scenario.reaches = reaches(root, &scenario)?;
     scenario.expect = expect(root, &scenario)?;

@@ -29,7 +29,7 @@ pub(super) fn file(scenario: &Scenario, style: Style) -> String {
     let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario), policy(scenario)];
     blocks.extend(clients(scenario));
     blocks.extend([past(scenario), membership(scenario), faults(scenario)]);
-    blocks.extend([expiry(scenario), expect(scenario)]);
+    blocks.extend([expiry(scenario), search(scenario), expect(scenario)]);
     let mut text = String::new();
     for block in blocks.iter().filter(|block| !block.is_empty()) {
         if !text.is_empty() {
@@ -200,6 +200,10 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
 fn expiry(scenario: &Scenario) -> Vec<Line> {
     let keys = scenario.expiry.keys().map(|key| plain(format!("{key} = \"on\"")));
     under(line("[expiry]", "dropped after a time, in the model only"), keys)
+}
+
+fn search(scenario: &Scenario) -> Vec<Line> {
+    under(plain("[search]"), super::scope::lines(scenario).map(|(text, why)| line(text, why)))
 }
 
 /// Returns the lines of the `[expect]` table, or no lines if the scenario expects no verdict. A

@@ -19,6 +19,8 @@ pub struct ZoneFaults {
     pub cuts: bool,
     /// If set, only one zone loses disks. The value is the index of that zone's first node.
     pub(crate) lost: Option<u8>,
+    /// Not about zones: `scope.rs` says why it is here.
+    pub(crate) scope: super::scope::Scope,
 }
 
 /// Parses `zone-cuts` and `zone-loss` from `[faults]`, and stores them in `scenario.faults`.

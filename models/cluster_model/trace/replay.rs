@@ -54,7 +54,26 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     }
     let property = file.property.as_ref().map(|name| name.parse::<Property>()).transpose();
     let property = property.map_err(|problem| Mismatch::File(problem.to_string()))?;
-    let model = model_for(&scenario, property);
+    let replay = |scenario: &Scenario| replay_in(scenario, property, file);
+    let trace = replay(&scenario)
+        .or_else(|mismatch| replay(&scenario.with_old_numbering()).map_err(|_| mismatch))?;
+    match property {
+        Some(property) if !trace.refutes() => refused(format!(
+            "after the last step {property} is not false, though the trace was kept for it"
+        )),
+        _ if file.lasso.is_some_and(|lasso| trace.lasso() != Some(lasso)) => {
+            refused("the steps are not the lasso that the trace names".into())
+        }
+        _ => reaching(trace, &file.reaches),
+    }
+}
+
+fn replay_in(
+    scenario: &Scenario,
+    property: Option<Property>,
+    file: &TraceFile,
+) -> Result<Trace, Mismatch> {
+    let model = model_for(scenario, property);
     let model = model.map_err(|error| Mismatch::File(error.to_string()))?;
     let replay = |model: &ClusterModel| {
         let mut trace = Trace::founded(model, property);
@@ -76,18 +95,9 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
         earlier.clone().without_pruning(),
         earlier.pruning_unchecked(),
     ];
-    let trace: Trace = replay(&model).or_else(|mismatch: Mismatch| {
+    replay(&model).or_else(|mismatch: Mismatch| {
         others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
-    })?;
-    match property {
-        Some(property) if !trace.refutes() => refused(format!(
-            "after the last step {property} is not false, though the trace was kept for it"
-        )),
-        _ if file.lasso.is_some_and(|lasso| trace.lasso() != Some(lasso)) => {
-            refused("the steps are not the lasso that the trace names".into())
-        }
-        _ => reaching(trace, &file.reaches),
-    }
+    })
 }
 
 /// Checks that the replayed run uses each protocol mechanism that the trace file lists (`names`),

@@ -1,0 +1,75 @@
+//! The `[search]` table, which limits the runs that a check covers.
+//!
+//! [`Scenario`] and its tables are released with public fields only, so they cannot get a new one.
+//! The values are therefore stored in a private field of `faults.zones`. Only this file uses it.
+
+use super::table::Table;
+use super::{Scenario, ScenarioError};
+use dynamo_protocol::named;
+
+pub(super) const KEYS: &[&str] = &["keys", "numbering"];
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Scope {
+    pins_keys: bool,
+    has_old_numbering: bool,
+}
+
+named! {
+    /// The values of the key `keys`.
+    pub enum Keys: "choice" {
+        Anywhere = "anywhere",
+        Pinned = "pinned",
+    }
+}
+
+named! {
+    /// The values of the key `numbering`.
+    pub enum Numbering: "numbering" {
+        Ring = "ring",
+        Old = "old",
+    }
+}
+
+/// Parses `[search]`, which may be absent.
+pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    let Some(table) = root.table("[search]")? else { return Ok(()) };
+    table.only(KEYS)?;
+    scenario.faults.zones.scope = Scope {
+        pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
+        has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
+    };
+    Ok(())
+}
+
+/// The lines of `[search]` that differ from the defaults, each with its comment.
+pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'static str)> {
+    let Scope { pins_keys, has_old_numbering } = scenario.faults.zones.scope;
+    let lines = [
+        pins_keys.then(|| ("keys = \"pinned\"".into(), "no other placement is tried")),
+        has_old_numbering.then(|| ("numbering = \"old\"".into(), "for a trace of a release")),
+    ];
+    lines.into_iter().flatten()
+}
+
+impl Scenario {
+    /// Whether each key is checked only at the ring position that its name hashes to.
+    #[doc(hidden)]
+    pub fn pins_keys(&self) -> bool {
+        self.faults.zones.scope.pins_keys
+    }
+
+    /// Whether the nodes are numbered as up to the release 426f05fb, where the owners of a few keys
+    /// were not n0, n1 and so on.
+    #[doc(hidden)]
+    pub fn has_old_numbering(&self) -> bool {
+        self.faults.zones.scope.has_old_numbering
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_old_numbering(mut self) -> Scenario {
+        self.faults.zones.scope.has_old_numbering = true;
+        self
+    }
+}
