@@ -7,6 +7,7 @@ mod check_cli;
 mod cluster;
 mod cluster_cli;
 mod cluster_tables;
+mod delays_cli;
 mod disks;
 mod docs;
 mod expiry;

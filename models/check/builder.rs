@@ -1,8 +1,10 @@
 //! [`Check`], the entry point for checking a scenario.
 
+use super::passes::Early;
 use super::storage::Storage;
 use super::{
-    CheckError, Judgement, Method, Options, Report, can_judge_depth_first, key, passes, placed,
+    CheckError, Cleared, Judgement, Method, Options, Report, can_judge_depth_first, key, passes,
+    placed,
 };
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::{Property, Scenario, Switch};
@@ -60,7 +62,8 @@ impl Engine {
 
 /// A builder that checks a scenario. By default, `Check::new(&scenario).run()` runs in memory and
 /// has no limits. For each property it uses the cheapest search that gives a verdict. The other
-/// methods change these defaults.
+/// methods change these defaults. A scenario with a [bound on delays](Scenario::delays) is always
+/// searched by our breadth-first engine, on the cluster model and in memory.
 #[must_use]
 pub struct Check<'a> {
     scenario: &'a Scenario,
@@ -74,10 +77,8 @@ pub struct Check<'a> {
     disk: Option<&'a Path>,
     team: Option<&'a mut dyn Team>,
     progress: Box<dyn FnMut(&Progress) -> bool + 'a>,
-    early: Box<EarlyVerdicts<'a>>,
+    early: Early<'a>,
 }
-
-type EarlyVerdicts<'a> = dyn FnMut(&Judgement, Method) + 'a;
 
 impl<'a> Check<'a> {
     /// A check of `scenario` with the default settings.
@@ -94,7 +95,7 @@ impl<'a> Check<'a> {
             disk: None,
             team: None,
             progress: Box::new(|_| true),
-            early: Box::new(|_, _| ()),
+            early: Early { verdicts: Box::new(|_, _| ()), bounds: Box::new(|_, _| ()) },
         }
     }
 
@@ -205,8 +206,16 @@ impl<'a> Check<'a> {
 
     /// Calls `found` with each verdict as soon as it is known, while a large scenario is still
     /// being searched.
-    pub fn early_verdicts(self, found: impl FnMut(&Judgement, Method) + 'a) -> Self {
-        Check { early: Box::new(found), ..self }
+    pub fn early_verdicts(mut self, found: impl FnMut(&Judgement, Method) + 'a) -> Self {
+        self.early.verdicts = Box::new(found);
+        self
+    }
+
+    /// Calls `found` when a search with a bound on delays has cleared some properties, and the check
+    /// goes on.
+    pub fn early_bounds(mut self, found: impl FnMut(&[Property], &Cleared) + 'a) -> Self {
+        self.early.bounds = Box::new(found);
+        self
     }
 
     /// Runs the check. Fails if the scenario's cluster is invalid, if the settings conflict, or on
@@ -214,10 +223,7 @@ impl<'a> Check<'a> {
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
         let (scenario, options) = (self.scenario, self.options.clone());
-        let mut each = |placed: &Scenario, options: &Options, is_only| {
-            self.run_placed(placed, options, is_only)
-        };
-        let report = placed::in_each(scenario, &options, &mut each)?;
+        let report = self.run_placed(scenario, &options)?;
         #[cfg(feature = "stateright")]
         let report = report.with_own(&self.own, &options, &mut self.progress)?;
         Ok(report)
@@ -265,32 +271,25 @@ impl<'a> Check<'a> {
         Ok(())
     }
 
-    /// Checks the scenario with each key at one fixed position on the ring. `is_only` is true if no
-    /// other positions have to be checked.
-    fn run_placed(
-        &mut self,
-        scenario: &Scenario,
-        options: &Options,
-        is_only: bool,
-    ) -> Result<Report, CheckError> {
-        let models = passes::models(scenario, &self.variant, options)?;
+    /// Checks the scenario in each placement of its keys.
+    fn run_placed(&mut self, scenario: &Scenario, options: &Options) -> Result<Report, CheckError> {
         let (encoding, engine) = (self.encoding, self.chosen_engine());
-        if (encoding, engine) != (Encoding::Cluster, Engine::Dynamo) || self.team.is_some() {
-            let can_judge = |property| engine.can_judge(encoding, property);
-            let search = |model: &ClusterModel, asked: &[Property], limits| {
-                self.search(model, asked, limits)
-            };
-            return passes::one_by_one(&models, options, can_judge, search);
+        let is_usual =
+            (encoding, engine) == (Encoding::Cluster, Engine::Dynamo) && self.team.is_none();
+        if !is_usual && scenario.delays().is_none() {
+            return placed::in_each(scenario, options, &mut |placed, options| {
+                let models = passes::models(placed, &self.variant, options)?;
+                let can_judge = |property| engine.can_judge(encoding, property);
+                passes::one_by_one(&models, options, can_judge, |model, asked, limits| {
+                    self.search(model, asked, limits)
+                })
+            });
         }
         let in_memory =
             options.checkpoints.as_deref().map_or(Storage::Memory(self.overflow), Storage::Kept);
         let storage = self.disk.map_or(in_memory, Storage::Spilled);
-        let mut early = |one: &Judgement, method| {
-            if is_only || one.verdict != super::Verdict::Holds {
-                (self.early)(one, method);
-            }
-        };
-        passes::in_stages(&models, options, storage, &mut self.progress, &mut early)
+        let Check { variant, progress, early, .. } = self;
+        passes::in_stages((scenario, variant), options, storage, progress, early)
     }
 
     /// Runs one exhaustive search with the chosen engine.

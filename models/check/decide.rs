@@ -1,7 +1,7 @@
 //! Decides each property of a model, using the cheapest search that gives a verdict. The commands
 //! `check`, `trace` and `promises` use this module, and so does the web page.
 //!
-//! The searches run in stages (`pass/mod.rs`). Each stage checks the properties that are still
+//! The searches run in stages (`schedule.rs`). Each stage checks the properties that are still
 //! undecided:
 //!
 //! 1. Search the whole model, up to a state limit. This decides most small scenarios, and finds
@@ -10,7 +10,8 @@
 //!    holds if it has no counterexample there, and if the protocol code meets the abstraction's
 //!    assumptions. For each abstract counterexample (*candidate*), search a subset of the real runs
 //!    for a real counterexample.
-//! 3. Search subsets of the real runs, without a candidate as a guide.
+//! 3. Search all runs with at most 1, 2, ... delays, and some random runs. If the scenario bounds
+//!    the delays, only the runs within that bound are searched, and no other stage runs.
 //! 4. Search the whole model exhaustively.
 //!
 //! After each stage, `hunt.rs` tries to refute with correct suspicions what seems to hold.
@@ -19,9 +20,11 @@
 //! same on every machine, unless a search hits one of the caller's limits.
 
 use super::Verdict;
-use super::pass::{Pass, STAGES};
+use super::pass::Pass;
+use super::schedule::{self, Passes, Prelude, Stage};
 use super::storage::Storage;
 use crate::clock::Instant;
+use crate::cluster_model::placements::has_changes;
 use crate::cluster_model::{Abstraction, Action, ClusterModel};
 use crate::scenario::{Property, Scenario};
 use crate::search::{Exploration, Limits, Progress};
@@ -38,6 +41,9 @@ pub enum Method {
     /// A search of a subset of the model's runs. It can only give `refuted`, and a shorter
     /// counterexample may exist.
     Narrowed,
+    /// A search of all runs within the scenario's [bound on delays](Scenario::delays). It gives
+    /// `holds` for these runs only.
+    Bounded,
 }
 
 impl Method {
@@ -47,6 +53,7 @@ impl Method {
             Method::Exhaustive => "exhaustive",
             Method::Abstraction => "abstraction",
             Method::Narrowed => "narrowed",
+            Method::Bounded => "bounded",
         }
     }
 }
@@ -72,7 +79,14 @@ impl Strategy {
     pub(super) fn of(scenario: &Scenario, limits: Limits) -> Strategy {
         let is_test = scenario.expect.iter().any(|(_, expected)| expected.is_some());
         match is_test {
-            // The narrowed searches, which would come next, cost more than this many states.
+            // A whole change beside anti-entropy hardly ever fits, so the bounded searches come first.
+            _ if has_changes(scenario)
+                && scenario.cluster.anti_entropy
+                && scenario.setup.is_empty() =>
+            {
+                Strategy { first_states: 10_000, ..limits.into() }
+            }
+            // The bounded searches, which would come next, cost more than this many states.
             true if Abstraction::refusal(scenario).is_some() => {
                 Strategy { first_states: 600_000, ..limits.into() }
             }
@@ -135,9 +149,23 @@ pub fn decide(
     strategy: Strategy,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Decision {
-    let mut pass = Pass::new(model, asked, strategy, Storage::Memory(None), Instant::now());
-    for &stage in STAGES {
-        pass.run(stage, report).unwrap_or_else(|_| unreachable!("a search in memory uses no file"));
-    }
-    pass.decision()
+    decide_each(&[(model.clone(), asked.into())], strategy, report, &mut |_, _| true).remove(0)
+}
+
+/// Like [`decide`], for the placements of one scenario. Stops early if `before` returns false.
+pub(super) fn decide_each(
+    placements: &[(ClusterModel, Vec<Property>)],
+    strategy: Strategy,
+    report: &mut dyn FnMut(&Progress) -> bool,
+    before: &mut dyn FnMut(&Passes<'_>, Stage) -> bool,
+) -> Vec<Decision> {
+    let (storage, began) = (Storage::Memory(None), Instant::now());
+    let passes =
+        placements.iter().map(|it| vec![Pass::new(&it.0, &it.1, strategy, storage, began)]);
+    let mut passes = Vec::from_iter(passes);
+    let prelude = if strategy.every_way { Prelude::Brief } else { Prelude::Whole };
+    let rounds = schedule::rounds(placements[0].0.scenario(), prelude);
+    schedule::run(&mut passes, &rounds, report, before)
+        .unwrap_or_else(|_| unreachable!("a search in memory uses no file"));
+    passes.iter().flatten().map(Pass::decision).collect()
 }

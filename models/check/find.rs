@@ -1,6 +1,8 @@
 //! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
 //! shortest one, unless [`Trace::may_be_longer`] is set.
 
+use super::decide::decide_each;
+use super::schedule::Stage;
 use super::{Decision, Encoding, Method, decide, reach};
 use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{Action, ClusterModel, ModelError};
@@ -86,14 +88,21 @@ pub fn example_in(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let model = ClusterModel::new(scenario)?;
-    Ok(match reach::search(encoding, &model, mechanisms, limits, report) {
-        (Some(run), _) => {
-            Found::Trace(Box::new(Trace::new(&model, None, &run).reaching(mechanisms)))
+    let models = Placements::of(scenario)?.scenarios.into_iter().map(|it| ClusterModel::new(&it));
+    let mut models = models.collect::<Result<Vec<_>, _>>()?;
+    models.sort_by_cached_key(|model| !model.moves_a_key());
+    for model in models {
+        match reach::search(encoding, &model, mechanisms, limits, report) {
+            (Some(run), _) => {
+                return Ok(Found::Trace(
+                    Trace::new(&model, None, &run).reaching(mechanisms).into(),
+                ));
+            }
+            (None, done) if done.hit_limit() => return Ok(Found::Inconclusive),
+            (None, _) => {}
         }
-        (None, done) if done.hit_limit() => Found::Inconclusive,
-        (None, _) => Found::Holds,
-    })
+    }
+    Ok(Found::Holds)
 }
 
 /// Searches for the shortest continuation of `run` from `step` that violates `property`. Returns
@@ -132,8 +141,10 @@ pub fn continuation(
         run.steps[setup..step].iter().map(|step| step.action.clone()).collect();
     let begun = Trace::new(&model, property, &taken);
     let rest = model.clone().continued(begun.last());
-    let done =
-        Decision::of(rest.search(&asked, limits, report), &asked).hunted(&rest, limits).exploration;
+    let Decision { exploration: done, .. } = match scenario.delays() {
+        Some(_) => decide(&rest, &asked, limits.into(), report),
+        None => Decision::of(rest.search(&asked, limits, report), &asked).hunted(&rest, limits),
+    };
     let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
 }
@@ -150,44 +161,56 @@ fn look(
     let mut asked = scenario.clone();
     let is_new = |property: &&Property| scenario.expect.iter().all(|(it, _)| it != *property);
     asked.expect.extend(properties.iter().filter(is_new).map(|&property| (property, None)));
+    let mut placements = Vec::new();
     for placed in Placements::of(&asked)?.scenarios {
         let mut open = properties.to_vec();
         open.retain(|property| placed.expect.iter().any(|(asked, _)| asked == property));
-        if open.is_empty() {
-            continue;
-        }
-        match look_in(encoding, &placed, &open, limits, report)? {
-            Found::Holds => {}
-            found => return Ok(found),
+        if let Some(&first) = open.first() {
+            placements.push((model_for(&placed, Some(first))?, open));
         }
     }
-    Ok(Found::Holds)
+    placements.sort_by_cached_key(|(model, _)| !model.moves_a_key());
+    #[cfg(feature = "stateright")]
+    if encoding == Encoding::Actor && scenario.delays().is_none() {
+        use crate::stateright::{Order, on_actors};
+        let mut results = placements.iter().map(|placed @ (model, open)| {
+            let done = on_actors(model, open, Some(Order::BreadthFirst), limits, report);
+            first_run(placed, &Decision::of(done, open).hunted(model, limits))
+        });
+        return Ok(results.find(|it| !matches!(it, Found::Holds)).unwrap_or(Found::Holds));
+    }
+    let _ = encoding;
+    // One counterexample is enough. But the abstraction may quickly refute an earlier property.
+    let decisions = decide_each(&placements, limits.into(), report, &mut |passes, stage| {
+        matches!(stage, Stage::Abstraction(_))
+            || passes.iter().flatten().all(|pass| pass.refuted().next().is_none())
+    });
+    let results = placements.iter().zip(&decisions).map(|(placed, it)| first_run(placed, it));
+    Ok(most_telling(results))
 }
 
-fn look_in(
-    encoding: Encoding,
-    scenario: &Scenario,
-    properties: &[Property],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Found, ModelError> {
-    let model = model_for(scenario, properties.first().copied())?;
-    let decision = match encoding {
-        Encoding::Cluster => decide(&model, properties, limits.into(), report),
-        #[cfg(feature = "stateright")]
-        Encoding::Actor => {
-            use crate::stateright::{Order, on_actors};
-            let done = on_actors(&model, properties, Some(Order::BreadthFirst), limits, report);
-            Decision::of(done, properties).hunted(&model, limits)
+/// The first run among the `results` of all placements, or else the weakest verdict.
+fn most_telling(results: impl Iterator<Item = Found>) -> Found {
+    let mut verdict = Found::Holds;
+    for found in results {
+        match found {
+            Found::Trace(_) => return found,
+            Found::Inconclusive => verdict = found,
+            Found::Holds => {}
         }
-    };
+    }
+    verdict
+}
+
+/// The counterexample of the first refuted property in one placement.
+fn first_run((model, open): &(ClusterModel, Vec<Property>), decision: &Decision) -> Found {
     let done = &decision.exploration;
-    let first = properties.iter().find_map(|&property| Some((property, done.trace(property)?)));
-    let mut found = found(&model, &[], first, done);
+    let first = open.iter().find_map(|&property| Some((property, done.trace(property)?)));
+    let mut found = found(model, &[], first, done);
     if let (Found::Trace(trace), Some((property, _))) = (&mut found, first) {
         trace.may_be_longer = decision.method(property) == Some(Method::Narrowed);
     }
-    Ok(found)
+    found
 }
 
 /// Builds the result: the actions `taken`, followed by the counterexample `way` if there is one.

@@ -143,7 +143,14 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for finding in self.findings() {
             let empty = finding.name.parse().ok().and_then(|property| self.why_empty(property));
-            writeln!(f, "{finding}{}", empty.map_or(String::new(), |why| format!(", but {why}")))?;
+            let delays = finding.name.parse().ok().and_then(|property| self.delays(property));
+            let bound = delays.filter(|_| finding.status == Status::Holds).map(super::with_delays);
+            let bound = bound.map_or(String::new(), |bound| format!(" {bound}"));
+            writeln!(
+                f,
+                "{finding}{bound}{}",
+                empty.map_or(String::new(), |why| format!(", but {why}"))
+            )?;
         }
         self.unreached().try_for_each(|mechanism| writeln!(f, "{mechanism}: not reached"))?;
         self.not_covered().iter().try_for_each(|gap| writeln!(f, "not covered: {gap}"))?;

@@ -1,6 +1,6 @@
 //! Describes what was checked: the cluster, its clients, and the faults that were allowed.
 
-use super::Report;
+use super::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Batches, Fault, Membership, Property};
@@ -26,12 +26,13 @@ impl Report {
             past => format!(", after {} of the past", counted(past, "write")),
         };
         format!(
-            "{}, {}, {} with {}{final_read}, {}{}{}{}{setup}{past}",
+            "{}, {}, {} with {}{final_read}, {}{}{}{}{}{setup}{past}",
             counted(scenario.cluster.nodes.into(), "node"),
             counted(self.model.plan().keys().len(), "key"),
             counted(scenario.clients.len(), "client"),
             counted(operations, "operation"),
             self.possible_faults(),
+            scenario.delays().map_or_else(String::new, |it| format!(", runs {}", with_delays(it))),
             scenario.membership.as_ref().map_or_else(String::new, possible_changes),
             self.placements(),
             self.model.leaves_out(),
@@ -128,6 +129,7 @@ impl Report {
             for (operator, orders) in membership.operators.iter().enumerate() {
                 lines.push(format!("operator  {operator}: {}", joined(orders, ", ")));
             }
+            lines.extend(self.placed.owners.iter().map(|owners| format!("owners    {owners}")));
         }
         lines.push(format!("bounds    {}", self.bounds()));
         lines.push(format!("excluded  {}", self.excluded().join(", ")));

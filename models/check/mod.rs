@@ -6,6 +6,7 @@
 
 mod builder;
 mod decide;
+mod delays;
 mod empty;
 pub mod find;
 mod findings;
@@ -18,6 +19,7 @@ mod passes;
 mod placed;
 mod premise;
 mod reach;
+mod schedule;
 mod shorten;
 mod storage;
 
@@ -25,6 +27,9 @@ pub use builder::{Check, Encoding, Engine};
 pub use decide::Method;
 #[doc(hidden)]
 pub use decide::{Decision, Strategy, decide};
+#[doc(hidden)]
+pub use delays::with_delays;
+pub use delays::{Cleared, Runs};
 pub use findings::{Finding, Status};
 pub use gaps::Gap;
 #[doc(hidden)]

@@ -1,13 +1,18 @@
 //! Divides the time between a scenario's two *passes*: the searches for `linearizable`, and the
 //! searches for all other properties.
 
-use super::pass::{Extent, Pass, STAGES, Stage};
+use super::pass::{Extent, Pass};
+use super::schedule::{self, Passes, Prelude};
 use super::storage::Storage;
-use super::{CheckError, Decision, Judgement, Method, Options, Report, Strategy};
+use super::{
+    CheckError, Cleared, Decision, Judgement, Method, Options, Report, Runs, Strategy, placed,
+};
 use crate::clock::Instant;
+use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{Action, ClusterModel, ModelError, Variant};
 use crate::scenario::{Property, Scenario};
 use crate::search::{Exploration, Limits, Progress};
+use std::collections::BTreeSet;
 
 /// Builds the two models of a check: the main one, and one that records the history of operations
 /// for `linearizable`.
@@ -22,54 +27,100 @@ pub(super) fn models(
     Ok([model.clone(), model.with_history()])
 }
 
-/// Checks the properties in stages, from cheap searches to expensive ones. Each stage runs on both
-/// models (with and without the history of operations) before the next stage starts. So a long
-/// search on one model cannot use up the time that the other model needs.
+/// The callbacks for results that are known before a check ends.
+pub(super) struct Early<'a> {
+    pub(super) verdicts: Box<OnVerdict<'a>>,
+    pub(super) bounds: Box<OnBound<'a>>,
+}
+
+type OnVerdict<'a> = dyn FnMut(&Judgement, Method) + 'a;
+type OnBound<'a> = dyn FnMut(&[Property], &Cleared) + 'a;
+
+/// Checks all placements of `scenario` in stages, from cheap searches to expensive ones.
 pub(super) fn in_stages(
-    models: &[ClusterModel; 2],
+    (scenario, variant): (&Scenario, &Variant),
     options: &Options,
     storage: Storage<'_>,
     report: &mut dyn FnMut(&Progress) -> bool,
-    found: &mut dyn FnMut(&Judgement, Method),
+    early: &mut Early<'_>,
 ) -> Result<Report, CheckError> {
-    let began = Instant::now();
-    let asked = models.each_ref().map(|model| Vec::from_iter(model.asked()));
-    let strategy = Strategy::of(models[0].scenario(), options.limits);
-    let mut passes = [0, 1].map(|pass| {
-        let (model, asked) = (&models[pass], &asked[pass]);
-        (!asked.is_empty()).then(|| Pass::new(model, asked, strategy, storage, began))
-    });
-    let stages = if options.reductions.is_on() { STAGES } else { &[Stage::Last] };
-    let report_of = |passes: &[Option<Pass<'_>>; 2]| {
-        Report::of(&models[0], passes.each_ref().map(|it| it.as_ref().map(Pass::decision)), |_| {
-            true
-        })
-    };
-    let is_open = |pass: &Option<Pass<'_>>| pass.as_ref().is_some_and(|pass| !pass.is_done());
-    let mut told = Vec::new();
-    for (&stage, pass) in stages.iter().flat_map(|stage| [(stage, 0), (stage, 1)]) {
-        if stage != stages[0] && is_open(&passes[pass]) {
-            let so_far = report_of(&passes);
-            for &(property, method) in so_far.methods.iter().filter(|it| !told.contains(*it)) {
-                so_far
-                    .judgements
-                    .iter()
-                    .filter(|it| it.property == property)
-                    .for_each(|it| found(it, method));
-            }
-            told = so_far.methods;
-        }
-        // Run the search for `linearizable` first, because it usually ends early. The search for
-        // the other properties could otherwise use up all the time.
-        if (stage, pass) == (Stage::Last, 0) && is_open(&passes[0]) {
-            passes[1].iter_mut().try_for_each(|history| history.run(Stage::Half, report))?;
-        }
-        passes[pass].iter_mut().try_for_each(|pass| pass.run(stage, report))?;
+    let (began, strategy) = (Instant::now(), Strategy::of(scenario, options.limits));
+    let Placements { scenarios, missed } = Placements::of(scenario)?;
+    let models = scenarios.iter().map(|placed| models(placed, variant, options));
+    let mut models = models.collect::<Result<Vec<_>, _>>()?;
+    if models.len() > 1 {
+        models.sort_by_cached_key(|[model, _]| !model.moves_a_key());
     }
-    let extents = passes.iter().flatten().filter_map(Pass::extent);
-    let extent = extents
-        .reduce(|a, b| Extent { depth: a.depth.min(b.depth), walked: a.walked.min(b.walked) });
-    Ok(Report { extent, ..report_of(&passes) }.with_premise(options.limits, report))
+    let mut placements = Vec::from_iter(models.iter().map(|both| {
+        let asked = both.iter().map(|model| (model, Vec::from_iter(model.asked())));
+        let asked = asked.filter(|(_, asked)| !asked.is_empty());
+        Vec::from_iter(asked.map(|it| Pass::new(it.0, &it.1, strategy, storage, began)))
+    }));
+    let reports = |placements: &Passes<'_>| {
+        Vec::from_iter(models.iter().zip(placements).map(|(both, it)| report_of(&both[0], it)))
+    };
+    let prelude = match (options.reductions.is_on(), storage.continues()) {
+        (false, _) => Prelude::None,
+        (true, true) => Prelude::Brief,
+        (true, false) => Prelude::Whole,
+    };
+    let (rounds, mut told) = (schedule::rounds(scenario, prelude), Announced::default());
+    schedule::run(&mut placements, &rounds, report, &mut |placements, stage| {
+        if stage != rounds[0][0] {
+            told.verdicts(&placed::merged(scenario, reports(placements), missed), early);
+        }
+        told.bounds(placements, early);
+        true
+    })?;
+    let reports = reports(&placements).into_iter();
+    drop(placements);
+    let reports = reports.map(|it| it.with_premise(options.limits, report));
+    Ok(placed::merged(scenario, reports.collect(), missed))
+}
+
+/// The report on one placement, whose main model is `model`.
+fn report_of(model: &ClusterModel, passes: &[Pass<'_>]) -> Report {
+    let pass = |has_history| passes.iter().find(|it| it.model.has_history() == has_history);
+    let mut report =
+        Report::of(model, [false, true].map(|it| pass(it).map(Pass::decision)), |_| true);
+    report.extent = passes.iter().filter_map(Pass::extent).reduce(Extent::shared);
+    let placement = model.placement();
+    for pass in passes {
+        let cleared = |&it| (it, Cleared { placement: placement.clone(), runs: pass.runs(it) });
+        report.placed.cleared.extend(pass.asked.iter().map(cleared));
+    }
+    report
+}
+
+/// The early results that the callbacks already know.
+#[derive(Default)]
+struct Announced {
+    verdicts: Vec<Property>,
+    /// The index of a pass, and of one of its bounded searches.
+    bounds: BTreeSet<(usize, usize)>,
+}
+
+impl Announced {
+    fn verdicts(&mut self, so_far: &Report, early: &mut Early<'_>) {
+        for &(property, method) in &so_far.methods {
+            let judgement = so_far.judgements.iter().find(|it| it.property == property);
+            if let Some(judgement) = judgement.filter(|_| !self.verdicts.contains(&property)) {
+                self.verdicts.push(property);
+                (early.verdicts)(judgement, method);
+            }
+        }
+    }
+
+    fn bounds(&mut self, placements: &Passes<'_>, early: &mut Early<'_>) {
+        for (index, pass) in placements.iter().flatten().enumerate() {
+            for (search, done) in pass.finished.iter().enumerate() {
+                if !done.cleared.is_empty() && self.bounds.insert((index, search)) {
+                    let (placement, runs) = (pass.model.placement(), Runs::UpTo(done.delays));
+                    (early.bounds)(&done.cleared, &Cleared { placement, runs });
+                }
+            }
+        }
+    }
 }
 
 impl Report {

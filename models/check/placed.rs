@@ -1,7 +1,8 @@
 //! Checks a scenario for each distinct position of its keys on the ring (each *placement*, see
 //! `placements.rs`), and merges the reports. A property holds if it holds in all placements.
 
-use super::{CheckError, Judgement, Method, Options, Report, Verdict};
+use super::pass::Extent;
+use super::{CheckError, Cleared, Judgement, Method, Options, Report, Verdict};
 use crate::clock::Instant;
 use crate::cluster_model::numbers::counted;
 use crate::cluster_model::placements::{Placements, has_changes};
@@ -23,14 +24,17 @@ pub(super) struct Placed {
     /// The properties that were refuted only after a key was moved to another position on the ring.
     /// Each entry includes the model with the moved key.
     refuting: Vec<(Property, ClusterModel)>,
+    /// How far each property was searched in each placement.
+    pub(super) cleared: Vec<(Property, Cleared)>,
+    /// The owners of the keys in each placement.
+    pub(super) owners: Vec<String>,
 }
 
-/// A function that checks a scenario with its keys at one position on the ring. The last argument
-/// is true if no other position has to be checked.
-type Check<'a> = dyn FnMut(&Scenario, &Options, bool) -> Result<Report, CheckError> + 'a;
+/// A function that checks a scenario with its keys at one position on the ring.
+type Check<'a> = dyn FnMut(&Scenario, &Options) -> Result<Report, CheckError> + 'a;
 
-/// Runs `check` for each distinct position of the keys on the ring, and merges the reports. The
-/// limits apply to the sum of all these checks.
+/// Runs `check` for one placement after the other, and merges the reports. The limits apply to the
+/// sum of all these checks.
 pub(super) fn in_each(
     scenario: &Scenario,
     options: &Options,
@@ -38,30 +42,32 @@ pub(super) fn in_each(
 ) -> Result<Report, CheckError> {
     let began = Instant::now();
     let Placements { scenarios, missed } = Placements::of(scenario)?;
-    let mut all = check(scenario, options, scenarios.len() == 1)?;
-    all.placed = Placed {
-        count: scenarios.len(),
-        missed,
-        moves: all.model.moves_a_key(),
-        refuting: Vec::new(),
-    };
+    let mut all = merged(scenario, vec![check(scenario, options)?], missed);
+    all.placed.count = scenarios.len();
     for mut other in scenarios.into_iter().skip(1) {
         other.expect.retain(|(property, _)| all.holds(*property));
         if other.expect.is_empty() {
             continue;
         }
         let states = options.limits.states.map(|states| states.saturating_sub(all.unique()));
-        // With checkpoints, give each ring position of the keys the full time limit. Otherwise the
-        // earlier positions could use up the time in every resumed check, and this position would
-        // never be finished.
-        let spent =
-            if options.checkpoints.is_some() { Default::default() } else { began.elapsed() };
-        let time = options.limits.time.map(|time| time.saturating_sub(spent));
+        let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()));
         let options =
             Options { limits: Limits { states, time, ..options.limits }, ..options.clone() };
-        all.add(check(&other, &options, false)?);
+        all.add(check(&other, &options)?);
     }
     Ok(all)
+}
+
+/// Merges the reports on all placements into the one on `scenario`, whose keys are not renamed.
+pub(super) fn merged(scenario: &Scenario, mut reports: Vec<Report>, missed: usize) -> Report {
+    let cleared = reports.iter_mut().flat_map(|it| it.placed.cleared.drain(..)).collect();
+    let (count, own) =
+        (reports.len(), reports.iter().position(|it| it.model.scenario() == scenario));
+    let mut all = reports.remove(own.unwrap_or(0));
+    let (moves, owners) = (all.model.moves_a_key(), Vec::from_iter(all.model.placement()));
+    all.placed = Placed { count, missed, moves, refuting: Vec::new(), cleared, owners };
+    reports.into_iter().for_each(|other| all.add(other));
+    all
 }
 
 impl Report {
@@ -69,10 +75,16 @@ impl Report {
         self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
     }
 
-    /// Merges `other`, the report for another ring position of the keys, into this report. `other`
-    /// contains only the properties that held for all earlier positions.
+    /// Merges `other`, the report for another ring position of the keys, into this report. The
+    /// worse verdict counts.
     fn add(&mut self, other: Report) {
         for judgement @ Judgement { property, verdict, .. } in &other.judgements {
+            let mine = self.judgements.iter().find(|it| it.property == *property);
+            if let (Some(Verdict::Refuted(_)), _) | (Some(Verdict::Inconclusive), Verdict::Holds) =
+                (mine.map(|it| &it.verdict), verdict)
+            {
+                continue;
+            }
             let method = other.method(*property);
             if *verdict != Verdict::Holds || method == Some(Method::Abstraction) {
                 self.methods.retain(|(decided, _)| decided != property);
@@ -90,6 +102,8 @@ impl Report {
             mine.for_each(|it| it.verdict = verdict.clone());
         }
         self.placed.moves |= other.model.moves_a_key();
+        self.placed.owners.extend(other.model.placement());
+        self.extent = self.extent.into_iter().chain(other.extent).reduce(Extent::shared);
         self.omits_repair |= other.omits_repair;
         self.no_abstraction = self.no_abstraction.take().or(other.no_abstraction);
         for (mine, theirs) in [(&mut self.main, other.main), (&mut self.history, other.history)] {

@@ -6,7 +6,7 @@
 //! scenario's `setup` do not count.
 
 use super::Encoding;
-use crate::cluster_model::{Action, ClusterModel, Packed, PackedAction, PackedState, Violated};
+use crate::cluster_model::{Action, Bound, Bounded, ClusterModel, Violated};
 use crate::scenario::{Mechanism, Property};
 use crate::search::{self, Exploration, Limits, Marks, Progress, Space};
 use dynamo_engine as engine;
@@ -16,32 +16,32 @@ use dynamo_engine as engine;
 /// mechanisms.
 const GOAL: Property = Property::NoLostWrite;
 
-/// Wraps the packed (memory-compact) model. Each state also records which mechanisms of `goal` its
+/// Wraps a space. Each state also records which mechanisms of `goal` its
 /// run has exercised so far.
-struct Reaching {
-    packed: Packed,
+struct Reaching<'a, S> {
+    space: &'a S,
     goal: Marks,
 }
 
-impl Reaching {
+impl<S> Reaching<'_, S> {
     fn with_step(&self, before: Marks, step: Marks) -> Marks {
         before.with(Marks(step.0 & self.goal.0))
     }
 }
 
-impl Space for Reaching {
-    type State = (PackedState, Marks);
-    type Action = PackedAction;
+impl<S: Space<State: Default>> Space for Reaching<'_, S> {
+    type State = (S::State, Marks);
+    type Action = S::Action;
 
     fn initial(&self) -> Self::State {
-        (self.packed.initial(), Marks::default())
+        (self.space.initial(), Marks::default())
     }
 
-    fn actions(&self, (state, _): &Self::State) -> Vec<PackedAction> {
-        self.packed.actions(state)
+    fn actions(&self, (state, _): &Self::State) -> Vec<S::Action> {
+        self.space.actions(state)
     }
 
-    fn step(&self, state: &Self::State, action: &PackedAction, marks: &mut Marks) -> Self::State {
+    fn step(&self, state: &Self::State, action: &S::Action, marks: &mut Marks) -> Self::State {
         let mut after = Self::State::default();
         self.step_into(&mut after, state, action, marks);
         after
@@ -51,11 +51,11 @@ impl Space for Reaching {
         &self,
         after: &mut Self::State,
         (state, reached): &Self::State,
-        action: &PackedAction,
+        action: &S::Action,
         marks: &mut Marks,
     ) {
         let mut of_step = Marks::default();
-        self.packed.step_into(&mut after.0, state, action, &mut of_step);
+        self.space.step_into(&mut after.0, state, action, &mut of_step);
         after.1 = self.with_step(*reached, of_step);
         *marks = marks.with(of_step);
     }
@@ -67,11 +67,11 @@ impl Space for Reaching {
     }
 
     fn is_broken(&self, marks: Marks) -> bool {
-        self.packed.is_broken(marks)
+        self.space.is_broken(marks)
     }
 
     fn bytes(&self) -> u64 {
-        self.packed.bytes()
+        self.space.bytes()
     }
 }
 
@@ -87,13 +87,19 @@ pub(super) fn search(
     let mut goal = Marks::default();
     mechanisms.iter().for_each(|&mechanism| goal.add(mechanism as u32));
     let model = model.clone().up_to_symmetry();
-    let space = match encoding {
-        Encoding::Cluster => Reaching { packed: model.packed(), goal },
+    let packed = model.packed();
+    let done = packed.unpacked(match (model.scenario().delays(), encoding) {
+        (Some(delays), _) => {
+            let space = Reaching { space: &Bounded::new(&packed, Bound::Delays(delays)), goal };
+            search::of(&space, &[GOAL], limits, report).breadth_first().map(|it| it.action)
+        }
+        (None, Encoding::Cluster) => {
+            search::of(&Reaching { space: &packed, goal }, &[GOAL], limits, report).breadth_first()
+        }
         #[cfg(feature = "stateright")]
-        Encoding::Actor => {
+        (None, Encoding::Actor) => {
             return crate::stateright::example_on_actors(&model, goal, limits, report);
         }
-    };
-    let done = space.packed.unpacked(search::of(&space, &[GOAL], limits, report).breadth_first());
+    });
     (done.trace(GOAL).map(<[Action]>::to_vec), done)
 }

@@ -83,6 +83,8 @@ pub use properties::availability::Unanswered;
 #[doc(hidden)]
 pub use reductions::abstraction::{AbstractState, AbstractStep, Abstraction, PremiseError};
 #[doc(hidden)]
+pub use reductions::bounded::{Bound, Bounded, BoundedAction, BoundedState, Class};
+#[doc(hidden)]
 pub use reductions::narrowed::{MOST_STATES_AHEAD, Narrowed, Orders};
 #[doc(hidden)]
 pub use space::{DEVIATED, reached};

@@ -57,6 +57,7 @@
 //! # tombstones = "on"          # and `hints`
 //!
 //! # [search]                   # limits the runs that a check covers
+//! # delays = 2                 # at most this many late messages and rounds out of turn
 //! # keys = "pinned"            # the keys stay where their names hash to
 //!
 //! [expect]                     # without it every property is checked

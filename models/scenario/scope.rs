@@ -3,14 +3,16 @@
 //! [`Scenario`] and its tables are released with public fields only, so they cannot get a new one.
 //! The values are therefore stored in a private field of `faults.zones`. Only this file uses it.
 
+use super::limits::between;
 use super::table::Table;
-use super::{Scenario, ScenarioError};
+use super::{MAX_BUDGET, Problem, Scenario, ScenarioError};
 use dynamo_protocol::named;
 
-pub(super) const KEYS: &[&str] = &["keys", "numbering"];
+pub(super) const KEYS: &[&str] = &["delays", "keys", "numbering"];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Scope {
+    delays: Option<u8>,
     pins_keys: bool,
     has_old_numbering: bool,
 }
@@ -36,6 +38,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     let Some(table) = root.table("[search]")? else { return Ok(()) };
     table.only(KEYS)?;
     scenario.faults.zones.scope = Scope {
+        delays: table.bounded("delays", 1, MAX_BUDGET)?,
         pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
         has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
     };
@@ -44,8 +47,9 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 /// The lines of `[search]` that differ from the defaults, each with its comment.
 pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'static str)> {
-    let Scope { pins_keys, has_old_numbering } = scenario.faults.zones.scope;
+    let Scope { delays, pins_keys, has_old_numbering } = scenario.faults.zones.scope;
     let lines = [
+        delays.map(|it| (format!("delays = {it}"), "runs with more delays are not searched")),
         pins_keys.then(|| ("keys = \"pinned\"".into(), "no other placement is tried")),
         has_old_numbering.then(|| ("numbering = \"old\"".into(), "for a trace of a release")),
     ];
@@ -53,6 +57,19 @@ pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'stat
 }
 
 impl Scenario {
+    /// The most delays in a run, if the scenario bounds them. A delay is a late message, or a
+    /// background round out of turn.
+    pub fn delays(&self) -> Option<u8> {
+        self.faults.zones.scope.delays
+    }
+
+    /// Bounds the delays in a run. Fails unless `delays` is from 1 to [`MAX_BUDGET`].
+    pub fn set_delays(&mut self, delays: u8) -> Result<(), Problem> {
+        between("delays", delays.into(), 1, MAX_BUDGET.into())?;
+        self.faults.zones.scope.delays = Some(delays);
+        Ok(())
+    }
+
     /// Whether each key is checked only at the ring position that its name hashes to.
     #[doc(hidden)]
     pub fn pins_keys(&self) -> bool {

@@ -6,6 +6,7 @@
 mod actors;
 mod answers;
 mod applications;
+mod bounded;
 mod canaries;
 mod checkpoints;
 mod clients;
@@ -19,6 +20,7 @@ mod expiry;
 mod explorer;
 mod falsifier;
 mod families;
+mod former_members;
 mod graphs;
 mod histories;
 mod incident;
@@ -77,7 +79,7 @@ fn sampled<T>(worlds: impl IntoIterator<Item = T>, n: usize) -> impl Iterator<It
 
 /// Returns the suite's scenarios that have at most `states` states, according to the golden file.
 /// With `WHOLE=1`, returns all scenarios.
-fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
+fn all_up_to(states: u64) -> Vec<(String, Scenario)> {
     let mut suite = Scenario::load_all(SCENARIOS).unwrap_or_else(|error| panic!("{error}"));
     let is_small = |name: &str| {
         let line = GOLDEN.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
@@ -87,6 +89,11 @@ fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
     };
     suite.retain(|(name, _)| is_whole() || is_small(name));
     suite
+}
+
+/// Like [`all_up_to`], without the scenarios that bound their delays: their full model is too large.
+fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
+    all_up_to(states).into_iter().filter(|(_, scenario)| scenario.delays().is_none()).collect()
 }
 
 /// The scenario of the suite with this name.

@@ -1,10 +1,11 @@
-//! Tests that a scenario with zones or weights is checked for every possible choice of its key's
-//! owners (placement).
+//! Tests that a scenario with zones, weights or changes is checked for every possible choice of its
+//! key's owners (placement).
 
 use crate::verdicts::scenario;
 use dynamo_models::analyses::promises::zones::answers;
 use dynamo_models::check::{Check, Engine, Options, Outcome, Report, Verdict, check};
 use dynamo_models::cluster_model::ClusterModel;
+use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, Trace, TraceFile, counterexample, replay_on_core};
@@ -102,4 +103,52 @@ fn placements_that_are_left_out_change_no_verdict() {
         }
     }
     assert!(depend > crate::enough(3), "{depend} verdicts depend on the placement");
+}
+
+/// A second node joins, and a put counts only the old owner (bug E1).
+fn faulty_join(key: &str, search: &str) -> Scenario {
+    let rest = format!(
+        "[membership] founders=1 operators=[['join_1@0']] [policy] put-quorum='present-layout' \
+         [search] {search} [expect] regular='refuted'"
+    );
+    scenario("", "nodes=2 n=1 r=1 w=1 partitions=64", &format!("put {key}@0,get {key}@1"), &rest)
+}
+
+#[test]
+fn the_name_of_a_key_decides_no_verdict_of_a_change() {
+    let mut staying = 0;
+    for key in ["k", "a", "b", "session"] {
+        let report = checked(&faulty_join(key, ""));
+        assert_eq!(report.outcome(), Outcome::AsExpected, "{key}");
+        let run = report.finding("regular").and_then(|it| it.trace).expect("a counterexample");
+        assert!(run.model.placement().unwrap().ends_with(" on n0 -> n1"));
+        replay_on_core(&TraceFile::of(&run)).expect("the trace replays");
+        let pinned = checked(&faulty_join(key, "keys='pinned'"));
+        if pinned.judgements[0].verdict == Verdict::Holds {
+            assert_eq!(pinned.why_empty(Property::Regular).unwrap(), "no key moves in the change");
+            staying += 1;
+        }
+    }
+    assert!((1..4).contains(&staying), "{staying} keys stay");
+}
+
+#[test]
+fn each_pair_of_old_and_new_owners_is_one_placement() {
+    for (founders, order, pairs) in [(3, "join_3", 4), (4, "leave_3", 4), (3, "replace_0_3", 1)] {
+        let rest = format!("[membership] founders={founders} operators=[['{order}@0']]");
+        let scenario = scenario("", "nodes=4 n=3 r=2 w=2", "put k", &rest);
+        assert_eq!(Placements::of(&scenario).unwrap().scenarios.len(), pairs, "{order}");
+    }
+}
+
+#[test]
+fn the_nodes_are_numbered_along_the_first_key() {
+    let keys = (0..40).map(|number| format!("key{number}")).chain(["session".into()]);
+    for (key, nodes) in keys.flat_map(|key| (3..=5).map(move |nodes| (key.clone(), nodes))) {
+        let scenario =
+            scenario("", &format!("nodes={nodes} n=3 r=2 w=2"), &format!("put {key}"), "");
+        let model = ClusterModel::new(&scenario).unwrap();
+        let list = model.config().ring().preference_list(&key.as_str().into());
+        assert!(list.all().is_sorted(), "{key}: {list:?}");
+    }
 }

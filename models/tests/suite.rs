@@ -2,7 +2,7 @@
 //! counts must match a golden file. Every property must also be refuted in some scenario, because a
 //! property that cannot fail would prove nothing.
 
-use crate::{GOLDEN, SCENARIOS, is_whole, suite_up_to};
+use crate::{GOLDEN, SCENARIOS, all_up_to, is_whole};
 use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
@@ -44,7 +44,7 @@ fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
 #[test]
 fn the_default_suite_is_as_expected_to_the_last_count() {
     let default = |(_, scenario): &(String, Scenario)| scenario.tier == Tier::Default;
-    let scenarios: Vec<_> = suite_up_to(MOST_STATES).into_iter().filter(default).collect();
+    let scenarios: Vec<_> = all_up_to(MOST_STATES).into_iter().filter(default).collect();
     assert!(scenarios.len() >= 135, "the suite is there");
     let reports = check_all(&scenarios);
     let (mut golden, mut unexpected) = (String::from(HEADER), Vec::new());

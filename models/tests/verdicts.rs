@@ -9,9 +9,9 @@ use dynamo_models::search::Limits;
 
 /// Builds a scenario from a short notation. Spaces separate the lines of the file. `scripts` lists
 /// each client's requests, as in `put k,get k|get k`. Quorums are strict and anti-entropy is off,
-/// unless `cluster` says otherwise.
+/// unless `cluster` says otherwise. `_` stands for a space within a line.
 pub(crate) fn scenario(top: &str, cluster: &str, scripts: &str, rest: &str) -> Scenario {
-    let lines = |words: &str| words.replace(' ', "\n");
+    let lines = |words: &str| words.replace(' ', "\n").replace('_', " ");
     let mut text = format!("format=1\ntitle='t'\n{}\n[cluster]\n{}\n", lines(top), lines(cluster));
     for (key, value) in [("quorum", "strict"), ("anti-entropy", "off")] {
         text.extend((!cluster.contains(key)).then(|| format!("{key}='{value}'\n")));

@@ -2,7 +2,7 @@
 //! renders each scenario with its verdicts.
 
 use crate::{Query, Refusal, Work};
-use dynamo_models::check::{Judgement, Report, Verdict, check};
+use dynamo_models::check::{Judgement, Report, Verdict, check, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Exhibit, Mechanism, Museum, Scenario};
 use include_dir::{Dir, File, include_dir};
@@ -57,6 +57,31 @@ pub(crate) fn find(name: &str) -> Result<&'static Scenario, Refusal> {
     found.ok_or_else(|| Refusal::new(format!("There is no scenario called {name:?}.")))
 }
 
+/// Applies the field `delays` of `query` to a scenario.
+pub(crate) fn bounded(mut scenario: Scenario, query: &Query) -> Result<Scenario, Refusal> {
+    query.parsed("delays")?.map_or(Ok(()), |delays| scenario.set_delays(delays))?;
+    Ok(scenario)
+}
+
+/// The link to the runs of the scenario that `query` names, with its bound on delays.
+pub(crate) fn run_link(query: &Query) -> Query {
+    let fields = ["scenario", "delays"].into_iter().filter_map(|it| Some((it, query.get(it)?)));
+    fields.fold(Query::new("run"), |link, (field, value)| link.with(field, value))
+}
+
+/// Renders links that repeat the search of `query` with a bound on delays.
+pub(crate) fn delay_links(query: &Query) -> Markup {
+    html! {
+        p.small {
+            "A delay is a late message, or a background round out of turn. Search only the runs "
+            @for delays in 1..=3 {
+                a href={ "#" (query.clone().with("delays", delays)) } { (with_delays(delays)) }
+                (if delays < 3 { ", " } else { "." })
+            }
+        }
+    }
+}
+
 pub(crate) fn page() -> Markup {
     html! {
         header {
@@ -82,7 +107,7 @@ pub(crate) fn page() -> Markup {
 /// Renders a scenario's page. The verdicts are a placeholder, which the page's script fills in when
 /// the search ends.
 pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
-    let scenario = find(query.get("scenario").unwrap_or_default())?;
+    let scenario = bounded(find(query.get("scenario").unwrap_or_default())?.clone(), query)?;
     Ok(html! {
         header {
             p.eyebrow { "A scenario of the suite" }
@@ -90,6 +115,7 @@ pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
             @if let Some(note) = &scenario.note { p { (note) } }
         }
         div.waiting data-ask=(query.ask("verdicts")) { "Exploring every order of events." }
+        (delay_links(query))
         details.small { summary { "The scenario as a file" } pre { (scenario.to_toml()) } }
     })
 }
@@ -97,9 +123,9 @@ pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
 /// Checks the scenario in `query`, and renders its verdicts and the number of explored states.
 pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let name = query.get("scenario").unwrap_or_default();
-    let report = check(find(name)?, &work.limits.into(), work.report)?;
+    let report = check(&bounded(find(name)?.clone(), query)?, &work.limits.into(), work.report)?;
     let item = |Judgement { property, verdict, .. }: &Judgement| {
-        let run = Query::new("run").with("scenario", name).with("property", property);
+        let run = run_link(query).with("property", property);
         let (class, word) = match verdict {
             Verdict::Holds => ("kept", "Holds"),
             Verdict::Refuted(_) => ("broken", "Refuted"),
@@ -107,7 +133,11 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
         };
         html! {
             li class=(class) data-property=(property) data-verdict=(verdict.name()) {
-                p { b { (word) } " " (property.meaning()) }
+                @let delays = report.delays(*property).filter(|_| *verdict == Verdict::Holds);
+                p { b { (word) @if let Some(it) = delays { " " (with_delays(it)) } } " " (property.meaning()) }
+                @if *verdict == Verdict::Inconclusive {
+                    @for cleared in report.cleared(*property) { p.small { (cleared) } }
+                }
                 @if let Verdict::Refuted(actions) = verdict {
                     p.next { a.go href={ "#" (run) } { "Watch the run" } span.effort { (actions.len()) " steps" } }
                 }
@@ -118,11 +148,13 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
     Ok(html! {
         div data-states=(report.unique()) {
             ul.promises { @for judgement in &report.judgements { (item(judgement)) } }
-            (examples(name, &report))
+            (examples(query, &report))
             p.small {
                 (grouped(report.unique())) " states explored just now. "
                 @if let Some(limit) = report.limited_by() { "The search was cut short: " (limit) " came first. " }
-                "In a terminal: " code { "dynamo check " @if is_topic { (name) "/" } (name) }
+                "In a terminal: " code { "dynamo check " @if is_topic { (name) "/" } (name)
+                    @if let Some(delays) = query.get("delays") { " --delays " (delays) }
+                }
             }
         }
     })
@@ -130,10 +162,9 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
 
 /// Renders the protocol mechanisms that must occur in some run of a scenario (its *sometimes*
 /// properties). If a mechanism occurs, its name links to a shortest run with it.
-fn examples(name: &str, report: &Report) -> Markup {
+fn examples(query: &Query, report: &Report) -> Markup {
     let demanded = &report.model.scenario().reaches;
-    let link =
-        |mechanisms: &[Mechanism]| reaching(Query::new("run").with("scenario", name), mechanisms);
+    let link = |mechanisms: &[Mechanism]| reaching(run_link(query), mechanisms);
     let is_reached = |mechanism: &Mechanism| report.reached().any(|it| it == *mechanism);
     let item = |mechanism: &Mechanism| {
         let (class, word) = match (is_reached(mechanism), report.limited_by()) {

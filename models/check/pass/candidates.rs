@@ -5,15 +5,16 @@ use super::{Pass, Report};
 use crate::check::Method;
 use crate::check::shorten::shortened;
 use crate::cluster_model::{Abstraction, Action, DEVIATED, Narrowed, Orders, Packed, PremiseError};
-use crate::scenario::{FaultCounts, Property};
+use crate::scenario::{FaultCounts, Property, Subject};
 use crate::search::Threads;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 #[derive(Clone, Copy)]
-enum Search {
+pub(super) enum Search {
     BreadthFirst,
-    Walks,
+    /// Random walks with this many steps in total.
+    Walks(u64),
 }
 
 /// The searches that try to confirm a counterexample of the over-approximating model with a real
@@ -22,10 +23,10 @@ enum Search {
 /// counterexample.
 const ATTEMPTS: [(Search, Orders, bool); 6] = [
     (Search::BreadthFirst, Orders::Prompt, true),
-    (Search::Walks, Orders::Prompt, false),
+    (Search::Walks(WALKED_STEPS), Orders::Prompt, false),
     (Search::BreadthFirst, Orders::NoAntiEntropy, true),
     (Search::BreadthFirst, Orders::Prompt, false),
-    (Search::Walks, Orders::All, false),
+    (Search::Walks(WALKED_STEPS), Orders::All, false),
     (Search::BreadthFirst, Orders::All, true),
 ];
 
@@ -126,17 +127,13 @@ impl Pass<'_> {
         }
     }
 
-    pub(super) fn narrowed(&mut self, report: Report<'_>) {
-        let (whole, faults) = (self.model.packed(), self.model.scenario().faults.budgets);
-        for (search, orders, _) in ATTEMPTS.into_iter().filter(|(.., is_guided)| !is_guided) {
-            let part = Narrowed { whole: &whole, orders, calls: None, faults };
-            let is_tried = |it: &Property| {
-                self.unreal.contains(&(*it, faults)) || self.found.trace(*it).is_some()
-            };
-            let open: Vec<Property> =
-                self.open.iter().copied().filter(|it| !is_tried(it)).collect();
-            self.search(search, &part, &open, report);
-        }
+    pub(super) fn narrowed(&mut self, search: Search, orders: Orders, report: Report<'_>) {
+        let (whole, faults) = (self.packed(), self.model.scenario().faults.budgets);
+        let part = Narrowed { whole: &whole, orders, calls: None, faults };
+        let mut open = self.unrefuted();
+        open.retain(|it| !self.unreal.contains(&(*it, faults)));
+        open.retain(|it| matches!(search, Search::Walks(_)) || it.subject() == Subject::Answer);
+        self.search(search, &part, &open, report);
     }
 
     fn search(
@@ -153,10 +150,10 @@ impl Pass<'_> {
         let Ok(done) = self.count(report, |report| {
             Ok::<_, Infallible>(match search {
                 Search::BreadthFirst => part.in_memory(asked, false, limits, report),
-                Search::Walks => part.walk(asked, WALKED_STEPS, limits, report),
+                Search::Walks(steps) => part.walk(asked, steps, limits, report),
             })
         });
-        if matches!(search, Search::Walks) && asked == self.open {
+        if matches!(search, Search::Walks(_)) && asked == self.open {
             self.extent.walked += done.progress.generated;
         }
         self.note_deviation(part.whole);

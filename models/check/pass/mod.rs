@@ -1,39 +1,23 @@
 //! Runs the sequence of searches that `decide.rs` describes, on one model. Tracks the verdicts, the
 //! statistics, and how much of each limit remains.
 
+mod bounded;
 mod candidates;
 
-use super::CheckError;
 use super::decide::{Decision, Method, Strategy};
 use super::hunt::hunt;
+use super::schedule::Stage;
 use super::storage::Storage;
+use super::{CheckError, Runs};
 use crate::clock::Instant;
-use crate::cluster_model::{Abstraction, Action, ClusterModel};
+use crate::cluster_model::{Abstraction, Action, Class, ClusterModel, Orders, Packed};
 use crate::scenario::{FaultCounts, Property};
 use crate::search::{Exploration, Limits, Progress, Space as _, Stopped};
+use candidates::Search;
+use std::sync::Arc;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stage {
-    First,
-    /// Searches the smaller, over-approximating model. The number, if given, is the state limit.
-    Abstraction(Option<u64>),
-    Narrowed,
-    /// Searches the whole model like `Last`, but uses only half of the remaining time. This stage
-    /// is for `linearizable`, and leaves the other half for the scenario's other properties.
-    Half,
-    Last,
-}
-
-/// The searches on one model, in order. The over-approximating model (`Abstraction`) is searched
-/// twice. The first search is brief and finds most violations. The second is complete, but skips
-/// the properties that are already refuted, which saves states.
-pub(super) const STAGES: &[Stage] = &[
-    Stage::First,
-    Stage::Abstraction(Some(30_000)),
-    Stage::Abstraction(None),
-    Stage::Narrowed,
-    Stage::Last,
-];
+/// The limit of the first search, if another placement has already been too large for it.
+const BRIEF_STATES: u64 = 2_000;
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
@@ -46,10 +30,17 @@ pub(super) struct Extent {
     pub(super) walked: u64,
 }
 
+impl Extent {
+    /// How far both searches came.
+    pub(super) fn shared(self, other: Extent) -> Extent {
+        Extent { depth: self.depth.min(other.depth), walked: self.walked.min(other.walked) }
+    }
+}
+
 /// One pass of a check: a sequence of searches on one model, and their results so far.
 pub(super) struct Pass<'a> {
-    model: &'a ClusterModel,
-    asked: &'a [Property],
+    pub(super) model: &'a ClusterModel,
+    pub(super) asked: Vec<Property>,
     strategy: Strategy,
     storage: Storage<'a>,
     began: Instant,
@@ -72,20 +63,28 @@ pub(super) struct Pass<'a> {
     /// True once a search has hit one of the caller's limits. No further search runs after that.
     has_ended: bool,
     extent: Extent,
+    pub(super) finished: Vec<bounded::Finished>,
+    packed: Option<Arc<Packed>>,
+    /// Whether the bounded searches prune. They stop doing so if a pruned answer has an effect.
+    is_pruned: bool,
+    /// The open properties that another placement has refuted.
+    given_up: Vec<Property>,
+    /// The states of the other placements, which count towards the limit.
+    other_states: u64,
 }
 
 impl<'a> Pass<'a> {
     /// Prepares the searches on one model. The time limit is measured from `began`.
     pub(super) fn new(
         model: &'a ClusterModel,
-        asked: &'a [Property],
+        asked: &[Property],
         strategy: Strategy,
         storage: Storage<'a>,
         began: Instant,
     ) -> Pass<'a> {
         Pass {
             model,
-            asked,
+            asked: asked.to_vec(),
             strategy,
             storage,
             began,
@@ -98,6 +97,11 @@ impl<'a> Pass<'a> {
             exhausted: Progress::default(),
             has_ended: false,
             extent: Extent::default(),
+            finished: Vec::new(),
+            packed: None,
+            is_pruned: model.prunes(),
+            given_up: Vec::new(),
+            other_states: 0,
         }
     }
 
@@ -108,6 +112,50 @@ impl<'a> Pass<'a> {
     /// How far the searches came, if a property is still open.
     pub(super) fn extent(&self) -> Option<Extent> {
         (!self.open.is_empty()).then_some(self.extent)
+    }
+
+    pub(super) fn unique(&self) -> u64 {
+        self.found.progress.unique
+    }
+
+    pub(super) fn refuted(&self) -> impl Iterator<Item = Property> {
+        self.found.refuted.iter().map(|(property, _)| *property)
+    }
+
+    /// The open properties without a counterexample.
+    fn unrefuted(&self) -> Vec<Property> {
+        self.open.iter().copied().filter(|it| self.found.trace(*it).is_none()).collect()
+    }
+
+    /// The runs that were searched for a violation of `property`, which must not be refuted.
+    pub(super) fn runs(&self, property: Property) -> Runs {
+        if self.methods.iter().any(|it| it.0 == property && it.1 != Method::Bounded) {
+            return Runs::All;
+        }
+        let last = self.finished.iter().rfind(|it| it.cleared.contains(&property));
+        last.map_or(Runs::None, |it| Runs::UpTo(it.delays))
+    }
+
+    /// Tells the pass how many states the other placements have, and whether one is still undecided.
+    pub(super) fn beside(&mut self, states: u64, is_large: bool) {
+        self.other_states = states;
+        if is_large {
+            self.strategy.first_states = self.strategy.first_states.min(BRIEF_STATES);
+        }
+    }
+
+    /// Stops searching for violations of `refuted`.
+    pub(super) fn give_up(&mut self, refuted: &[Property]) {
+        if self.open.iter().any(|it| refuted.contains(it)) {
+            self.given_up.extend(self.open.extract_if(.., |it| refuted.contains(it)));
+            self.end_if_decided();
+        }
+    }
+
+    /// Frees the caches.
+    pub(super) fn forget_steps(&mut self) {
+        self.packed = None;
+        self.model.forget_steps();
     }
 
     pub(super) fn decision(&self) -> Decision {
@@ -139,27 +187,43 @@ impl<'a> Pass<'a> {
             return Ok(());
         }
         let (began, before) = (Instant::now(), self.found.elapsed);
-        // Check whether the searches have seen every mechanism that the scenario requires in
-        // `reaches`. If one is missing, an exhaustive search is needed, because only that search
-        // can show that a mechanism is unreachable.
-        let has_marks = self.found.marks.include(self.model.wanted());
         match stage {
             Stage::First => return self.first(report),
+            Stage::Second { bounded, .. } if self.finished.iter().any(|it| it.states > bounded) => {
+            }
+            Stage::Second { states, .. } => return self.second(states, report),
             Stage::Half => return self.exhaust(self.limits(None).halved(), false, report),
             Stage::Last => return self.exhaust(self.limits(None), true, report),
-            _ if !has_marks => {
+            Stage::Abstraction(states) if self.has_marks() => self.abstracted(states, report),
+            Stage::Abstraction(_) => {
                 self.no_abstraction = Some("a mechanism of `reaches` was not reached early".into())
             }
-            Stage::Abstraction(states) => self.abstracted(states, report),
-            Stage::Narrowed => self.narrowed(report),
+            Stage::Delays(class, delays, most) => self.delayed(class, delays, most, report),
+            Stage::Hunt(class, bound, most) => _ = self.bounded(class, bound, Some(most), report),
+            Stage::Selected => self.narrowed(Search::BreadthFirst, Orders::Prompt, report),
+            Stage::Walks(orders, steps) => self.narrowed(Search::Walks(steps), orders, report),
         }
         self.found.elapsed = before + began.elapsed();
-        if self.open.is_empty() && has_marks {
-            let is_refuted = |property: &Property| self.found.trace(*property).is_some();
-            self.found.stopped = self.asked.iter().all(is_refuted).then_some(Stopped::AllRefuted);
-            self.abstraction = None;
-        }
+        self.end_if_decided();
         Ok(())
+    }
+
+    /// Whether the searches have seen every mechanism that the scenario requires in `reaches`. Only
+    /// a search of all the scenario's runs can show that a mechanism is unreachable.
+    fn has_marks(&self) -> bool {
+        self.found.marks.include(self.model.wanted())
+    }
+
+    fn is_all_refuted(&self) -> bool {
+        self.asked.iter().all(|it| self.given_up.contains(it) || self.found.trace(*it).is_some())
+    }
+
+    fn end_if_decided(&mut self) {
+        let is_bounded = self.model.scenario().delays().is_some();
+        if self.open.is_empty() && (self.has_marks() || is_bounded || self.is_all_refuted()) {
+            self.found.stopped = self.is_all_refuted().then_some(Stopped::AllRefuted);
+            (self.abstraction, self.packed) = (None, None);
+        }
     }
 
     fn first(&mut self, report: Report<'_>) -> Result<(), CheckError> {
@@ -172,11 +236,28 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
+    fn second(&mut self, states: u64, report: Report<'_>) -> Result<(), CheckError> {
+        if self.exhausted.unique >= states {
+            return Ok(());
+        }
+        let is_dear = |it: &mut Property| Class::of(*it) == Class::Availability;
+        let dear = Vec::from_iter(self.open.extract_if(.., is_dear));
+        let has_cheap = !self.open.is_empty();
+        if has_cheap {
+            self.exhaust(self.limits(Some(states)), true, report)?;
+        }
+        self.open.extend(&dear);
+        if !dear.is_empty() && !(has_cheap && self.found.hit_limit()) {
+            self.exhaust(self.limits(Some(states)), true, report)?;
+        }
+        Ok(())
+    }
+
     /// Returns the limits for the next search: the unused part of the caller's limits, capped at
     /// `states` states.
     fn limits(&self, states: Option<u64>) -> Limits {
         let all = self.strategy.limits;
-        let left = all.states.map(|all| all.saturating_sub(self.found.progress.unique));
+        let left = all.states.map(|all| all.saturating_sub(self.unique() + self.other_states));
         let time = all.time.map(|time| time.saturating_sub(self.began.elapsed()));
         Limits { states: left.into_iter().chain(states).min(), time, ..all }
     }
@@ -220,7 +301,7 @@ impl<'a> Pass<'a> {
         has_all_time: bool,
         report: Report<'_>,
     ) -> Result<(), CheckError> {
-        self.abstraction = None;
+        (self.abstraction, self.packed) = (None, None);
         self.found.progress.unique -= self.exhausted.unique;
         self.found.progress.generated -= self.exhausted.generated;
         limits.states = limits.states.map(|states| states + self.exhausted.unique);
@@ -228,7 +309,7 @@ impl<'a> Pass<'a> {
         // A resumable search checks all properties, even those already decided. A checkpoint is
         // valid only for the same list of properties, so that list must not change between runs.
         let asked = if storage.continues() || self.open.is_empty() {
-            self.asked.to_vec()
+            self.asked.clone()
         } else {
             self.open.clone()
         };
@@ -256,8 +337,7 @@ impl<'a> Pass<'a> {
                 .clone()
                 .into_iter()
                 .for_each(|property| self.close(property, Method::Exhaustive));
-            let holds = |property: &Property| self.found.trace(*property).is_none();
-            self.found.stopped = stopped.filter(|_| !self.asked.iter().any(holds));
+            self.found.stopped = stopped.filter(|_| self.is_all_refuted());
         }
         Ok(())
     }

@@ -1,12 +1,24 @@
 //! Lists the actions that are possible in a state of the compact (*packed*) model.
 
 use super::cache::{Caches, List, Lists, key, spread};
-use super::parts::{OTHER_TOPICS, Scene};
+use super::parts::{OTHER_TOPICS, Packet, Scene};
 use super::{Packed, PackedAction, PackedState};
 use crate::network::fates;
 use crate::state::is_cut_off;
 use crate::{Action, ClusterModel, State};
 use dynamo_protocol::ids::NodeId;
+
+impl Packet {
+    /// Calls `offer` with each action on this message. `is_up` says whether its receiver runs.
+    #[inline(always)]
+    pub(crate) fn fates(self, scene: &Scene, is_up: bool, mut offer: impl FnMut(PackedAction)) {
+        let (from, to) = (NodeId(self.from().into()), NodeId(self.to().into()));
+        let arrives = is_up && !is_cut_off(scene.far_side, from, to);
+        fates(arrives, self.is_orphan, scene.left, |kind| {
+            offer(PackedAction { kind, node: self.to(), number: self.number });
+        });
+    }
+}
 
 impl Packed {
     /// Appends the actions that are possible in `state` to `actions`. The result equals that of
@@ -24,11 +36,7 @@ impl Packed {
         let mut topics = 0;
         for packet in &state.network {
             topics |= self.parts.envelopes[packet.number].topics;
-            let (from, to) = (NodeId(packet.from().into()), NodeId(packet.to().into()));
-            let arrives = up >> packet.to() & 1 == 1 && !is_cut_off(scene.far_side, from, to);
-            fates(arrives, packet.is_orphan, scene.left, |kind| {
-                actions.push(PackedAction { kind, node: packet.to(), number: packet.number });
-            });
+            packet.fates(scene, up >> packet.to() & 1 == 1, |action| actions.push(action));
         }
         let faults = scene.faults.wrapping_add(up.into());
         for (node, host) in (0..).map(NodeId).zip(self.hosts(state)) {

@@ -5,9 +5,11 @@
 //! | `pruning`, `late` | messages and timers that change nothing | `holds`, `refuted` |
 //! | `symmetry` | runs that differ only in the names of clients | `holds`, `refuted` |
 //! | `abstraction` | the order of background work; it allows more runs than the model | `holds` |
+//! | `bounded` | runs with more than a few delays | `refuted`, `holds` within the bound |
 //! | `narrowed` | most runs | `refuted` |
 
 pub(crate) mod abstraction;
+pub(crate) mod bounded;
 mod late;
 pub(crate) mod narrowed;
 pub(crate) mod pruning;

@@ -7,7 +7,7 @@
 use super::front::{self, Corrections};
 use super::starts::{Purpose, Start, Starts};
 use super::{Encodes, ExplorerError, indexes, joined};
-use crate::check::{Finding, Report, Status};
+use crate::check::{Finding, Report, Status, with_delays};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::scenario::Mechanism;
@@ -135,7 +135,10 @@ impl<M: Encodes> Explorer<M> {
                 format!("The saved run refutes {property} after {length}")
             }
             Purpose::Saved(None) => format!("The saved run has {length}"),
-            _ if holding == asked => "Every property holds within the scenario's bounds".into(),
+            _ if holding == asked => match report.model.scenario().delays() {
+                Some(delays) => format!("Every property holds {}", with_delays(delays)),
+                None => "Every property holds within the scenario's bounds".into(),
+            },
             _ => format!(
                 "Nothing is refuted in {} states, but {} of {asked} properties are undecided{}",
                 grouped(report.unique()),
@@ -158,7 +161,14 @@ impl<M: Encodes> Explorer<M> {
     ) -> Result<(), ExplorerError> {
         let start = trace.map(|trace| self.add_start(subject, trace)).transpose()?;
         let after = start.map_or(String::new(), |start| format!(" after {}", self.length(start)));
-        self.add_line(subject, format!("{}{after}", verdict(status)), start);
+        let bound = match (subject, status, self.report.model.scenario().delays()) {
+            (Purpose::Refutes(_), Status::Holds, Some(delays))
+            | (Purpose::Reaches(_), Status::Unreachable, Some(delays)) => {
+                format!(" {}", with_delays(delays))
+            }
+            _ => String::new(),
+        };
+        self.add_line(subject, format!("{}{after}{bound}", verdict(status)), start);
         Ok(())
     }
 

@@ -102,7 +102,7 @@ impl ExploreArgs {
         } else {
             (scenarios::load(&scenarios::file(name)?)?, None)
         };
-        self.question.narrow(&mut scenario);
+        self.question.narrow(&mut scenario)?;
         Ok((scenario, saved))
     }
 
@@ -111,7 +111,7 @@ impl ExploreArgs {
         let meters = Meters::new(1);
         let meter = meters.start("checking");
         let how = limits(self.timeout).into();
-        let report = self.search.check(scenario, &how, &mut |it| meter.show(it), &mut |_, _| ())?;
+        let report = self.search.check(scenario, &how, &mut |it| meter.show(it), &|_| ())?;
         let (began, mut examples) = (Instant::now(), Vec::new());
         for &mechanism in &scenario.reaches {
             let left = limits(self.timeout.saturating_sub(began.elapsed()));

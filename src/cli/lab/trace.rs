@@ -1,14 +1,15 @@
 //! `dynamo trace`: prints the shortest counterexample to a property, or the shortest run that
 //! reaches a given protocol event (*mechanism*).
 
-use super::check::Encoding;
 use super::check::progress::Meters;
+use super::check::{DelaysArg, Encoding};
 use super::colour::say_findings;
 use super::{
     INCONCLUSIVE, heed_interruptions, interruptible, is_interrupted, say, scenarios, write,
 };
 use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
+use dynamo_models::check::with_delays;
 use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::{Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::{Limits, Progress};
@@ -60,6 +61,8 @@ pub(crate) struct TraceArgs {
     /// How the cluster is modelled. The actor model is searched by Stateright's checker
     #[arg(long, value_enum, default_value_t, conflicts_with = "from")]
     encoding: Encoding,
+    #[command(flatten)]
+    bound: DelaysArg,
     /// The output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
@@ -102,12 +105,13 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
     if args.from.is_some() || is_saved {
         return args.of_saved_run();
     }
-    let scenario = scenarios::load(&scenarios::file(&args.scenario)?)?;
+    let mut scenario = scenarios::load(&scenarios::file(&args.scenario)?)?;
+    args.bound.apply(&mut scenario)?;
     if !args.reaches.is_empty() {
         args.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
         return args.show(args.example(&scenario, &args.reaches)?);
     }
-    match args.counterexample(|limits, report| {
+    match args.counterexample(&scenario, |limits, report| {
         counterexample_in(args.encoding.into(), &scenario, args.property, limits, report)
     })? {
         Found::Holds if args.property.is_none() && !scenario.reaches.is_empty() => {
@@ -122,11 +126,12 @@ type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 impl TraceArgs {
     fn of_saved_run(&self) -> anyhow::Result<ExitCode> {
         ensure!(self.reaches.is_empty(), "--reaches needs a scenario, not a trace file");
+        ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
         let run = replay_on_core(&read(&self.scenario)?)?;
         let Some(step) = self.from else { return self.show(Found::Trace(Box::new(run))) };
         let steps = run.steps.len();
         ensure!(step <= steps, "the run of {} has {steps} steps", self.scenario.display());
-        self.show(self.counterexample(|limits, report| {
+        self.show(self.counterexample(run.model.scenario(), |limits, report| {
             continuation(&run, step, self.property, self.faults, limits, report)
         })?)
     }
@@ -156,14 +161,16 @@ impl TraceArgs {
     /// Runs a search for a counterexample, and says so if it finds none.
     fn counterexample(
         &self,
+        scenario: &Scenario,
         search: impl FnOnce(Limits, Report<'_>) -> Result<Found, ModelError>,
     ) -> anyhow::Result<Found> {
         let found = self.search("looking for a counterexample", search)?;
         let what = self.property.map_or("every property of the scenario".into(), |p| p.to_string());
+        let bounds = bounds(scenario);
         match found {
             Found::Trace(_) => {}
             Found::Holds => eprintln!(
-                "{what} holds within these bounds: no counterexample\n`dynamo check` says what the bounds leave out, and whether a verdict is empty."
+                "{what} holds {bounds}: no counterexample\n`dynamo check` says what the bounds leave out, and whether a verdict is empty."
             ),
             Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
         }
@@ -179,7 +186,7 @@ impl TraceArgs {
         let found = self.search("looking for an example", search)?;
         match found {
             Found::Trace(_) => {}
-            Found::Holds => eprintln!("no run within these bounds reaches {what}"),
+            Found::Holds => eprintln!("no run {} reaches {what}", bounds(scenario)),
             Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
         }
         Ok(found)
@@ -226,6 +233,10 @@ impl TraceArgs {
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+fn bounds(scenario: &Scenario) -> String {
+    scenario.delays().map_or("within these bounds".into(), with_delays)
 }
 
 const ENDED_EARLY: &str = "inconclusive, the search stopped before the bounds were exhausted";

@@ -17,8 +17,9 @@ mod world;
 
 pub(crate) use world::fault_names;
 
-use crate::scenarios::reaching;
+use crate::scenarios::{delay_links, reaching};
 use crate::{Query, Refusal, Work, verdict};
+use dynamo_models::check::with_delays;
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::{counted, grouped};
 use dynamo_models::scenario::{Property, Scenario};
@@ -54,6 +55,8 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
         section.card.verdict.(class) {
             p.eyebrow { (world.scenario.title) }
             h1 { (verdict) }
+            @if let Some(delays) = world.scenario.delays() { p { "Only runs " (with_delays(delays)) " count." } }
+            @if class == "open" && matches!(world.from, Origin::Suite | Origin::Text) { (delay_links(&world.link)) }
             @if let Some(property) = world.property { p { (property.meaning()) } }
             @for mechanism in &world.reaches {
                 p {

@@ -64,13 +64,14 @@ impl World {
     pub(super) fn read(query: &Query) -> Result<World, Refusal> {
         let run = Query::new("run");
         if let Some(name) = query.get("scenario") {
-            let scenario = scenarios::find(name)?.clone();
+            let scenario = scenarios::bounded(scenarios::find(name)?.clone(), query)?;
             let property = query.parsed("property")?;
-            let world = World::new(run.with("scenario", name), scenario, property, Origin::Suite);
+            let world = World::new(scenarios::run_link(query), scenario, property, Origin::Suite);
             return Ok(world.reaching(mechanisms(query)?));
         }
         if let Some(text) = query.get("text") {
-            let scenario = Scenario::parse(text, "the scenario in this link")?;
+            let scenario =
+                scenarios::bounded(Scenario::parse(text, "the scenario in this link")?, query)?;
             return Ok(
                 World::of_text(scenario, query.parsed("property")?).reaching(mechanisms(query)?)
             );
@@ -141,19 +142,12 @@ impl World {
     pub(super) fn search(self, work: &mut Work<'_>) -> Result<(World, Found), Refusal> {
         if !self.reaches.is_empty() {
             let found = trace::example(&self.scenario, &self.reaches, work.limits, work.report)?;
-            return Ok((self, found));
+            return Ok((self.placed_as(&found), found));
         }
         let Origin::Promise { promise, faults, .. } = self.from else {
             let found =
                 trace::counterexample(&self.scenario, self.property, work.limits, work.report)?;
-            // The search may have changed the scenario to place the key on different nodes. The
-            // link must then contain the text of the changed scenario.
-            if let Found::Trace(run) = &found
-                && run.model.scenario().clients != self.scenario.clients
-            {
-                return Ok((World::of_text(run.model.scenario().clone(), run.property), found));
-            }
-            return Ok((self, found));
+            return Ok((self.placed_as(&found), found));
         };
         let cluster = smallest(self.link.cluster()?);
         let found = counterexample(&cluster, promise, faults, work.limits, work.report)?;
@@ -161,6 +155,17 @@ impl World {
         let worlds = promise.scenarios(&cluster, Faults::at_most(faults));
         let place = worlds.iter().position(|world| world == run.model.scenario()).unwrap_or(0);
         Ok((World::read(&self.link.with("world", place))?, found))
+    }
+
+    /// A search may change the scenario to place the key on different nodes. The link must then
+    /// contain the text of the changed scenario.
+    fn placed_as(self, found: &Found) -> World {
+        match found {
+            Found::Trace(run) if run.model.scenario().clients != self.scenario.clients => {
+                World::of_text(run.model.scenario().clone(), run.property).reaching(self.reaches)
+            }
+            _ => self,
+        }
     }
 
     /// The heading of a run that breaks the guarantee.

@@ -167,3 +167,15 @@ fn a_run_that_succeeds_has_a_link_and_a_file() {
     let begun = ask(&link.without(&["seal"]).with("steps", "").to_string());
     assert!(begun.contains("Your own run"), "{begun}");
 }
+
+#[test]
+fn a_bound_on_delays_is_part_of_the_verdicts_and_of_their_links() {
+    let page = links(&ask("check?scenario=hint-handoff-off"));
+    assert!(page.contains(&"check?delays=1&scenario=hint-handoff-off".into()), "{page:?}");
+    let verdicts = ask("verdicts?scenario=hint-handoff-off&delays=1");
+    assert!(verdicts.contains("Holds with up to 1 delay"), "{verdicts}");
+    assert!(run_in(&verdicts).contains("delays=1"));
+    let holding = ask("run?scenario=hint&property=converges&delays=2");
+    assert!(holding.contains("Only runs with up to 2 delays count."), "{holding}");
+    assert!(ask("verdicts?scenario=hint&delays=0").contains("delays is 0"));
+}

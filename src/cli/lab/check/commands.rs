@@ -11,26 +11,38 @@ pub(super) fn this_and(options: &str) -> String {
 /// Returns this process's command line with `--seed` set to `seed`. Removes the flags that specify
 /// output files or folders.
 pub(in crate::lab) fn again(seed: u64) -> String {
-    let words = ["--seed", "--data", "--history", "--minimise"]
-        .iter()
-        .fold(std::env::args().skip(1).collect::<Vec<_>>(), |words, flag| {
-            without(words.into_iter(), flag).collect()
-        });
-    format!("{} --seed {seed}", command(words.into_iter()))
+    format!("{} --seed {seed}", this_without(&["--seed", "--data", "--history", "--minimise"]))
+}
+
+/// Returns this process's command line with a bound of one delay, in place of its limits.
+pub(super) fn bounded() -> String {
+    format!(
+        "{} --delays 1",
+        this_without(&["--timeout", "--max-states", "--checkpoint", "--spill"])
+    )
+}
+
+fn this_without(flags: &[&str]) -> String {
+    let all = Vec::from_iter(std::env::args().skip(1));
+    let words = flags.iter().fold(all, |words, flag| without(words.into_iter(), flag).collect());
+    command(words.into_iter())
 }
 
 /// Returns a command line that prints the counterexample to `property`, step by step.
 pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
     let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
+    let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
     match named.argument() {
         Some(scenario) if args.without.is_empty() => {
             let scenario = quoted(&scenario);
-            format!("dynamo trace {scenario} --property {property}{encoding}")
+            format!("dynamo trace {scenario} --property {property}{encoding}{delays}")
         }
         Some(scenario) => {
             let without: Vec<String> = args.without.iter().map(ToString::to_string).collect();
             let (scenario, without) = (quoted(&scenario), without.join(","));
-            format!("dynamo check {scenario} --without {without} --property {property}{encoding}")
+            format!(
+                "dynamo check {scenario} --without {without} --property {property}{encoding}{delays}"
+            )
         }
         None => {
             let words = without(std::env::args().skip(1), "--property");

@@ -1,9 +1,11 @@
 //! The flags `--encoding` and `--engine`, which choose the model and the search algorithm.
 
+use super::{delays, verdicts};
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{self, Check, Judgement, Method, Options, Report};
+use dynamo_models::check::{self, Check, Method, Options, Report};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
+use std::time::Instant;
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(in crate::lab) struct EngineArgs {
@@ -71,6 +73,11 @@ impl EngineArgs {
         })
     }
 
+    /// The search that checks `scenario`. Only the default search can bound the delays.
+    pub(super) fn of(self, scenario: &Scenario) -> EngineArgs {
+        if scenario.delays().is_some() { EngineArgs::default() } else { self }
+    }
+
     /// Whether this is the default search: our breadth-first engine on the cluster model.
     pub(super) fn is_usual(self) -> bool {
         (self.encoding, self.engine()) == (Encoding::Cluster, Engine::Dynamo)
@@ -117,18 +124,23 @@ impl EngineArgs {
         (self.encoding == Encoding::Actor).then_some(text)
     }
 
+    /// Checks `scenario`. `early` gets a line for each result that is known before the end.
     pub(in crate::lab) fn check(
         self,
         scenario: &Scenario,
         options: &Options,
         report: &mut dyn FnMut(&Progress) -> bool,
-        found: &mut dyn FnMut(&Judgement, Method),
+        early: &dyn Fn(String),
     ) -> anyhow::Result<Report> {
         let overflow = std::env::temp_dir();
         let check = Check::new(scenario)
             .encoding(self.encoding.into())
             .engine(self.engine().into())
             .options(options);
-        Ok(check.overflow(&overflow).progress(report).early_verdicts(found).run()?)
+        let began = Instant::now();
+        let check = check
+            .early_verdicts(|one, method| early(verdicts::early(one, method, began.elapsed())))
+            .early_bounds(|all, cleared| early(delays::early(all, cleared, began.elapsed())));
+        Ok(check.overflow(&overflow).progress(report).run()?)
     }
 }

@@ -32,6 +32,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
             object["empty"] = report.why_empty(judgement.property).into();
             object["not-covered"] = Gap::of(scenario).map(gap).collect();
         }
+        super::delays::add_json(&mut object, report, judgement.property);
         if let Verdict::Refuted(trace) = &judgement.verdict {
             object["steps"] = trace.len().into();
             object["counterexample"] = counterexample(report, judgement.property, trace);

@@ -1,6 +1,7 @@
 //! `dynamo check`: explores scenarios and prints the verdicts.
 
 pub(super) mod commands;
+mod delays;
 mod engine;
 mod generated;
 mod json;
@@ -13,6 +14,7 @@ mod summary;
 mod table;
 mod verdicts;
 
+pub(super) use delays::DelaysArg;
 pub(super) use engine::{Encoding, EngineArgs};
 pub(super) use json::merged;
 
@@ -23,7 +25,7 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::suite::{Checked, FOLDER, Named};
-use dynamo_models::check::{Judgement, Options, Outcome, Report};
+use dynamo_models::check::{Options, Outcome, Report};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_models::search::{Limits, ProcessMemory, Progress, Stopped, Threads};
 use dynamo_sim::Shard;
@@ -58,6 +60,7 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on
+  dynamo check defaults-join --delays 2 --property regular
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
@@ -167,7 +170,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         if !args.json || is_silent {
             return Ok(());
         }
-        let mut line = json::of(&named.name, report, args.search);
+        let mut line = json::of(&named.name, report, args.search.of(&named.scenario));
         if let Some(answerable) = answerable {
             line["smaller"] = answerable.json();
         }
@@ -218,7 +221,8 @@ pub(super) fn check_all<'a>(
         // When fewer scenarios remain than can run in parallel, give each scenario more threads.
         let mut limits = args.limits(jobs, jobs.min(scenarios.len() - place));
         if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
-            limits.time = limits.time.map(shrink::time_of_the_check);
+            limits.time =
+                limits.time.map(|it| shrink::time_of_the_check(&scenarios[place].scenario, it));
         }
         Options { limits, ..args.options() }
     };
@@ -231,13 +235,12 @@ pub(super) fn check_all<'a>(
         let meter = meters.start(&named.name);
         let mut report =
             |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let began = Instant::now();
-        let mut found = |one: &Judgement, method| {
+        let early = |line: String| {
             if scenarios.len() == 1 && !args.json {
-                meters.hidden(|| crate::tell(verdicts::early(one, method, began.elapsed())));
+                meters.hidden(|| crate::tell(line));
             }
         };
-        let checked = args.search.check(&named.scenario, &how(place), &mut report, &mut found);
+        let checked = args.search.check(&named.scenario, &how(place), &mut report, &early);
         meter.finish();
         let checked = checked.with_context(|| named.name.clone()).and_then(|mut report| {
             if !failed.load(Ordering::Relaxed) {
@@ -292,6 +295,13 @@ impl CheckArgs {
     }
 
     fn refuse_what_an_engine_has_not(&self) -> anyhow::Result<()> {
+        let is_plain =
+            self.search.is_usual() && self.checkpoint.is_none() && !self.large.is_asked();
+        anyhow::ensure!(
+            is_plain || self.question.bound.delays.is_none(),
+            "only the default search in memory can bound the delays: use --delays without --engine, \
+             --encoding, --checkpoint, --spill and --workers"
+        );
         anyhow::ensure!(
             self.search.is_usual() || self.checkpoint.is_none(),
             "only our breadth-first engine can go on with an exploration: use --checkpoint with \
@@ -365,6 +375,9 @@ impl CheckArgs {
         for (named, report) in reports {
             match (report.unkept(), report.limited_by()) {
                 (Some(why), _) => eprintln!("{}: it is not kept: {why}", named.name),
+                (None, Some(_)) if named.scenario.delays().is_some() => {
+                    eprintln!("{}: it is not kept: its delays are bounded", named.name);
+                }
                 (None, Some(_)) => eprintln!(
                     "{}: kept in {}; the same command goes on from there, with a higher limit if it \
                      gets no further",
@@ -394,7 +407,7 @@ impl CheckArgs {
             let is_named = files.len() == 1;
             for file in files {
                 let mut scenario = scenarios::load(&file)?;
-                self.question.narrow(&mut scenario);
+                self.question.narrow(&mut scenario)?;
                 if is_named || self.all || scenario.tier == Tier::Default {
                     let name = Scenario::name_of(&file);
                     let scenario = self.smaller(scenario).with_context(|| name.clone())?;

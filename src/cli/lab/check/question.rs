@@ -1,5 +1,6 @@
 //! Builds the scenario that the flags of the command line describe.
 
+use super::DelaysArg;
 use crate::lab::{members, scenarios};
 use crate::settings::SettingFlags;
 use crate::visible;
@@ -40,6 +41,8 @@ pub(crate) struct Question {
     /// counterexample is shown
     #[arg(long, value_name = "PROPERTY")]
     property: Vec<Property>,
+    #[command(flatten)]
+    pub(super) bound: DelaysArg,
     /// Print the scenario as a file that you can edit, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
@@ -94,7 +97,7 @@ impl Question {
                 .into(),
         };
         scenario.note.get_or_insert_default().push_str(&note);
-        self.narrow(&mut scenario);
+        self.narrow(&mut scenario)?;
         Ok(Some(scenario))
     }
 
@@ -175,17 +178,19 @@ impl Question {
         Ok(Some((settings.least_nodes(), settings)))
     }
 
-    /// Restricts the scenario to the properties given with `--property`, in the standard order. A
+    /// Restricts the scenario to `--delays`, and to the properties of `--property` in their order. A
     /// property that the scenario does not list is added without an expected verdict.
-    pub(crate) fn narrow(&self, scenario: &mut Scenario) {
+    pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
+        self.bound.apply(scenario)?;
         if self.property.is_empty() {
-            return;
+            return Ok(());
         }
         let known = std::mem::take(&mut scenario.expect);
         let expected =
             |property| known.iter().find(|(p, _)| *p == property).and_then(|(_, it)| *it);
         let asked = Property::ALL.iter().filter(|property| self.property.contains(property));
         scenario.expect = asked.map(|&property| (property, expected(property))).collect();
+        Ok(())
     }
 }
 

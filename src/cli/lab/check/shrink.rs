@@ -8,6 +8,7 @@ use dynamo_lab::report::suite::Named;
 use dynamo_models::analyses::shrink::{Costly, Keep, Smaller, Tried, shrink};
 use dynamo_models::check::{Judgement, Options, Report, Verdict};
 use dynamo_models::cluster_model::numbers::grouped;
+use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::scenario::{Feature, Part, Scenario};
 use dynamo_models::search::{Limits, Progress, Stopped};
 use indicatif::ProgressBar;
@@ -37,9 +38,10 @@ pub(super) struct Answerable<'a> {
 }
 
 /// Returns the part of `--timeout` that the main check may use. The rest is kept for checking
-/// smaller scenarios if the main check does not finish.
-pub(super) fn time_of_the_check(timeout: Duration) -> Duration {
-    timeout - (timeout / 5).min(LONGEST)
+/// smaller scenarios if the main check does not finish. In a change, the bounded searches make
+/// better use of the time.
+pub(super) fn time_of_the_check(scenario: &Scenario, timeout: Duration) -> Duration {
+    timeout - (timeout / if has_changes(scenario) { 20 } else { 5 }).min(LONGEST)
 }
 
 /// If a limit has stopped the check, searches for smaller scenarios that can be checked completely.
@@ -84,7 +86,7 @@ pub(super) fn answerable<'a>(
                 !is_interrupted()
             };
             let how = Options { limits, ..args.options() };
-            let smaller = args.search.check(scenario, &how, &mut show, &mut |_, _| ())?;
+            let smaller = args.search.check(scenario, &how, &mut show, &|_| ())?;
             report.adopt(&smaller);
             anyhow::Ok(match smaller.limited_by() {
                 None => Tried::Done(Box::new(smaller)),

@@ -9,7 +9,7 @@ use comfy_table::presets;
 use dynamo_lab::report::suite::Checked;
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_lab::report::topics::{TOPICS, Topic};
-use dynamo_models::check::{Outcome, Verdict};
+use dynamo_models::check::{Outcome, Verdict, with_delays};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -53,6 +53,7 @@ pub(super) fn text(
     parts.extend(
         reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
     );
+    parts.extend(bounded(reports));
     parts.extend(gaps(reports));
     parts.extend(super::refinement::text(reports));
     parts.extend(tried.map(Tried::sentence));
@@ -95,7 +96,11 @@ fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
 fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
     let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
-    let properties: Vec<&str> = inconclusive.map(|one| one.property.name()).collect();
+    let properties = Vec::from_iter(inconclusive.map(|one| {
+        let cleared =
+            report.cleared(one.property).into_iter().find(|it| it.runs.delays().is_some());
+        format!("{}{}", one.property, cleared.map_or(String::new(), |it| format!(" ({it})")))
+    }));
     let text = format!("inconclusive, {limit} came first. Open: {}", properties.join(", "));
     Some(paragraph(&format!("{}: ", named.name), &text))
 }
@@ -173,6 +178,17 @@ fn empty(reports: &[Checked]) -> Option<String> {
         }
     }
     (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+/// For each bound on delays, says how many scenarios were searched only within it.
+fn bounded(reports: &[Checked]) -> Option<String> {
+    let bounds = || reports.iter().filter_map(|(named, _)| named.scenario.delays());
+    let sentence = |delays| {
+        let count = bounds().filter(|it| *it == delays).count();
+        format!("In {count} of the scenarios, a property only holds {}.", with_delays(delays))
+    };
+    let text = Vec::from_iter(BTreeSet::from_iter(bounds()).into_iter().map(sentence)).join(" ");
+    (!text.is_empty()).then(|| paragraph("", &(text + " The default engine searched these.")))
 }
 
 fn gaps(reports: &[Checked]) -> Option<String> {

@@ -6,7 +6,7 @@ use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::{Checked, Named, names};
 use dynamo_lab::report::tally::{Tally, effort};
-use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict};
+use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict, with_delays};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Faults, Property, Scenario};
 use dynamo_models::search::Progress;
@@ -24,6 +24,8 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
         Engine::Dynamo => "Refuted, each after the shortest run that breaks it:",
         _ => "Refuted:",
     };
+    let bound = scenario.delays().map(with_delays).unwrap_or_default();
+    let bounded = format!("Each of these holds {bound}; runs with more were not searched:");
     let groups = [
         ("Not as expected:", Group::Different),
         ("Inconclusive:", Group::Inconclusive),
@@ -34,6 +36,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
             "Holds, in an abstraction that covers every run within the bounds:",
             Group::HoldingInAbstraction,
         ),
+        (&bounded, Group::HoldingInBound),
         ("Empty, because nothing in this scenario can break it:", Group::Empty),
     ];
     for (heading, group) in groups {
@@ -50,6 +53,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
             parts.push(format!("{heading}\n{}", blocks.join("\n")));
         }
     }
+    parts.extend(super::delays::text(report));
     parts.extend(not_covered(report));
     let without = |why: &String| {
         paragraph("", &format!("The abstraction could not decide everything: {why}."))
@@ -57,7 +61,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     parts.extend(report.no_abstraction.as_ref().map(without));
     parts.extend(unjudged(args, scenario));
     let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
-    parts.extend(args.search.about_actors(&asked).map(|text| paragraph("", &text)));
+    parts.extend(args.search.of(scenario).about_actors(&asked).map(|text| paragraph("", &text)));
     parts.push(question(args, report));
     parts.push(paragraph("", &effort(std::slice::from_ref(checked), Some(elapsed))));
     parts.extend(super::refinement::text(std::slice::from_ref(checked)));
@@ -81,6 +85,7 @@ enum Group {
     RefutedInPart,
     Holding,
     HoldingInAbstraction,
+    HoldingInBound,
     Empty,
 }
 
@@ -93,6 +98,9 @@ impl Group {
             (Outcome::AsExpected, Verdict::Refuted(_)) if is_exhaustive => Group::Refuted,
             (Outcome::AsExpected, Verdict::Refuted(_)) => Group::RefutedInPart,
             _ if report.why_empty(judgement.property).is_some() => Group::Empty,
+            _ if report.method(judgement.property) == Some(Method::Bounded) => {
+                Group::HoldingInBound
+            }
             (Outcome::AsExpected, Verdict::Holds) if is_exhaustive => Group::Holding,
             (Outcome::AsExpected, Verdict::Holds) => Group::HoldingInAbstraction,
         }
@@ -106,6 +114,9 @@ fn headline(report: &Report) -> String {
         (0, open) => format!("{open} of {} properties are inconclusive.", tally.all()),
         (different, _) => format!("{different} of {} properties are NOT as expected.", tally.all()),
     };
+    if let Some(delays) = report.model.scenario().delays() {
+        sentence += &format!(" Only runs {} count.", with_delays(delays));
+    }
     if let Some(limit) = report.limited_by() {
         sentence += &format!(" The search is inconclusive, {limit} came first.");
     }
@@ -146,7 +157,9 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
         report.method(*property).filter(|it| *it != Method::Exhaustive && !expected.is_empty());
     let how = method.map_or(String::new(), |method| format!(" ({})", place(method)));
     let mut lines = match Group::of(report, one) {
-        Group::Holding | Group::HoldingInAbstraction => return promise(*property),
+        Group::Holding | Group::HoldingInAbstraction | Group::HoldingInBound => {
+            return promise(*property);
+        }
         Group::Empty => return paragraph("  ", &format!("{property} {verdict_text}")),
         _ => vec![
             format!("  {property} {verdict_text}{expected}{how}"),
@@ -174,6 +187,7 @@ fn place(method: Method) -> &'static str {
     match method {
         Method::Abstraction => "in the abstraction",
         Method::Narrowed => "in a part of the model",
+        Method::Bounded => "within the bound on delays",
         _ => "in the whole model",
     }
 }
@@ -192,7 +206,7 @@ pub(super) fn unreached(report: &Report) -> Option<String> {
 
 pub(super) fn unjudged(args: &CheckArgs, scenario: &Scenario) -> Option<String> {
     let asked = scenario.expect.iter().map(|(property, _)| property);
-    let beyond = asked.filter(|&&property| !args.search.can_judge(property));
+    let beyond = asked.filter(|&&property| !args.search.of(scenario).can_judge(property));
     let beyond: Vec<&str> = beyond.map(|property| property.name()).collect();
     let engine = name(args.search.engine());
     (!beyond.is_empty()).then(|| format!("Engine {engine} does not check: {}", beyond.join(", ")))

@@ -1,0 +1,71 @@
+//! What the searches with a bound on delays have shown.
+
+use super::{Method, Report, Verdict};
+use crate::cluster_model::numbers::counted;
+use crate::scenario::Property;
+use std::fmt;
+
+/// How far one placement of the keys was searched without finding a violation of a property.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Cleared {
+    /// The owners of the keys. `None` if all positions on the ring are alike.
+    pub placement: Option<String>,
+    /// The runs that were searched.
+    pub runs: Runs,
+}
+
+/// A set of runs in which a property has no violation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Runs {
+    /// No search with at least one delay has ended.
+    None,
+    /// The runs with at most this many delays.
+    UpTo(u8),
+    /// All runs.
+    All,
+}
+
+impl Runs {
+    /// The bound on delays, if there is one.
+    pub fn delays(self) -> Option<u8> {
+        if let Runs::UpTo(delays) = self { Some(delays) } else { None }
+    }
+}
+
+impl Report {
+    /// How far `property` was searched in each placement, starting with those in which a key moves.
+    /// Empty if the property is refuted, or holds without a bound on delays.
+    pub fn cleared(&self, property: Property) -> Vec<Cleared> {
+        let mut verdicts = self.judgements.iter().filter(|it| it.property == property);
+        let is_bounded = verdicts.any(|it| it.verdict == Verdict::Inconclusive)
+            || self.method(property) == Some(Method::Bounded);
+        let all = self.placed.cleared.iter().filter(|it| is_bounded && it.0 == property);
+        all.map(|(_, cleared)| cleared.clone()).collect()
+    }
+
+    /// No run with this many delays violates `property` in the first placement that is not searched
+    /// completely. [`Report::cleared`] has the other placements.
+    pub fn delays(&self, property: Property) -> Option<u8> {
+        self.cleared(property).iter().find(|it| it.runs != Runs::All)?.runs.delays()
+    }
+}
+
+/// Prints `no violation in any run with up to 2 delays, for k on n0 -> n1`.
+impl fmt::Display for Cleared {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.runs {
+            Runs::None => f.write_str("no bounded search has ended")?,
+            Runs::UpTo(delays) => write!(f, "no violation in any run {}", with_delays(delays))?,
+            Runs::All => f.write_str("no violation in any run")?,
+        }
+        self.placement.iter().try_for_each(|placement| write!(f, ", for {placement}"))
+    }
+}
+
+/// The words for a bound: `with up to 2 delays`.
+#[doc(hidden)]
+pub fn with_delays(delays: u8) -> String {
+    format!("with up to {}", counted(delays.into(), "delay"))
+}

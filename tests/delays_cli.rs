@@ -1,0 +1,54 @@
+//! Runs the searches with a bound on delays as a user does.
+
+#![cfg(feature = "lab")]
+
+use crate::support::file;
+use serde_json::Value;
+use std::process::Command;
+
+const JOIN: &str = r#"format = 1
+title = "A third node joins"
+cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16 }
+membership = { founders = 2, operators = [["join 2@0"]] }
+client = [{ steps = ["put k@0", "get k@1"] }]
+"#;
+
+/// Asks `verb` about `regular` in a join. Returns the exit code, the output and the errors.
+fn ask(verb: &str, flags: &str) -> (i32, String, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    command.arg(verb).arg(file(&format!("{verb}{}.toml", flags.replace(' ', "")), JOIN));
+    let done = command.args(["--property", "regular"]).args(flags.split(' ')).output().unwrap();
+    let [output, errors] = [done.stdout, done.stderr].map(|it| String::from_utf8(it).unwrap());
+    (done.status.code().unwrap(), output, errors)
+}
+
+#[test]
+fn with_a_bound_the_check_of_a_join_ends() {
+    let (code, output, errors) = ask("check", "--delays 1");
+    assert_eq!(code, 0, "{errors}");
+    assert!(output.contains("holds with up to 1 delay"), "{output}");
+    assert!(errors.contains("no violation in any run with up to 1 delay, for k"), "{errors}");
+    let (code, _, errors) = ask("trace", "--delays 1");
+    assert!(code == 1 && errors.contains("regular holds with up to 1 delay"), "{errors}");
+}
+
+#[test]
+fn json_has_the_delays_of_each_placement() {
+    for (flags, code, verdict) in
+        [("--delays 1", 0, "holds"), ("--max-states 18000", 2, "inconclusive")]
+    {
+        let (exit, output, _) = ask("check", &format!("{flags} --json"));
+        let property = &serde_json::from_str::<Value>(&output).unwrap()["properties"][0];
+        assert_eq!((exit, property["verdict"].as_str()), (code, Some(verdict)));
+        assert_eq!(property["delays"], 1, "{property}");
+        assert_eq!(property["placements"][2]["delays"].is_null(), code == 2, "{property}");
+    }
+}
+
+#[test]
+fn an_impossible_bound_is_refused() {
+    for flags in ["--delays 0", "--delays 9", "--delays 1 --encoding actor"] {
+        let (code, _, errors) = ask("check", flags);
+        assert!(code == 64 && errors.contains("delays"), "{flags}: {errors}");
+    }
+}
