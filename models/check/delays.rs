@@ -35,6 +35,13 @@ impl Runs {
 }
 
 impl Report {
+    /// Whether `can-converge` is undecided, because the replicas need more delays to agree.
+    pub(super) fn is_stuck_within_bound(&self) -> bool {
+        let open = self.judgements.iter().filter(|it| it.verdict == Verdict::Inconclusive);
+        self.model.scenario().delays().is_some()
+            && open.map(|it| it.property).eq([Property::CanConverge])
+    }
+
     /// How far `property` was searched in each placement, starting with those in which a key moves.
     /// Empty if the property is refuted, or holds without a bound on delays.
     pub fn cleared(&self, property: Property) -> Vec<Cleared> {

@@ -360,6 +360,7 @@ impl Report {
         let limited = self.passes().find(|pass| pass.hit_limit())?;
         limited.stopped.map(|stopped| match stopped {
             Stopped::BrokenPremise => "a violation of only-merges",
+            Stopped::StatesAhead if self.is_stuck_within_bound() => "the bound on delays",
             _ => stopped.reason(),
         })
     }

@@ -48,6 +48,9 @@ impl Report {
             (_, None) if self.passes().any(|pass| pass.progress.unique > 1) => {
                 Refinement::Partial(self.unique())
             }
+            _ if self.method(Property::Refines) == Some(Method::Bounded) => {
+                Refinement::Partial(self.unique())
+            }
             _ => Refinement::NotChecked,
         }
     }

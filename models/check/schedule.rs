@@ -153,10 +153,12 @@ fn run_stage(
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<(), CheckError> {
     let others = placements.iter().enumerate().filter(|(other, _)| *other != place);
-    let states = others.flat_map(|(_, passes)| passes).map(Pass::unique).sum();
-    let is_large = placements[..place].iter().flatten().any(|it| !it.is_done());
+    let is_alike =
+        |it: &&Pass<'_>| it.model.has_history() == placements[place][pass].model.has_history();
+    let states = others.flat_map(|(_, passes)| passes).filter(is_alike).map(Pass::unique).sum();
+    let is_behind = placements[..place].iter().flatten().any(|it| it.extent().is_some());
     let running = &mut placements[place][pass];
-    running.beside(states, is_large);
+    running.beside(states, is_behind);
     running.run(stage, report)?;
     let refuted = Vec::from_iter(running.refuted());
     let others = placements.iter_mut().enumerate().filter(|(other, _)| *other != place);

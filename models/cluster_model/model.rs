@@ -171,6 +171,7 @@ impl ClusterModel {
     #[doc(hidden)]
     pub fn leaves_out(&self) -> &'static str {
         match (self.is_unpruned, self.is_symmetric()) {
+            (true, _) if self.scenario.delays().is_some() => ", nothing else left out",
             (true, _) => ", nothing left out",
             (false, true) => ", clients that are alike begin in their order",
             (false, false) => "",

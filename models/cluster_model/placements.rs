@@ -7,9 +7,9 @@
 //! to the new position. The result is an ordinary scenario, so its traces can be replayed. A key
 //! whose name already has such a suffix is not moved, nor is any key with `keys = "pinned"`.
 //!
-//! In a change, placements differ by the key's set of owners in each layout. The first owner counts
-//! too if it has a task of its own. Of all other orders only one is tried, and the bounds say so: a
-//! join of a fourth node has 4 pairs of sets, but over a hundred pairs of lists.
+//! In a change, placements differ by the key's set of owners in each layout. The first owner and the
+//! first fallback count too if they have a task. Of the other orders only one is tried, and the bounds
+//! say so: a join of a fourth node has 4 pairs of sets, but dozens of pairs of lists.
 //!
 //! Two preference lists count as the same placement if renaming the nodes turns one into the other.
 //! The renaming must not change nodes that the scenario refers to by number. For `durable-f` and
@@ -107,12 +107,21 @@ fn has_placements(scenario: &Scenario) -> bool {
     is_uneven(scenario) || has_changes(scenario)
 }
 
-/// The owners in ascending order. The first stays in front if it reaps or writes durably.
+/// The owners in ascending order, and then the nodes that have a task because of their place in the
+/// list: the first owner, and the first fallback.
 fn owners(scenario: &Scenario, list: PreferenceList<'_>) -> Vec<NodeId> {
-    let has_task = scenario.cluster.reap || scenario.cluster.durability == Durability::OneDurable;
-    let mut owners = list.primaries().to_vec();
-    owners[usize::from(has_task)..].sort_unstable();
-    owners
+    // A put without a contact is tried at every owner anyway.
+    let puts = scenario.clients.iter().flatten().filter(|it| it.is_put());
+    let mut contacts = puts.filter_map(|it| Some(NodeId(it.contact?.into())));
+    let forwards = contacts.any(|it| !list.contains_primary(it));
+    let cluster = &scenario.cluster;
+    let has_task = forwards || cluster.reap || cluster.durability == Durability::OneDurable;
+    let may_stand_in = scenario.asks_sloppily() && !scenario.faults.budgets.is_none();
+    let mut nodes = list.primaries().to_vec();
+    nodes.sort_unstable();
+    nodes.extend(list.all().next().filter(|_| has_task));
+    nodes.extend(list.fallbacks().next().filter(|_| may_stand_in));
+    nodes
 }
 
 /// Whether the property must hold despite `f` failures. In a cluster with zones, `f` counts whole

@@ -129,6 +129,8 @@ impl Scenario {
     /// Whether the scenario has a consistency level or a fault that depends on zones.
     #[doc(hidden)]
     pub fn refers_to_zones(&self) -> bool {
-        self.faults.zones != Default::default() || self.levels().any(Level::has_zones)
+        self.faults.zones.cuts
+            || self.faults.zones.lost.is_some()
+            || self.levels().any(Level::has_zones)
     }
 }

@@ -163,6 +163,7 @@ const UNSEEN: &[&str] = &[
     "E3 no-lost-write: at the end nothing is lost",
     "F6 no-lost-write: no final read",
     "H1 no-lost-write: either of two concurrent writes may win",
+    "defaults-reap-no-tombstone no-lost-write: no final read shows the loss",
     "no-resurrection-one-disk no-lost-write: at the end nothing is lost",
     "no-resurrection-one-disk no-resurrection: at the end nothing is lost",
     "disk-two-losses no-lost-write: no final read shows the loss",

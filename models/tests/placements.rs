@@ -152,3 +152,19 @@ fn the_nodes_are_numbered_along_the_first_key() {
         assert!(list.all().is_sorted(), "{key}: {list:?}");
     }
 }
+
+#[test]
+fn each_coordinator_of_a_forwarded_put_is_tried() {
+    let rest = "[membership] founders=3 operators=[['join_3@2']] gossips=['2-3'] \
+                [past] writes=['v1_on_0_1'] [expect] read-your-writes='refuted'";
+    let cluster = "nodes=4 n=2 r=1 w=1 read-repair='off' partitions=64";
+    let scenario = scenario("", cluster, "put session@0,put session@2,get session@0", rest);
+    assert_eq!(checked(&scenario).outcome(), Outcome::AsExpected);
+}
+
+#[test]
+fn a_bound_on_delays_adds_no_placement() {
+    let rest = "[search] delays=1 [expect] regular='holds'";
+    let scenario = scenario("", "nodes=4 n=3 r=2 w=2 weights=[1,1,1,2]", "put k", rest);
+    assert_eq!(Placements::of(&scenario).unwrap().scenarios.len(), 1);
+}

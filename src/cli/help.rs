@@ -47,7 +47,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ),
     ("Ring", "strategy partitions tokens placement"),
     ("Output", "print table json coverage every journal"),
-    ("Search", "encoding engine reductions search"),
+    ("Search", "delays encoding engine reductions search"),
     ("Limits", "timeout max-states max-memory jobs threads"),
     ("Large searches", "checkpoint spill workers worker shard"),
 ];

@@ -71,6 +71,8 @@ pub(super) struct Pass<'a> {
     given_up: Vec<Property>,
     /// The states of the other placements, which count towards the limit.
     other_states: u64,
+    /// Whether an earlier placement is still undecided.
+    is_behind: bool,
 }
 
 impl<'a> Pass<'a> {
@@ -102,6 +104,7 @@ impl<'a> Pass<'a> {
             is_pruned: model.prunes(),
             given_up: Vec::new(),
             other_states: 0,
+            is_behind: false,
         }
     }
 
@@ -137,11 +140,8 @@ impl<'a> Pass<'a> {
     }
 
     /// Tells the pass how many states the other placements have, and whether one is still undecided.
-    pub(super) fn beside(&mut self, states: u64, is_large: bool) {
-        self.other_states = states;
-        if is_large {
-            self.strategy.first_states = self.strategy.first_states.min(BRIEF_STATES);
-        }
+    pub(super) fn beside(&mut self, states: u64, is_behind: bool) {
+        (self.other_states, self.is_behind) = (states, is_behind);
     }
 
     /// Stops searching for violations of `refuted`.
@@ -227,7 +227,8 @@ impl<'a> Pass<'a> {
     }
 
     fn first(&mut self, report: Report<'_>) -> Result<(), CheckError> {
-        self.exhaust(self.limits(Some(self.strategy.first_states)), true, report)?;
+        let most = if self.is_behind { BRIEF_STATES } else { u64::MAX };
+        self.exhaust(self.limits(Some(self.strategy.first_states.min(most))), true, report)?;
         if !self.is_done() {
             let abstraction = Abstraction::of(self.model);
             self.no_abstraction = abstraction.as_ref().err().map(ToString::to_string);
@@ -313,7 +314,7 @@ impl<'a> Pass<'a> {
         } else {
             self.open.clone()
         };
-        if storage.continues() {
+        if storage.continues() && !self.is_behind {
             // Give this search at least a quarter of the total time limit, even if the earlier
             // searches have used up the time. Otherwise a resumed check might never make progress.
             limits.time =

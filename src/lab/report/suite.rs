@@ -57,13 +57,17 @@ pub fn names(mechanisms: impl Iterator<Item = Mechanism>) -> String {
 
 /// The verdict on a property in a few characters: `holds`, the length of the counterexample, `?` if
 /// inconclusive, or `-` if the property was not checked. An unexpected verdict gets a `!`.
+/// `holds/2` is a `holds` with up to two delays.
 pub fn cell(report: &Report, property: Property) -> String {
     let Some(judgement) = report.judgements.iter().find(|j| j.property == property) else {
         return "-".into();
     };
     let surprise = if judgement.outcome() == Outcome::Different { "!" } else { "" };
     match &judgement.verdict {
-        Verdict::Holds => format!("holds{surprise}"),
+        Verdict::Holds => match report.delays(property) {
+            Some(delays) => format!("holds/{delays}{surprise}"),
+            None => format!("holds{surprise}"),
+        },
         Verdict::Refuted(trace) => format!("{}{surprise}", trace.len()),
         Verdict::Inconclusive => "?".into(),
     }

@@ -28,6 +28,11 @@ impl Coverage {
     pub(super) fn of(name: &Path) -> Result<Coverage> {
         let file = scenarios::file(name)?;
         let scenario = scenarios::load(&file)?;
+        anyhow::ensure!(
+            scenario.delays().is_none(),
+            "{} bounds its delays, but coverage needs all runs: name another scenario",
+            name.display()
+        );
         let (name, meters) = (Scenario::name_of(&file), Meters::new(1));
         let meter = meters.start(&name);
         let (possible, done) =

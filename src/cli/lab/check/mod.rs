@@ -43,7 +43,7 @@ use std::time::{Duration, Instant};
 
 /// Check whether a cluster's properties hold in every possible run.
 ///
-/// Without arguments it checks the suite: small scenarios, each explored exhaustively. Then it
+/// Without arguments it checks the suite: small scenarios, most explored exhaustively. Then it
 /// tests larger, generated scenarios with random runs; the name `generated` selects only these.
 /// With --n, or with --config and a node's file, it checks a cluster of your own with two clients.
 /// One client writes a key and reads it. The other reads the key twice, each time from a different
@@ -60,7 +60,6 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on
-  dynamo check defaults-join --delays 2 --property regular
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or

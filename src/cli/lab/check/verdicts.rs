@@ -8,7 +8,7 @@ use dynamo_lab::report::suite::{Checked, Named, names};
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict, with_delays};
 use dynamo_models::cluster_model::Action;
-use dynamo_models::scenario::{Expectation, Faults, Property, Scenario};
+use dynamo_models::scenario::{Expectation, Property, Scenario};
 use dynamo_models::search::Progress;
 use dynamo_models::trace::{Trace, text};
 use std::time::Duration;
@@ -60,6 +60,11 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     };
     parts.extend(report.no_abstraction.as_ref().map(without));
     parts.extend(unjudged(args, scenario));
+    let is_replaced = scenario.delays().is_some() && !args.search.is_usual();
+    parts.extend(
+        is_replaced
+            .then(|| "The default engine ran, because the scenario bounds its delays.".into()),
+    );
     let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
     parts.extend(args.search.of(scenario).about_actors(&asked).map(|text| paragraph("", &text)));
     parts.push(question(args, report));
@@ -200,7 +205,10 @@ fn promise(property: Property) -> String {
 /// `None` if all were reached. A `holds` verdict proves little if those events never happened.
 pub(super) fn unreached(report: &Report) -> Option<String> {
     let unreached = names(report.unreached());
-    let text = format!("{unreached}. The scenario demands it; without it, what holds says little.");
+    let bound = report.model.scenario().delays().map(|it| format!(", {}", with_delays(it)));
+    let bound = bound.unwrap_or_default();
+    let text =
+        format!("{unreached}{bound}. The scenario demands it; without it, what holds says little.");
     (!unreached.is_empty()).then(|| paragraph("  NOT REACHED: ", &text))
 }
 
@@ -264,7 +272,7 @@ fn counterexample(report: &Report) -> Option<String> {
 
 fn next(args: &CheckArgs, named: &Named, report: &Report) -> Option<String> {
     let is_done = named.file.is_none() && report.limited_by().is_none() && args.without.is_empty();
-    let faults = match report.model.scenario().faults == Faults::default() {
+    let faults = match report.model.scenario().faults.budgets.is_none() {
         true => ["crashes=1", "timeouts=1", "disk-losses=1"]
             .map(|fault| format!("  {}\n", commands::this_and(&format!("--faults {fault}"))))
             .concat(),
