@@ -19,6 +19,20 @@ impl Trace {
         lines
     }
 
+    /// Names the members that hold an overwritten value which no newer version hides any more.
+    fn resurrection(&self) -> Option<String> {
+        let gone = self.before(self.steps.len().checked_sub(1)?).run.ghost.gone;
+        let values = gone.shared(self.model.held(self.last()));
+        let disks = self.model.disks(self.last());
+        let holds =
+            |node: &usize| disks[*node].copies.iter().any(|it| !it.held.shared(values).is_empty());
+        let nodes = Vec::from_iter((0..disks.len()).filter(holds).map(|node| format!("n{node}")));
+        let (values, nodes) = (self.names(values), nodes.join(", "));
+        Some(format!(
+            "{values} was overwritten, but is on {nodes}, and no newer version hides it any more"
+        ))
+    }
+
     /// Explains in one sentence why the property is false at the end of the trace. Returns `None`
     /// if the property is not false, or if there is no short explanation.
     pub fn why(&self) -> Option<String> {
@@ -45,11 +59,7 @@ impl Trace {
                     "{back} was deleted, a replica has no tombstone any more, and a get has returned it"
                 ))
             }
-            Property::NoResurrection => {
-                let gone = self.before(self.steps.len().checked_sub(1)?).run.ghost.gone;
-                let back = self.names(gone.shared(self.model.held(self.last())));
-                Some(format!("{back} was overwritten and gone, and is back"))
-            }
+            Property::NoResurrection => self.resurrection(),
             _ if property.is_about_continuations() => self.ahead().map(str::to_string),
             Property::OnlyMerges => Some("the last step has taken a version from a copy".into()),
             Property::Refines => {

@@ -20,7 +20,10 @@ pub fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
         let verdicts = verdicts(actors, cluster);
         vec![named.name.clone(), verdicts, states, format!("{seconds:.1}"), ours.join(", ")]
     };
-    let rows: Vec<Vec<String>> = actors.iter().zip(cluster).map(row).collect();
+    // A scenario with a bound on delays does not run as actors.
+    let both =
+        actors.iter().zip(cluster).filter(|((named, _), _)| named.scenario.delays().is_none());
+    let rows: Vec<Vec<String>> = both.map(row).collect();
     let count = |is: fn(&[String]) -> bool| rows.iter().filter(|row| is(row)).count();
     let summary = format!(
         "{} scenarios run as actors. {} are decided within {} s each, with the verdicts of the cluster model; {} of them by \
