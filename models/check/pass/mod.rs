@@ -248,7 +248,8 @@ impl<'a> Pass<'a> {
             self.exhaust(self.limits(Some(states)), true, report)?;
         }
         self.open.extend(&dear);
-        if !dear.is_empty() && !(has_cheap && self.found.hit_limit()) {
+        let is_too_large = has_cheap && self.found.hit_limit();
+        if !dear.is_empty() && !is_too_large {
             self.exhaust(self.limits(Some(states)), true, report)?;
         }
         Ok(())
