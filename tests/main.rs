@@ -1,6 +1,7 @@
 //! Tests of the command and of real clusters. They are one test binary, to save link time.
 
 mod audit;
+mod balancer;
 mod bench;
 mod cart;
 mod check_cli;

@@ -47,7 +47,7 @@ pub use routing::POLL_EVERY;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::status::Digests;
-use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::View;
 use routing::Routing;
 use session::Session;
@@ -82,6 +82,8 @@ pub struct Client {
     preferred: SocketAddr,
     /// When each node last answered. A node's entry is removed when a request to it times out.
     heard: BTreeMap<SocketAddr, Instant>,
+    /// The node that last answered a ping at each address. Behind a load balancer it can change.
+    identities: BTreeMap<SocketAddr, NodeId>,
     /// How long the latest ping took.
     round_trip: Duration,
     /// A moving average of the latency of requests.
@@ -121,6 +123,7 @@ impl Client {
             current: *first,
             preferred: *first,
             heard: BTreeMap::new(),
+            identities: BTreeMap::new(),
             round_trip: Duration::ZERO,
             usual: Duration::ZERO,
             knows_clock: false,
@@ -264,7 +267,7 @@ impl Client {
     ///
     /// # Errors
     /// `Io` if the socket fails.
-    pub fn ping(&mut self) -> Result<Option<dynamo_protocol::ids::NodeId>, ClientError> {
+    pub fn ping(&mut self) -> Result<Option<NodeId>, ClientError> {
         let node = self.node();
         let pong = self.caller.ping(node, PING_TIMEOUT).map_err(ClientError::Io)?;
         let Some((id, clock_ms)) = pong else {
@@ -273,6 +276,7 @@ impl Client {
         };
         suspects().remove(node);
         self.heard(node, Instant::now());
+        self.identities.insert(node, id);
         self.compare_clocks(clock_ms);
         Ok(Some(id))
     }

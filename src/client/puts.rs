@@ -157,6 +157,8 @@ impl Client {
         open: &mut BTreeMap<RequestId, usize>,
     ) -> io::Result<Vec<Frame>> {
         let mut sent = Vec::new();
+        let addressee = self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
+        self.caller.address_puts(node, *addressee);
         while self.sessions.len() < puts.len() {
             self.sessions.push(self.sessions[0].fork());
         }
@@ -239,6 +241,7 @@ impl Client {
     /// Handles a put whose outcome is unknown: the next put uses a new session and another node.
     fn doubt(&mut self, session: usize, doubt: Doubt) -> PutError {
         self.sessions[session].renew();
+        self.identities.remove(&self.current);
         match &mut self.routing {
             Some(routing) => routing.silent(self.current, std::time::Instant::now()),
             None => self.turn_away(),

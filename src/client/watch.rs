@@ -9,8 +9,8 @@ use super::Client;
 use super::suspects::suspects;
 use crate::wire::caller::PING_TIMEOUT;
 use crate::wire::codec::Frame;
-use dynamo_protocol::ids::RequestId;
-use dynamo_protocol::message::Answer;
+use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::message::{Answer, Operation};
 use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -35,6 +35,10 @@ const SUSPECT_AFTER: Duration = Duration::from_millis(20);
 /// dead node, the client could never learn whether it was applied.
 const FRESH_FOR: Duration = Duration::from_millis(50);
 
+/// After a pause of this length, a load balancer may lead to another node. The client then asks for
+/// the node's id again before it sends a put.
+const SAME_NODE_FOR: Duration = Duration::from_secs(1);
+
 /// A request is sent at most this often within the timeout.
 const ATTEMPTS: u32 = 5;
 
@@ -53,6 +57,8 @@ pub(super) struct Watch {
     has_answered: bool,
     /// The requests that were sent to the node, and when they were last sent.
     requests: (Vec<Frame>, Instant),
+    /// The node that the puts among the requests are addressed to.
+    addressee: Option<NodeId>,
 }
 
 impl Watch {
@@ -68,6 +74,7 @@ impl Watch {
             is_suspected: false,
             has_answered: false,
             requests: (Vec::new(), began),
+            addressee: None,
         }
     }
 }
@@ -76,7 +83,10 @@ impl Client {
     /// Starts to monitor `node`, to which the client has just sent requests.
     pub(super) fn watch(&self, node: SocketAddr, requests: Vec<Frame>) -> Watch {
         let watch = Watch::new(node, PING_AFTER + 2 * self.usual);
-        Watch { requests: (requests, watch.began), ..watch }
+        let is_put =
+            |it: &Frame| matches!(it, Frame::Request(it) if it.operation != Operation::Get);
+        let addressee = self.identities.get(&node).copied().filter(|_| requests.iter().any(is_put));
+        Watch { requests: (requests, watch.began), addressee, ..watch }
     }
 
     /// Repeats the requests that are late. Call it when the node has just answered a ping: a paused
@@ -130,7 +140,9 @@ impl Client {
         };
         let now = Instant::now();
         let event = match frame {
-            Frame::Pong { nonce, clock_ms, .. } if nonce == watch.nonce => {
+            Frame::Pong { nonce, node, clock_ms } if nonce == watch.nonce => {
+                self.heard(from, now);
+                self.identities.insert(from, node);
                 if let Some(since) = watch.silent_since {
                     // Limit how fast the round-trip estimate grows. This sample may be too long,
                     // because pings were lost or the node was paused.
@@ -141,18 +153,20 @@ impl Client {
                 if !self.knows_clock || now < watch.began + PING_TIMEOUT {
                     self.compare_clocks(clock_ms);
                 }
-                self.repeat(watch, |id| awaited(from, id))?;
+                if watch.addressee.is_none_or(|addressee| addressee == node) {
+                    self.repeat(watch, |id| awaited(from, id))?;
+                }
                 Event::Other
             }
             Frame::Reply { id, view, answer } if awaited(from, id) => {
                 self.routing.iter_mut().for_each(|routing| routing.compare(from, view, now));
                 self.usual = (7 * self.usual + MAX_USUAL.min(now - watch.began)) / 8;
+                self.heard(from, now);
                 Event::Reply(id, answer)
             }
             _ => return Ok(Event::Other),
         };
         (watch.silent_since, watch.is_suspected, watch.has_answered) = (None, false, true);
-        self.heard(from, now);
         Ok(event)
     }
 
@@ -195,14 +209,18 @@ impl Client {
     }
 
     fn is_fresh(&self, node: SocketAddr) -> bool {
-        // Before its first put, a client must ping a node to learn the cluster's time.
+        // Before its first put, a client must ping a node to learn the cluster's time and the
+        // node's id.
         self.knows_clock
+            && self.identities.contains_key(&node)
             && self.heard.get(&node).is_some_and(|at| at.elapsed() < FRESH_FOR)
             && !suspects().contains(node)
     }
 
     pub(super) fn heard(&mut self, node: SocketAddr, now: Instant) {
-        self.heard.insert(node, now);
+        if self.heard.insert(node, now).is_none_or(|before| now > before + SAME_NODE_FOR) {
+            self.identities.remove(&node);
+        }
         self.routing.iter_mut().for_each(|routing| routing.heard(node));
     }
 

@@ -170,6 +170,11 @@ impl Caller {
         }
     }
 
+    /// Lets only `node` coordinate the puts that are queued for `address` from now on.
+    pub(crate) fn address_puts(&mut self, address: SocketAddr, node: NodeId) {
+        self.endpoint.address_puts(address, node, self.started.elapsed());
+    }
+
     pub(crate) fn has_transfer_with(&self, node: SocketAddr) -> bool {
         self.endpoint.has_transfer_with(node)
     }

@@ -175,7 +175,7 @@ impl<S: Store> Shell<S> {
         let first = now.at + slow.mul_f64(chance(&mut random));
         let book = AddressBook::new(node.id(), founders);
         let mut endpoint = Endpoint::new(random.next_u64(), queue_bytes);
-        endpoint.trusted = Some(book.trusted());
+        (endpoint.node, endpoint.trusted) = (Some(node.id()), Some(book.trusted()));
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
         let detector = Detector::new(timeout, random.next_u64(), now.at);
         endpoint.uploads = Some(Vec::new());

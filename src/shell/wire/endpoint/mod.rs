@@ -6,6 +6,7 @@
 //! which retransmits lost pieces. Members and clients have separate queues and limits, so that
 //! clients cannot crowd out the traffic between members.
 
+mod addressee;
 mod links;
 
 use super::codec::{
@@ -18,6 +19,8 @@ use super::transfers::{self, Room, Transfers};
 use super::uploads::Upload;
 use crate::counters::Counters;
 use crate::leg::Leg;
+use addressee::frame_id;
+use dynamo_protocol::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -83,6 +86,10 @@ pub struct Endpoint {
     /// The members' addresses. Only these may send large frames. On a client this is `None`, which
     /// allows every address.
     pub trusted: Option<BTreeSet<SocketAddr>>,
+    /// The node that this endpoint belongs to; `None` on a client.
+    pub(crate) node: Option<NodeId>,
+    /// On a client, the node that may coordinate the puts to each address.
+    addressees: BTreeMap<SocketAddr, NodeId>,
     /// The addresses of clients that have recently imported data. Their frames may be as large as
     /// those of members.
     importers: VecDeque<SocketAddr>,
@@ -125,6 +132,8 @@ impl Endpoint {
         let (queued, open, sharing, ready) = Default::default();
         Endpoint {
             trusted: None,
+            node: None,
+            addressees: BTreeMap::new(),
             importers: VecDeque::new(),
             seal: None,
             counters: Counters::default(),
@@ -215,6 +224,21 @@ impl Endpoint {
             return heard.map(|()| Vec::new());
         }
         self.learn(from, header.message);
+        let mut frames = self.assemble(from, (header, piece), role, now)?;
+        if self.is_for_other_node(header.message) {
+            self.turn_puts_away(from, &mut frames, now);
+        }
+        Ok(frames)
+    }
+
+    /// Returns the frames that `piece` completes.
+    fn assemble(
+        &mut self,
+        from: SocketAddr,
+        (header, piece): (Header, &[u8]),
+        role: Option<Role>,
+        now: Duration,
+    ) -> Result<Vec<Frame>, Refused> {
         if header.count == 1 {
             return codec::decode_all(piece);
         }
@@ -224,7 +248,8 @@ impl Endpoint {
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
-        if let Some(uploads) = &mut self.uploads
+        if !self.is_for_other_node(header.message)
+            && let Some(uploads) = &mut self.uploads
             && let Some(upload) = Upload::of(from, header, piece)
             && self.from_clients.pause((from, header.message))
         {
@@ -288,7 +313,7 @@ impl Endpoint {
             Traffic::Repair(_) => !receiver.is_saturated(now),
         });
         self.next_message += 1;
-        let frame = (self.next_message, packed);
+        let frame = (frame_id(self.addressees.get(&to), self.next_message), packed);
         if has_room && transfers.queue_as(traffic, to, frame, Duration::ZERO, now) {
             return None;
         }
@@ -351,12 +376,8 @@ impl Endpoint {
         self.open.clear();
         for (to, packed) in self.queued.drain(..) {
             self.next_message += 1;
-            let leg = packed.leg();
-            self.ready.push_back(Datagram {
-                to,
-                leg,
-                bytes: packed.into_datagram(self.next_message),
-            });
+            let (leg, id) = (packed.leg(), frame_id(self.addressees.get(&to), self.next_message));
+            self.ready.push_back(Datagram { to, leg, bytes: packed.into_datagram(id) });
         }
         self.to_peers.release(now);
         self.to_clients.release(now);
