@@ -277,5 +277,17 @@ decisions! {
         // Correct: after a disk loss, a node refuses requests until a member confirms its layout.
         // Museum bug E15: the node serves at once, with the founding members and quorums.
         "unconfirmed-layout": "refuses", ServesUnconfirmed = "serves";
+
+        // Correct: an answer counts only in the layouts in which it was given.
+        // Museum bug E16: a put counts an answer from before a layout change for the node's new role.
+        "earlier-answer": "void", EarlierAnswerCounts = "counts";
+
+        // Correct: with `one-durable`, all replicas write a put durably while the layout changes.
+        // Museum bug E17: only one replica does, and that one may lose the key.
+        "moving-durability": "all", OneDurableInChange = "one";
+
+        // Correct: a fallback that becomes an owner of a key hands off its hints of that key first.
+        // Museum bug E18: the change ends while one disk has both the hint and the copy.
+        "gained-hint": "handed-off", GainedHintKept = "kept";
     }
 }

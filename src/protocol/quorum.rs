@@ -107,6 +107,10 @@ impl Tally {
         asked.into_iter().for_each(|target| self.ask(target));
     }
 
+    pub(crate) fn forget_acceptances(&mut self) {
+        self.yes.clear();
+    }
+
     /// Sets the number of required answers, after a layout change.
     pub fn set_need(&mut self, need: Need) {
         self.need = need;

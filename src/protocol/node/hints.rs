@@ -15,7 +15,10 @@ use alloc::vec::Vec;
 
 /// Sends the first batch of hints to `home`, the owner that they are kept for. Later batches follow
 /// after `home` has acknowledged these hints.
-pub(super) fn offer(base: &mut Base, home: NodeId) {
+///
+/// If a layout change waits for hints from the key `awaited` on, the batch begins there. It then
+/// omits the hints that `home` refuses until the change has ended, which would hold up all others.
+pub(super) fn offer(base: &mut Base, home: NodeId, awaited: Option<&Key>) {
     if !base.config.settings().handoff || base.withholds_hints() {
         return base.ignore(Ignored::Stale);
     }
@@ -25,10 +28,14 @@ pub(super) fn offer(base: &mut Base, home: NodeId) {
         bytes += object.value_bytes().max(1);
         is_first || bytes <= limits::MAX_BATCH_BYTES
     };
-    let batch = base.hints_of(home).take(base.config.batch(limits::HANDOFF_BATCH)).take_while(fits);
-    let batch: Vec<(Key, Object)> = batch.collect();
+    let hints = base.hints_from(home, awaited.cloned().unwrap_or_default());
+    let batch = hints.take(base.config.batch(limits::HANDOFF_BATCH)).take_while(fits);
+    let mut batch: Vec<(Key, Object)> = batch.collect();
     if batch.is_empty() {
         return base.ignore(Ignored::Stale);
+    }
+    if awaited.is_some() {
+        batch.retain(|(key, _)| base.rings.target().preference_list(key).contains_primary(home));
     }
     for (key, object) in batch {
         // Museum bug D1 deletes the hint as soon as it is sent. Correct code waits for the owner's

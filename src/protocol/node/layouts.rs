@@ -1,7 +1,7 @@
 //! Handles gossip about layouts, and tells each mechanism when the layout changes.
 
 use super::base::{Flag, Rings};
-use super::change::{confirmation, leftovers};
+use super::change::{confirmation, gained_hints, leftovers};
 use super::requests::Coordinator;
 use super::{Node, change, marks, refill};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -166,7 +166,7 @@ impl Node {
         if !before.down.is_subset(&base.rings.down) {
             base.set_exchange_timers();
         }
-        if base.is_leaving() {
+        if base.is_leaving() || gained_hints::are_awaited(base) {
             change.begin_to_settle(base);
         }
     }

@@ -40,6 +40,7 @@ use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::View;
 use crate::message::{AnyLayout, Message, SameLayout};
+use crate::policy::Flaw;
 use crate::store::Store;
 use alloc::sync::Arc;
 use base::{Base, Flag, Volatile};
@@ -177,7 +178,10 @@ impl Node {
         match timer {
             Timer::Request(id) => self.coordinator().timed_out(id, false),
             Timer::Straggler(id) => self.coordinator().timed_out(id, true),
-            Timer::Handoff(home) => hints::offer(base, home),
+            Timer::Handoff(home) => {
+                let awaited = self.change.awaited_hint(base, home);
+                hints::offer(base, home, awaited);
+            }
             Timer::Retry(node) => base.retry(node),
             Timer::Exchange(peer) => self.exchange_timer(peer),
             Timer::Reap => self.reaping().timer(),
@@ -340,8 +344,14 @@ impl Node {
     }
 
     fn any_layout(&mut self, (from, view): (NodeId, View), message: AnyLayout, ambient: Ambient) {
-        let Node { base, requests, reaper, .. } = self;
+        let Node { base, requests, reaper, change, .. } = self;
+        // In another view the sender had another role, and may drop the copy that it answers for.
+        let is_of_this_view =
+            view == base.rings.view || base.policy().has_flaw(Flaw::EarlierAnswerCounts);
         match message {
+            AnyLayout::Replicated { .. } | AnyLayout::HandedOff { .. } if !is_of_this_view => {
+                base.ignore(Ignored::Stale);
+            }
             AnyLayout::Forward(request) => {
                 self.coordinator().forwarded_to_me(from, request, ambient)
             }
@@ -354,7 +364,7 @@ impl Node {
                 if let (Some(key), Some(object)) = (requests.key_read_by(id), &object) {
                     reaper.has_moved(key, object);
                 }
-                match base.rings.counts_copies_of(view) {
+                match is_of_this_view {
                     true => self.coordinator().copied(from, id, object),
                     false => base.ignore(Ignored::Stale),
                 }
@@ -362,7 +372,10 @@ impl Node {
             AnyLayout::Refilling { id } => self.coordinator().has_no_copy(from, id, true),
             AnyLayout::NotAReplica { id } => self.coordinator().has_no_copy(from, id, false),
             AnyLayout::Repair { key, object } => replica::repair(base, &key, &object),
-            AnyLayout::HandedOff { key, hash } => hints::merged(base, from, &key, hash),
+            AnyLayout::HandedOff { key, hash } => {
+                hints::merged(base, from, &key, hash);
+                change.pass_gained_hints(base);
+            }
             AnyLayout::Gossip { digest, done, asks } => {
                 self.gossip((from, view), digest, done, asks)
             }

@@ -134,7 +134,16 @@ impl Base {
 
     /// Returns the hints that this node stores for the owner `home`, sorted by key.
     pub(crate) fn hints_of(&self, home: NodeId) -> impl Iterator<Item = (Key, Object)> + '_ {
-        let first = RecordKey::Hint { home, key: Key::default() };
+        self.hints_from(home, Key::default())
+    }
+
+    /// Like [`Base::hints_of`], but begins at `key`.
+    pub(crate) fn hints_from(
+        &self,
+        home: NodeId,
+        key: Key,
+    ) -> impl Iterator<Item = (Key, Object)> + '_ {
+        let first = RecordKey::Hint { home, key };
         records_from(&self.store, first).map_while(move |record| match record {
             (RecordKey::Hint { home: of, key }, Record::Object(object)) if of == home => {
                 Some((key, object))

@@ -85,14 +85,6 @@ impl Rings {
         if self.reads_next { self.target() } else { &self.current }
     }
 
-    /// Whether a replica's answer counts towards a read quorum. `view` identifies the layouts that
-    /// the replica used when it answered. Any view is accepted if N, R and W have never changed.
-    /// Otherwise `view` must equal this node's view, because an answer from another view may be too
-    /// old for the current R.
-    pub(crate) fn counts_copies_of(&self, view: View) -> bool {
-        view == self.view || self.target().replication.is_none()
-    }
-
     /// The rings that puts write to: the current one and, while data moves, the next one.
     pub(crate) fn live(&self) -> impl Iterator<Item = &Ring> {
         [Some(&self.current), self.next.as_ref()].into_iter().flatten().map(|ring| &**ring)

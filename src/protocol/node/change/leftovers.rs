@@ -10,7 +10,7 @@
 //! from it. Any other node may hold the only copy of a put. It sets [`Flag::Unfetched`], and turns
 //! each old copy into hints for all owners (museum bug E14). A former member does so too.
 
-use super::Change;
+use super::{Change, gained_hints};
 use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::limits;
@@ -61,6 +61,10 @@ impl Change {
     /// Starts the cleanup scan if this node may hold copies or hints that belong elsewhere after a
     /// layout change.
     pub(crate) fn begin_to_settle(&mut self, base: &mut Base) {
+        if gained_hints::are_awaited(base) {
+            self.settling = Some(first_hint());
+            return self.pass_gained_hints(base);
+        }
         let first = begins_at(base).filter(|first| {
             let names: Vec<RecordKey> =
                 names(base, first).take(base.config.batch(limits::SETTLE_BATCH)).collect();
@@ -89,6 +93,10 @@ impl Change {
         base: &mut Base,
         is_being_put: impl Fn(&Key) -> bool,
     ) -> bool {
+        if self.settling.is_some() && gained_hints::are_awaited(base) {
+            self.pass_gained_hints(base);
+            return true;
+        }
         let Some(first) = self.settling.take() else { return false };
         let again = self.settle_batch(base, &first, is_being_put).into_iter().next();
         self.settling = again.map(RecordKey::Object).or(self.settling.take());
@@ -153,7 +161,10 @@ fn begins_at(base: &Base) -> Option<RecordKey> {
     }
 }
 
-fn names<'a>(base: &'a Base, first: &RecordKey) -> impl Iterator<Item = RecordKey> + use<'a> {
+pub(super) fn names<'a>(
+    base: &'a Base,
+    first: &RecordKey,
+) -> impl Iterator<Item = RecordKey> + use<'a> {
     let hints = if let RecordKey::Object(_) = first { first_hint() } else { first.clone() };
     let names = |from| records_from(&base.store, from).map(|(name, _)| name);
     let objects = names(first.clone()).take_while(|name| matches!(name, RecordKey::Object(_)));

@@ -7,6 +7,7 @@
 
 mod commands;
 pub(super) mod confirmation;
+pub(super) mod gained_hints;
 pub(super) mod leftovers;
 
 pub(super) use commands::{check, command, forget_decided_plan, staged};
@@ -27,6 +28,7 @@ pub(super) struct Change {
     /// The nodes that have finished their work for the current stage of the layout change.
     pub(super) confirmed: BTreeSet<NodeId>,
     /// The record at which the cleanup after the last change continues; `None` if it is finished.
+    /// While data moves, the position of a scan of the hints.
     pub(super) settling: Option<RecordKey>,
 }
 
@@ -56,12 +58,16 @@ impl Change {
             // loss. A leaving node must also finish its requests first, because peers drop its
             // messages once it has left.
             Phase::Reading => !(is_refilling || serves && base.is_leaving()),
-            // A leaving node is done only when it has handed off its hints for all running nodes.
-            Phase::Moving => !is_refilling && (!base.is_leaving() || self.has_handed_off(base)),
+            Phase::Moving => !is_refilling && self.has_handed_off(base),
         }
     }
 
+    /// A leaving node must hand off its hints for all running nodes. Any other node must hand off
+    /// those of `gained_hints.rs`.
     fn has_handed_off(&self, base: &Base) -> bool {
+        if !base.is_leaving() {
+            return self.settling.is_none();
+        }
         base.homes().all(|home| self.settling.is_none() && base.rings.down.contains(&home))
     }
 

@@ -8,11 +8,12 @@ use crate::config::{DurabilityMode, Quorum};
 use crate::door::{Ambient, Delay, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
 use crate::limits;
+use crate::membership::Phase;
 use crate::message::{Answer, Operation, Refusal, Request, SameLayout};
-use crate::node::base::Base;
 use crate::node::base::levels::Access;
+use crate::node::base::{Base, Place};
 use crate::node::{OpenRequest, museum};
-use crate::policy::Wrong;
+use crate::policy::{Flaw, Wrong};
 use crate::quorum::{Score, Standing, Tally, Target};
 use crate::store::{Durability, Record, RecordKey};
 use crate::versions::{Context, Dot, Object, Written};
@@ -63,12 +64,8 @@ impl Coordinator<'_> {
             targets.push(Target { node: self.base.id, home });
             Target { node: self.base.id, home }
         });
-        let durability = match self.base.config.settings().durability {
-            // In `OneDurable` mode, another replica normally does the one durable write (paper
-            // §6.1). Here this node may have the only copy, so it must write durably itself.
-            DurabilityMode::OneDurable if is_alone => Durability::Durable,
-            _ => self.base.usual_durability(),
-        };
+        // A node with the only copy cannot leave the durable write to another.
+        let durability = durability(self.base, is_alone);
         write(self.base, mine, &key, &object, dot, durability);
         let mut tally =
             Tally::new(self.base.need(|it| it.w), targets.iter().copied()).in_each(quorums);
@@ -80,13 +77,28 @@ impl Coordinator<'_> {
         self.advance_put(id, put);
     }
 
-    /// Restarts a put after a layout change. Replicas that have already acknowledged it still
-    /// count.
+    /// Restarts a put after a layout change. All replicas must acknowledge it again, because their
+    /// roles may have changed (museum bug E16).
     pub(super) fn renew_put(&mut self, id: RequestId, mut put: Put) {
+        let (me, object) = (self.base.id, put.held_by(self.base, id));
+        let earlier_role = Target { node: me, home: put.tally.home(me) };
         let targets = self.base.write_targets(&put.key, put.quorum);
+        if !self.base.policy().has_flaw(Flaw::EarlierAnswerCounts) {
+            put.tally.forget_acceptances();
+        }
         put.tally.renew(self.base.quorums(&put.key), targets);
         put.tally.set_need(self.base.need(|it| it.w));
-        if let Some(object) = put.held_by(self.base, id) {
+        put.tally.ask(earlier_role);
+        match self.base.place(&put.key, put.tally.home(me)).zip(object.as_ref()) {
+            _ if !put.tally.waits_for(me) => {}
+            Some((place, object)) => {
+                let is_alone = put.tally.silent().eq([me]);
+                self.base.merge(place, &put.key, object, durability(self.base, is_alone));
+                put.tally.accept(me);
+            }
+            None => put.tally.refuse(me),
+        }
+        if let Some(object) = object {
             send_replicas(self.base, id, put.tally.silent_targets(), &put.key, &object);
         }
         self.base.set(Timer::Request(id), Delay::Request);
@@ -175,10 +187,10 @@ impl Put {
     /// fallback may no longer have the version, because it may have delivered its hint to the
     /// owner. Its current hint may then come from a different put.
     fn held_by(&self, base: &Base, id: RequestId) -> Option<Object> {
-        // After a layout change, the node may still store the object of a key that it no longer
-        // owns.
-        let own = || base.load(&RecordKey::Object(self.key.clone()));
-        base.copy(&self.key).or_else(own).filter(|copy| copy.holds(self.dot, id))
+        // After a layout change, the version may still be where the node's earlier role put it.
+        let earlier = self.tally.home(base.id).map(Place::Hint).into_iter().chain([Place::Own]);
+        let earlier = earlier.filter_map(|place| base.load(&place.name(&self.key)));
+        base.copy(&self.key).into_iter().chain(earlier).find(|copy| copy.holds(self.dot, id))
     }
 
     /// Suspects the replicas that have not answered, and sends the put to fallbacks in their place.
@@ -232,8 +244,7 @@ fn write(
     }
 }
 
-/// Sends the object to the replicas `to`. In one-durable mode, only the first replica is asked to
-/// write it durably.
+/// Sends the object to the replicas `to`. The first is chosen for the durable write.
 fn send_replicas(
     base: &mut Base,
     id: RequestId,
@@ -241,14 +252,20 @@ fn send_replicas(
     key: &Key,
     object: &Object,
 ) {
-    let mut durability = match base.config.settings().durability {
-        DurabilityMode::Durable | DurabilityMode::OneDurable => Durability::Durable,
-        DurabilityMode::Buffered => Durability::Buffered,
-    };
-    for Target { node, home } in to {
-        let (key, object) = (key.clone(), object.clone());
+    for (index, Target { node, home }) in to.into_iter().enumerate() {
+        let (key, object, durability) = (key.clone(), object.clone(), durability(base, index == 0));
         base.send(node, SameLayout::Replicate { id, key, object, home, durability });
-        durability = base.usual_durability();
+    }
+}
+
+/// Returns how a replica writes a put. In one-durable mode, only the replica that `is_chosen` writes
+/// durably (paper §6.1). While data moves all do, because the chosen one may lose the key.
+fn durability(base: &Base, is_chosen: bool) -> Durability {
+    let moves = base.rings.view.phase != Phase::Settled
+        && !base.policy().has_flaw(Flaw::OneDurableInChange);
+    match base.config.settings().durability {
+        DurabilityMode::OneDurable if is_chosen || moves => Durability::Durable,
+        _ => base.usual_durability(),
     }
 }
 

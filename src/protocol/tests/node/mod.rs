@@ -9,6 +9,7 @@ mod durability;
 mod epochs;
 mod exchange;
 mod forward;
+mod gained_hints;
 mod get;
 mod guards;
 mod handoff;

@@ -150,14 +150,16 @@ fn a_put_under_way_when_data_begins_to_move_needs_the_new_owner_too() {
 }
 
 #[test]
-fn whoever_has_said_yes_does_so_still_when_the_layouts_change() {
+fn a_vote_counts_only_in_the_layouts_in_which_it_was_given() {
     let mut scene = scene((2, 1, 2), &[0, 1], &[2, 1]);
     scene.town.tell(0, 1, &scene.moving);
     scene.town.ask(0, scene.put(1));
     scene.town.hear_here(0, 1, replicated(1));
     let effects = scene.town.tell(0, 1, &scene.reading);
-    assert_eq!(replicas_asked(&effects), [2], "n1 holds it");
-    assert_eq!(answers(&scene.town.hear_here(0, 2, replicated(1))), [stored(&[0, 1, 2])]);
+    assert_eq!(replicas_asked(&effects), [1, 2]);
+    assert_eq!(answers(&scene.town.hear_here(0, 2, replicated(1))), []);
+    assert_eq!(answers(&scene.town.hear(0, 1, scene.moving.view(), replicated(1))), []);
+    assert_eq!(answers(&scene.town.hear_here(0, 1, replicated(1))), [stored(&[0, 1, 2])]);
 }
 
 #[test]
