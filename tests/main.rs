@@ -44,6 +44,7 @@ mod sealed;
 mod sessions;
 mod shards;
 mod simulate_cli;
+mod splits;
 mod support;
 mod theorems_cli;
 mod tidy;

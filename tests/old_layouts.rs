@@ -25,12 +25,12 @@ fn grown() -> Cluster {
     cluster
 }
 
-fn wipe(cluster: &mut Cluster, node: usize) {
+pub(crate) fn wipe(cluster: &mut Cluster, node: usize) {
     cluster.kill(node);
     fs::remove_dir_all(&cluster.configs[node].data).unwrap();
 }
 
-fn puts(cluster: &Cluster, node: usize, key: usize) -> bool {
+pub(crate) fn puts(cluster: &Cluster, node: usize, key: usize) -> bool {
     cluster.client(node).put(&Key::from(&*key.to_string()), "v".into(), None).is_ok()
 }
 

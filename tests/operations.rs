@@ -138,3 +138,23 @@ fn installed_release_serves_beside_this_version() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
+fn installed_release_serves_in_a_join_with_this_version() {
+    let released = std::env::var("DYNAMO_RELEASED").unwrap();
+    let mut cluster = Cluster::start_changed(&patient(3), &|it| it.program = (&released).into());
+    let keys = Vec::from_iter((0..20).map(|key| key.to_string()));
+    for key in &keys {
+        cluster.client(0).put(&Key::from(&**key), "v".into(), None).unwrap();
+    }
+    // First a new node joins old members. Then an old node joins through the new one.
+    for (version, program, contact) in [(1, DYNAMO, 0), (2, &released, 3)] {
+        cluster.program = program.into();
+        let new = cluster.start_joiner();
+        cluster.obeyed(contact, &["join", &format!("n{new}"), &cluster.address(new).to_string()]);
+        cluster.obeyed(contact, &["commit"]);
+        wait_until("the join ends", || cluster.are_in_layout(&Vec::from_iter(0..=new), version));
+        keys.iter().for_each(|key| assert_eq!(cluster.values(new, key), ["v"]));
+    }
+}

@@ -44,6 +44,8 @@ pub struct Bulk {
     absent: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
     versioning: Option<Versioning>,
+    /// The only node that scans read; `None` if they read all members.
+    only: Option<(NodeId, SocketAddr)>,
 }
 
 impl Bulk {
@@ -74,11 +76,20 @@ impl Bulk {
                         absent,
                         missed,
                         versioning,
+                        only: None,
                     });
                 }
             }
         }
         bail!("none of the nodes answers; is the cluster running, and with the same secrets?")
+    }
+
+    /// Makes scans read only the copies and hints of `node`, which need not be a member.
+    #[doc(hidden)]
+    pub fn only_of(mut self, node: SocketAddr) -> Result<Bulk> {
+        let pong = self.caller.ping(node, self.timeout)?;
+        let (id, _) = pong.with_context(|| format!("{node} does not answer"))?;
+        Ok(Bulk { only: Some((id, node)), ..self })
     }
 
     /// Returns the names of the members that failed to answer for some page of a scan. A write that
@@ -93,7 +104,8 @@ impl Bulk {
         let addresses =
             self.membership.current().members().iter().map(|member| member.address.as_str());
         let hash = crc32fast::hash(String::from_iter(addresses).as_bytes());
-        format!("{}-{hash:08x}", self.membership.cluster())
+        let node = self.only.map(|(node, _)| format!("-{node}")).unwrap_or_default();
+        format!("{}-{hash:08x}{node}", self.membership.cluster())
     }
 
     /// Returns the cluster's versioning scheme. Imported objects must use the same scheme.
@@ -113,6 +125,9 @@ impl Bulk {
     /// Fails if W or more members do not answer or are still fetching lost data. If the cluster
     /// buffers writes, one such member is enough to make the scan fail.
     pub fn scan(&mut self, span: &Span) -> Result<Copies> {
+        if let Some((node, _)) = self.only {
+            return self.scan_one(node, span);
+        }
         let (deadline, mut waits_for_all) = (Instant::now() + self.timeout, self.absent.is_empty());
         loop {
             let copies = self.scan_once(span)?;
@@ -130,6 +145,20 @@ impl Bulk {
             (self.absent, waits_for_all) = (BTreeSet::new(), true);
             std::thread::sleep(REPEAT_AFTER);
         }
+    }
+
+    /// Reads objects before hints, because a former member turns its objects into hints.
+    fn scan_one(&mut self, node: NodeId, span: &Span) -> Result<Copies> {
+        let mut copies = Copies::default();
+        for hints in [false, true] {
+            let nonce = rand::random();
+            let frame = Frame::Scan { nonce, scan: Scan { span: span.clone(), hints } };
+            match self.ask(nonce, [(node, frame)].into())?.remove(&node) {
+                Some(Frame::Scanned { page, .. }) if page.node == node => copies.merge(page.copies),
+                _ => bail!("{} does not answer", self.name(node)),
+            }
+        }
+        Ok(copies)
     }
 
     /// Asks each member once for its copies of the keys in `span`, and merges the answers. Returns
@@ -245,6 +274,9 @@ impl Bulk {
     /// Returns the members and their addresses. During a layout change, the members of the next
     /// layout are included once data starts to move.
     fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
+        if let Some((node, address)) = self.only {
+            return [(node, [address].into())].into();
+        }
         let change =
             self.membership.change().filter(|_| self.membership.view().phase != Phase::Settled);
         let mut members =

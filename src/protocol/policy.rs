@@ -289,5 +289,13 @@ decisions! {
         // Correct: a fallback that becomes an owner of a key hands off its hints of that key first.
         // Museum bug E18: the change ends while one disk has both the hint and the copy.
         "gained-hint": "handed-off", GainedHintKept = "kept";
+
+        // Correct: only a present member decides that data moves, and that gets move.
+        // Museum bug E19: a joining node decides too, although the members withdraw the change.
+        "stage-opener": "member", JoinerOpensStages = "any-node";
+
+        // Correct: of two layouts with one version, or two changes in one stage, the larger hash wins.
+        // Museum bug E20: each node keeps its own, and the cluster stays split.
+        "rival-layouts": "one-wins", RivalLayoutsStay = "both-stay";
     }
 }

@@ -143,10 +143,15 @@ impl World {
     /// Takes the membership of `node` as the latest one, if it is ahead of all earlier ones.
     pub(super) fn follow_layout(&mut self, node: u32) {
         let node = self.hosts[node as usize].node();
-        let is_ahead = |known: &&Arc<Membership>| progress(known) > progress(&self.latest);
+        let is_ahead = |known: &&Arc<Membership>| match known.is_rival_of(&self.latest) {
+            true => !known.merge(&self.latest).is_rival_of(known),
+            false => progress(known) > progress(&self.latest),
+        };
         let Some(known) = node.membership().filter(is_ahead) else { return };
-        if known.version() > self.latest.version() {
+        if known.current() != self.latest.current() {
             self.ring = Arc::new(Ring::new(known.current()));
+        }
+        if known.version() > self.latest.version() {
             self.counters.count("changes-ended");
         }
         self.latest = Arc::clone(known);

@@ -1,6 +1,6 @@
 //! `dynamo keys`, `dynamo export` and `dynamo import`.
 
-use super::connect::Contact;
+use super::connect::{Contact, address};
 use super::get::escaped;
 use super::{fail, is_closed_output, say, tell};
 use crate::export::{Bytes, Export, Import};
@@ -11,6 +11,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write as _};
+use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -61,6 +62,9 @@ pub(crate) struct ExportArgs {
     /// Continue an interrupted export in the same file
     #[arg(long)]
     resume: bool,
+    /// Export only the copies and hints of this node, such as those that a former member withholds
+    #[arg(long, value_name = "ADDR", value_parser = address)]
+    kept_by: Option<SocketAddr>,
     /// Print the result as one JSON object
     #[arg(long)]
     json: bool,
@@ -128,7 +132,8 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
         is_piped || args.resume || !args.file.exists(),
         "{name} exists; name a new file, or go on with --resume"
     );
-    let mut cluster = match args.contact.bulk() {
+    let cluster = args.kept_by.map_or_else(|| args.contact.bulk(), |it| args.contact.bulk_of(it));
+    let mut cluster = match cluster {
         Ok(cluster) => cluster,
         Err(error) => return fail(&error, args.json),
     };

@@ -25,15 +25,16 @@
 //! rival. If there is such a member, only an awaited present member may start to move data, and it
 //! never confirms the rival. So two changes never move data at once, unless that member loses its
 //! disk or is declared down too, as when operators on two sides of a partition declare each other's
-//! live nodes down. Then both changes may begin to move data, but neither can end.
+//! live nodes down. `merge.rs` says how such a split heals.
 //!
 //! A *withdrawal* cancels a proposed change. It is itself a change, back to the present layout. It
 //! replaces every other proposal, and waits for all present members, even those declared down. Once
 //! all members have entered it, no node can start moving data for the old proposal: a member that
-//! had started would not have entered, and members ignore nodes that were only about to join. All
+//! had started would not have entered, and a node that is only about to join cannot start. All
 //! members then confirm a second time. The reason is that a node may have lost its disk meanwhile,
 //! heard of the old proposal again, and started moving data.
 
+mod merge;
 mod plan;
 
 pub use plan::{Command, CommandError, Step, plan};
@@ -148,29 +149,6 @@ impl Change {
         let is_down = |(_, times): &(&NodeId, &u32)| **times % 2 == 1;
         self.declared.iter().filter(is_down).map(|(node, _)| *node).collect()
     }
-
-    /// Whether `other` replaces this change. Both start from the layout `current`.
-    fn gives_way_to(&self, other: &Change, current: &Layout) -> bool {
-        let leads_back = |change: &Change| change.layout == *current;
-        let rank = |change: &Change| (leads_back(change), LayoutHash::of_layout(&change.layout));
-        match (self.stage, other.stage) {
-            (Stage::Proposed, Stage::Proposed) => rank(other) > rank(self),
-            // A change that already moves data wins over a withdrawal (a cancellation). Otherwise
-            // the withdrawal would wait forever for the nodes that move the data.
-            (Stage::Moving, Stage::Moving) => leads_back(self),
-            (mine, other) => other > mine,
-        }
-    }
-
-    /// Returns the change that wins, with the down and up declarations of both changes merged.
-    fn merge(&self, other: &Change, current: &Layout) -> Change {
-        let mut merged = if self.gives_way_to(other, current) { other } else { self }.clone();
-        for (node, times) in self.declared.iter().chain(&other.declared) {
-            let known = merged.declared.entry(*node).or_default();
-            *known = (*known).max(*times);
-        }
-        merged
-    }
 }
 
 impl Membership {
@@ -227,27 +205,6 @@ impl Membership {
         };
         let layout = LayoutHash::of_layout(layout);
         View { version: self.known.version, phase, layout }
-    }
-
-    /// Returns the membership with the higher version, or combines both if the versions are equal.
-    /// Ignores `other` if it is from a different cluster. The merge is commutative and idempotent.
-    /// It is associative for all memberships that can meet in a run, because two different changes
-    /// never both get past `Proposed` (see the module documentation).
-    #[must_use]
-    pub fn merge(&self, other: &Membership) -> Membership {
-        if self.known.cluster != other.known.cluster || other.known.version < self.known.version {
-            return self.clone();
-        }
-        if other.known.version > self.known.version {
-            return other.clone();
-        }
-        let change = match (&self.known.change, &other.known.change) {
-            (Some(mine), Some(theirs)) => Some(mine.merge(theirs, &self.known.current)),
-            (mine, theirs) => mine.as_ref().or(theirs.as_ref()).cloned(),
-        };
-        // Two nodes may have ended the last change with different members declared down.
-        let absent = self.known.absent.union(&other.known.absent).copied().collect();
-        Known { absent, change, ..self.known.clone() }.into()
     }
 
     /// This membership with a proposed change to `layout`.
@@ -358,7 +315,7 @@ impl Membership {
 
     /// Whether more than half of the current members are still counted as up. Requiring this keeps
     /// two layout changes from moving data at once. In a partition, each side may still declare the
-    /// other side down and start its own change, but then neither change can finish.
+    /// other side down and start its own change, but neither can finish before they meet.
     pub fn has_majority(&self) -> bool {
         let down = self.down();
         let is_down = |member: &&Member| down.contains(&member.id);
@@ -434,6 +391,9 @@ impl fmt::Display for Membership {
             Stage::Reading => "reading from",
         };
         write!(f, ", {stage} {}", LayoutHash::of_layout(&change.layout))?;
+        if self.is_contested() {
+            return write!(f, ", contested");
+        }
         self.down().iter().try_for_each(|node| write!(f, ", without {node}"))
     }
 }

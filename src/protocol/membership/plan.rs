@@ -131,6 +131,11 @@ pub enum CommandError {
     /// change.
     #[error("the cluster was not founded on a layout")]
     NoLayout,
+    /// The change has replaced a rival that moved data. If it skipped a member, both could end.
+    #[error(
+        "the change is contested and waits for every member; start a dead one on an empty disk"
+    )]
+    Contested,
 }
 
 impl Step {

@@ -9,7 +9,7 @@ use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::{Command, LayoutHash, Membership, Phase, View};
 use crate::message::AnyLayout;
-use crate::policy::Wrong;
+use crate::policy::{Flaw, Wrong};
 use crate::store::{Durability, Record, RecordKey};
 use alloc::sync::Arc;
 
@@ -100,12 +100,21 @@ impl Node {
         if !is_sound {
             return base.ignore(Ignored::OtherCluster);
         }
+        let is_rival = mine.is_rival_of(theirs);
+        if is_rival
+            && base.policy().has_flaw(Flaw::RivalLayoutsStay)
+            && mine.view().phase == theirs.view().phase
+        {
+            return base.ignore(Ignored::OtherCluster);
+        }
         // A node that is not a member yet takes the peer's membership as it is, if both have the
         // same version and this node knows of no layout change. A merge would add nothing except
         // this node's addresses of the members, which may be outdated.
         let is_outside = !mine.has(base.id);
         let merged = match mine.change() {
-            None if is_outside && theirs.version() == mine.version() => (**theirs).clone(),
+            None if is_outside && !is_rival && theirs.version() == mine.version() => {
+                (**theirs).clone()
+            }
             _ => mine.merge(theirs),
         };
         if merged != *mine {
@@ -147,6 +156,7 @@ impl Node {
             change.settle_the_rest(base, |key| requests.is_being_put(key));
         }
         let skips = base.membership().is_some_and(|it| leftovers::skips_a_stage(it, &membership));
+        let is_rival = base.membership().is_some_and(|it| it.is_rival_of(&membership));
         leftovers::before_adopting(base, &membership, skips);
         let before = core::mem::replace(&mut base.rings, rings);
         let record = Record::Membership(membership);
@@ -155,7 +165,8 @@ impl Node {
         change.confirmed.clear();
         change::set_gossip_timers(base);
         change::forget_decided_plan(base);
-        if before.view != base.rings.view {
+        // Rivals have equal views if they move from different layouts to the same one.
+        if before.view != base.rings.view || is_rival {
             return self.layout_changed(&before, skips);
         }
         // If a node was declared down, this node no longer needs to fetch data from it. So check

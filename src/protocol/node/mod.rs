@@ -260,11 +260,12 @@ impl Node {
     }
 
     /// Whether to handle a message. The node drops a `SameLayout` message if the sender uses
-    /// different layouts. It also drops messages from non-members, with three exceptions:
+    /// different layouts. It also drops messages from non-members, with four exceptions:
     ///
     /// - Answers, because the sender may have left since it was asked.
     /// - Announcements of a newer layout, because all members that this node knows may have been
     ///   replaced while it was down. These messages also tell a joining node that it is a member.
+    /// - Announcements of a rival layout, because each side of a split may have removed the other.
     /// - Hints, because a former member may hold the only copy of a put. If tombstones are removed,
     ///   such a hint could bring a deleted value back, and is dropped.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
@@ -276,7 +277,7 @@ impl Node {
         let is_leftover = matches!(message, Message::SameLayout(SameLayout::Handoff { .. }))
             && view.version > 0
             && !base.config.settings().reap;
-        let is_known = is_known || is_leftover;
+        let is_known = is_known || is_leftover || change::is_of_a_rival(base, view, message);
         if from == base.id || !(is_known || message.is_answer() || (is_news && is_behind)) {
             base.ignore(Ignored::Stranger);
             // The sender may be a member that was removed while it was down. Send it the current

@@ -145,11 +145,16 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     let is_withdrawn = has_ended && base.rings.is_of_the_layout_of(before);
     let is_next = after.version == then.version
         || (has_ended && (is_withdrawn || then.phase == Phase::Reading));
+    let both = before.membership.as_ref().zip(base.membership());
+    let is_overruled = both.is_some_and(|(then, after)| then.is_overruled_by(after));
+    let has_switched = both.is_some_and(|(then, after)| then.is_rival_of(after));
     let owned_by = |list: crate::ring::PreferenceList<'_>| list.contains_primary(base.id);
     let had = |position| match &known {
         // If the node has missed a layout change, it cannot tell which copies are complete, so it
         // trusts none.
-        _ if !is_next => false,
+        _ if !is_next || is_overruled => false,
+        // A rival change has won. Both wrote to a quorum of the present owners.
+        None if has_switched => owned_by(before.current.preference_list_at(position)),
         None if has_ended && !is_withdrawn => {
             owned_by(before.target().preference_list_at(position))
         }

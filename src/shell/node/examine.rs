@@ -5,8 +5,8 @@ use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members, STORE_ID,
-    Status, UNCONFIRMED,
+    CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members, RIVAL,
+    STORE_ID, Status, UNCONFIRMED,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -196,6 +196,7 @@ impl Shell {
                 .chain(quorums.filter(|_| asked.digests == Digests::Layout))
                 .map(|(name, value)| (name.into(), value))
                 .chain(moved.map(|(node, address)| (format!("{MOVED_TO}{address}"), node.0)))
+                .chain(self.rivals().map(|(node, view)| (format!("{RIVAL}{view}"), node.0)))
                 .collect(),
             members: members.map(Box::new),
         }

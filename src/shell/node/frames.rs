@@ -68,6 +68,9 @@ impl Shell {
                 if !self.book.believes(from, address, &message) {
                     return self.refuse_address(from, address);
                 }
+                if !self.watch_rival(from, view, &message) {
+                    return;
+                }
                 if let Message::AnyLayout(AnyLayout::Forward(request)) = &message {
                     self.repeat_answer(request.id, Asker::Forwarder(from), address);
                     self.endpoint.counters.count("forwarded-puts");

@@ -145,6 +145,7 @@ impl Shell {
             && self.node.suspects().next().is_none()
             && !(is_changing || self.node.is_settling() || self.has_hints())
             && !self.node.is_sweeping()
+            && self.rivals().next().is_none()
             && self.unconfirmed_ranges() == 0
     }
 }

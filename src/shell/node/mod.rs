@@ -32,6 +32,7 @@ mod marks;
 mod outlines;
 mod peers;
 mod repeats;
+mod rivals;
 
 use crate::addresses::AddressBook;
 use crate::admission::{Admission, Waiting};
@@ -148,6 +149,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     detector: Detector,
     repeats: Repeats,
     founders: Founders,
+    rivals: rivals::Rivals,
     answers: Answers,
     /// When to increment the rollback counters, by which peers detect an old backup of this disk.
     marks: Marks,
@@ -212,6 +214,7 @@ impl<S: Store> Shell<S> {
             detector,
             repeats: Repeats::new(&lengths),
             founders: Founders::new(slow, now.at),
+            rivals: BTreeMap::new(),
             answers: Answers::default(),
             marks: Marks::new(now.at, 0),
             closes: None,

@@ -135,7 +135,7 @@ impl Shell {
     }
 
     /// In a replay, the trace decides which messages are repeated.
-    fn is_replaying(&self) -> bool {
+    pub(super) fn is_replaying(&self) -> bool {
         self.ambient.is_some()
     }
 }

@@ -102,7 +102,17 @@ pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 /// the member's id. These keys appear in answers to [`Digests::Layout`].
 pub(crate) const MOVED_TO: &str = "moved-to ";
 
+/// The prefix of the keys `rival LAYOUT` in [`Status::counters`]. The value is the id of a node that
+/// uses this layout.
+pub(crate) const RIVAL: &str = "rival ";
+
 impl Status {
+    /// Returns the layouts on the other side of a split, each with one node that was heard there.
+    #[doc(hidden)]
+    pub fn rivals(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.counters.iter().filter_map(|(name, id)| Some((NodeId(*id), name.strip_prefix(RIVAL)?)))
+    }
+
     /// Returns the members whose real address differs from the one in the layout. Clients cannot
     /// find these addresses themselves, because a layout has no host names. This status must be the
     /// answer to [`Digests::Layout`] from the node at `asked`.

@@ -150,6 +150,7 @@ pub(super) fn waits_for(members: &Members) -> String {
     let names: Vec<String> = members.awaited.iter().map(|node| members.name_of(*node)).collect();
     let stage = match members.membership.is_withdrawal() {
         true => "withdrawn".into(),
+        false if members.membership.is_contested() => name_of(change.stage) + " and contested",
         false => name_of(change.stage),
     };
     let whom = if names.is_empty() { "nobody".into() } else { names.join(" ") };

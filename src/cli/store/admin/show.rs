@@ -72,6 +72,9 @@ impl Admin {
                 None => "no",
                 Some(its) if its.me.id != member.id => "as another node",
                 Some(its) if its.membership.cluster() != cluster => "from another cluster",
+                Some(its) if its.membership.is_rival_of(&members.membership) => {
+                    "from a rival layout"
+                }
                 Some(_) => "yes",
             };
             all &= answers == "yes";
@@ -161,10 +164,15 @@ impl Admin {
     }
 }
 
+/// Returns the members that are declared down. A contested change has voided all declarations.
+fn skipped(members: &Members) -> Vec<NodeId> {
+    members.membership.down().into_iter().filter(|_| !members.membership.is_contested()).collect()
+}
+
 /// Returns a short label for the state of `member`, according to the node that sent `status`.
 fn seems(status: &Status, members: &Members, member: &Member) -> &'static str {
     match member.id {
-        id if members.membership.down().contains(&id) => "declared down",
+        id if skipped(members).contains(&id) => "declared down",
         id if members.awaited.contains(&id) && !members.membership.current().has(id) => "to join",
         id if id == members.me.id => "up (asked)",
         id if status.suspects.contains(&id) => "suspect",
@@ -191,7 +199,8 @@ fn status_json(status: &Status, members: &Members, full: &[String]) -> Value {
             "layout": hex(&LayoutHash::of_layout(&change.layout).0),
             "replication": status.replication(&change.layout),
             "stage": name_of(change.stage),
-            "down": names(&mut membership.down().iter()),
+            "down": names(&mut skipped(members).iter()),
+            "contested": membership.is_contested(),
             "disk-full": full,
             "awaited": names(&mut members.awaited.iter()),
         })

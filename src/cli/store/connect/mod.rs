@@ -132,6 +132,10 @@ impl Contact {
         Bulk::connect(&self.nodes, self.sealing.secrets.as_ref(), self.timeout)
     }
 
+    pub(super) fn bulk_of(&self, node: SocketAddr) -> Result<Bulk> {
+        Bulk::connect(&[node], self.sealing.secrets.as_ref(), self.timeout)?.only_of(node)
+    }
+
     pub(super) fn client(&self) -> Result<Client> {
         let client =
             Client::connect(&self.nodes).context("cannot connect")?.with_timeout(self.timeout);

@@ -8,7 +8,8 @@ use crate::hex;
 use anyhow::{Result, anyhow};
 use comfy_table::Table;
 use dynamo_node::wire::caller::PING_TIMEOUT;
-use dynamo_node::wire::status::{Digests, Status};
+use dynamo_node::wire::status::{Digests, Members, Status};
+use dynamo_protocol::membership::Membership;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
 use dynamo_shell::counters::Counters;
@@ -128,9 +129,10 @@ fn survey(args: &StatusArgs) -> Result<Survey> {
     let (mut survey, mut nodes, mut rounds) = (Survey::default(), known.clone(), 0);
     loop {
         if !args.asks_named_nodes() && !survey.is_complete() {
-            nodes = members(&args.sealing, &known)?;
+            nodes = members(args, &known)?;
         }
-        survey.add(ask(args, &nodes)?);
+        let digests = if args.deep { Digests::Objects } else { Digests::Roots };
+        survey.add(ask(&args.sealing, &nodes, digests, args.timeout)?);
         rounds += 1;
         let compares_again = survey.is_complete() && !args.deep && rounds < ROUNDS;
         if survey.is_whole() || (!compares_again && Instant::now() >= end) {
@@ -142,9 +144,13 @@ fn survey(args: &StatusArgs) -> Result<Survey> {
 
 /// Fetches the status of all `nodes` in parallel. The answers are then close in time, so few puts
 /// can happen between them and make the replicas look different.
-fn ask(args: &StatusArgs, nodes: &[SocketAddr]) -> Result<Round> {
-    let digests = if args.deep { Digests::Objects } else { Digests::Roots };
-    let ask = |node| anyhow::Ok((node, args.sealing.examine(node, digests, args.timeout)?));
+fn ask(
+    sealing: &Sealing,
+    nodes: &[SocketAddr],
+    digests: Digests,
+    timeout: Duration,
+) -> Result<Round> {
+    let ask = |node| anyhow::Ok((node, sealing.examine(node, digests, timeout)?));
     let together = |nodes: &[SocketAddr]| {
         thread::scope(|scope| {
             let threads = Vec::from_iter(nodes.iter().map(|&node| scope.spawn(move || ask(node))));
@@ -168,9 +174,12 @@ fn default_nodes() -> Result<Vec<SocketAddr>> {
 }
 
 /// Returns the addresses of all members, according to the first node in `known` that answers. If
-/// none answers, returns `known`.
-fn members(sealing: &Sealing, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
-    for &node in known {
+/// none answers, returns `known`. Adds the nodes that the user has named, if they are on the other
+/// side of a split.
+fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
+    let sealing = &args.sealing;
+    let are_named = !args.nodes.is_empty() || std::env::var_os("DYNAMO_NODES").is_some();
+    for (place, &node) in known.iter().enumerate() {
         if let Some(status) = sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
             && let Some(its) = &status.members
         {
@@ -178,10 +187,28 @@ fn members(sealing: &Sealing, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
             let addresses = its.membership.members().map(|member| {
                 moved.get(&member.id).map_or_else(|| member.address.parse(), |new| Ok(*new))
             });
-            return Ok(addresses.collect::<Result<_, _>>()?);
+            let mut members: Vec<SocketAddr> = addresses.collect::<Result<_, _>>()?;
+            let others = known[place + 1..].iter().filter(|it| are_named && !members.contains(it));
+            for (other, status) in
+                ask(sealing, &Vec::from_iter(others.copied()), Digests::Layout, PING_TIMEOUT)?
+            {
+                let theirs = status.and_then(|status| status.members);
+                members
+                    .extend(theirs.filter(|it| serves_apart(it, &its.membership)).map(|_| other));
+            }
+            return Ok(members);
         }
     }
     Ok(known.to_vec())
+}
+
+/// Whether a node serves as a member, although `known` does not list it. A node that is still
+/// leaving does not count.
+fn serves_apart(Members { me, membership, .. }: &Members, known: &Membership) -> bool {
+    let stays = membership.change().map_or(membership.current(), |it| &it.layout).has(me.id);
+    membership.cluster() == known.cluster()
+        && !known.has(me.id)
+        && (membership.is_rival_of(known) || (stays && membership.current().has(me.id)))
 }
 
 fn table(all: &[(SocketAddr, Option<Status>)]) -> Table {

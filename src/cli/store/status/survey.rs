@@ -7,7 +7,7 @@
 use dynamo_node::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{RangeId, Ring};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 /// The label that `dynamo status` shows for a node that has not joined, or was removed.
@@ -90,11 +90,27 @@ impl Survey {
             let fault = status.as_ref().map_or(Some("does not answer".into()), fault);
             faults.extend(fault.map(|fault| format!("{node} {fault}")));
         }
-        let layouts: BTreeSet<_> = self.views().map(|its| its.membership.digest()).collect();
-        if self.views().any(|its| its.membership.change().is_some() || its.is_settling) {
+        let layouts: BTreeMap<_, _> =
+            self.views().map(|its| (its.membership.digest(), its)).collect();
+        let has = |its: &Members| format!("{} has {}", its.me.name, its.membership);
+        let all = Vec::from_iter(layouts.values().map(|its| has(its))).join("; ");
+        let has_rival =
+            |its: &&Members| layouts.values().any(|it| it.membership.is_rival_of(&its.membership));
+        let heard = self.members().find_map(|it| it.members.as_deref().zip(it.rivals().next()));
+        if layouts.values().any(has_rival) {
+            faults.push(format!("the cluster is split: {all}"));
+        } else if let Some((its, (node, layout))) = heard {
+            faults.push(format!(
+                "the cluster is split: {}; {} has {layout}",
+                has(its),
+                its.name_of(node)
+            ));
+        } else if self.views().any(|its| its.membership.is_contested()) {
+            faults.push("a contested change of the layout waits for every member".into());
+        } else if self.views().any(|its| its.membership.change().is_some() || its.is_settling) {
             faults.push("a change of the layout has not ended".into());
         } else if layouts.len() > 1 {
-            faults.push("the nodes know different layouts".into());
+            faults.push(format!("the nodes know different layouts: {all}"));
         }
         faults
     }

@@ -43,6 +43,9 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
         }
         Command::Clear => Ok(None),
         Command::Commit(hash) => commit(membership, &staged(base), *hash).map(Some),
+        Command::Down(_) | Command::Up(_) if membership.is_contested() => {
+            Err(CommandError::Contested)
+        }
         Command::Down(node) => declare_down(base, membership, *node).map(Some),
         Command::Up(node) => match membership.change() {
             Some(_) if !membership.down().contains(node) => Err(CommandError::NotDown(*node)),

@@ -21,11 +21,13 @@ use crate::store::{Durability, RecordKey, records_from};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-/// Whether a node that goes from `before` to `after` has missed a stage of a layout change.
+/// Whether a node that goes from `before` to `after` has missed a stage of a layout change. The
+/// losing side of a split has missed the stages of the winner.
 pub(crate) fn skips_a_stage(before: &Membership, after: &Membership) -> bool {
     let place =
         |it: &Membership| (it.version(), it.change().map_or(Stage::Proposed, |it| it.stage));
-    place(after) > place(before) && place(after) > place(&before.advance())
+    let has_lost = before.is_rival_of(after) || before.is_overruled_by(after);
+    has_lost || (place(after) > place(before) && place(after) > place(&before.advance()))
 }
 
 /// Sets [`Flag::Unfetched`] unless the new owners are sure to fetch this node's copies. Call this

@@ -2,7 +2,7 @@
 //!
 //! Each node gossips a hash of the layouts that it knows, and whether it has finished its part of
 //! the change's current stage. A node enters the next stage when all nodes that the change waits
-//! for have finished. Gossip then spreads the new stage, so nearly any node may be the first.
+//! for have finished. Gossip then spreads the new stage, so nearly any member may be the first.
 //! `node/layouts.rs` tells the other mechanisms about a new layout.
 
 mod commands;
@@ -15,9 +15,9 @@ pub(super) use commands::{check, command, forget_decided_plan, staged};
 use super::base::Base;
 use crate::door::{Delay, Timer};
 use crate::ids::NodeId;
-use crate::membership::{Membership, Phase};
-use crate::message::AnyLayout;
-use crate::policy::Wrong;
+use crate::membership::{Membership, Phase, View};
+use crate::message::{AnyLayout, Message};
+use crate::policy::{Flaw, Wrong};
 use crate::store::RecordKey;
 use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
@@ -80,10 +80,17 @@ impl Change {
         if !agreed || (awaited.contains(&base.id) && !done) {
             return None;
         }
+        // A withdrawal or a rival does not wait for this change's joiners, and would not notice
+        // their decision (museum bug E19).
+        let membership = base.membership()?;
+        let may_decide =
+            membership.current().has(base.id) || base.policy().has_flaw(Flaw::JoinerOpensStages);
+        if !may_decide && base.rings.view.phase != Phase::Reading {
+            return None;
+        }
         // A member that is declared down may still propose a rival change, and members that have
         // confirmed this change may switch to that one. So only a node for which the rival must
         // wait too may start to move data.
-        let membership = base.membership()?;
         let may_have_rival = base.rings.view.phase == Phase::Settled && !base.rings.down.is_empty();
         let blocks_rivals = awaited.contains(&base.id) && membership.current().has(base.id);
         (!may_have_rival || blocks_rivals).then(|| membership.advance_without(&base.rings.down))
@@ -107,5 +114,21 @@ pub(super) fn set_gossip_timers(base: &mut Base) {
 pub(super) fn send_news(base: &mut Base, to: NodeId) {
     if let Some(membership) = base.membership().cloned() {
         base.send(to, AnyLayout::News(membership));
+    }
+}
+
+/// Whether `message` is gossip from the other side of a split. `view` is the sender's.
+pub(super) fn is_of_a_rival(base: &Base, view: View, message: &Message) -> bool {
+    let mine = base.rings.view;
+    match message {
+        Message::AnyLayout(AnyLayout::News(theirs)) => {
+            base.membership().is_some_and(|it| it.is_rival_of(theirs))
+        }
+        Message::AnyLayout(AnyLayout::Gossip { .. }) => {
+            (view.version, view.phase) == (mine.version, mine.phase)
+                && view.layout != mine.layout
+                && View::default().is_before(&mine)
+        }
+        _ => false,
     }
 }

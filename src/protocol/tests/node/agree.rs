@@ -145,8 +145,9 @@ impl World {
     }
 
     /// Lets all nodes gossip and exchange data for several rounds, and then checks that their
-    /// memberships agree.
-    fn settle(&mut self) -> Result<(), String> {
+    /// memberships agree. If the run `declares` nodes down, a non-member needs only the same view:
+    /// the members ignore its list of absent nodes.
+    fn settle(&mut self, declares: bool) -> Result<(), String> {
         self.town.network.clear();
         for _ in 0..12 {
             for (from, to) in (0..NODES).flat_map(|a| (0..NODES).map(move |b| (a, b))) {
@@ -157,17 +158,20 @@ impl World {
                 }
             }
         }
-        let known = self.town.membership(0);
-        match (1..NODES).find(|id| self.town.membership(*id) != known) {
-            _ if known.change().is_some() => Err(format!("n0 still knows {known}")),
-            Some(id) => Err(format!("n{id} knows {}, n0 {known}", self.town.membership(id))),
+        let known = self.town.membership(self.town.membership(0).current().members()[0].id.0);
+        let differs = |id: &u64| match declares && !known.has(NodeId(*id)) {
+            true => self.town.node(*id).view() != known.view(),
+            false => self.town.membership(*id) != known,
+        };
+        match (0..NODES).find(differs) {
+            _ if known.change().is_some() => Err(format!("a member still knows {known}")),
+            Some(id) => Err(format!("n{id} knows {}, a member {known}", self.town.membership(id))),
             None => Ok(()),
         }
     }
 }
 
-/// Runs all events. Then checks that the nodes converge, unless an event declared a running node
-/// down.
+/// Runs all events. Then checks that the nodes converge.
 fn run(events: &[Event], broken: Option<Broken>) -> Result<u64, String> {
     let mut world = World::new();
     for event in events {
@@ -177,9 +181,7 @@ fn run(events: &[Event], broken: Option<Broken>) -> Result<u64, String> {
         }
         world.check()?;
     }
-    if !events.iter().any(|event| matches!(event, Event::Down(..))) {
-        world.settle()?;
-    }
+    world.settle(events.iter().any(|event| matches!(event, Event::Down(..))))?;
     Ok(world.ends.len() as u64)
 }
 

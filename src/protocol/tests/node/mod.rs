@@ -25,6 +25,7 @@ mod reap_limits;
 mod refill;
 mod resize;
 mod sloppy;
+mod splits;
 mod start;
 mod sweep;
 mod total;
