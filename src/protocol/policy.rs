@@ -297,5 +297,10 @@ decisions! {
         // Correct: of two layouts with one version, or two changes in one stage, the larger hash wins.
         // Museum bug E20: each node keeps its own, and the cluster stays split.
         "rival-layouts": "one-wins", RivalLayoutsStay = "both-stay";
+
+        // Correct: where tombstones are removed, a node with a new disk takes no copies until half of
+        // the members have confirmed its layout.
+        // Museum bug B13: one member is enough, although it may have been removed while it was down.
+        "refill-source": "confirmed", RefillsFromAnyMember = "any-member";
     }
 }

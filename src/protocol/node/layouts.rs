@@ -18,6 +18,7 @@ impl Node {
         if !change::gossips_with(&self.base, peer) {
             return self.base.ignore(Ignored::Stale);
         }
+        self.base.tell_of_reaping(peer);
         self.send_gossip(peer, true);
         self.base.set(Timer::Gossip(peer), Delay::Gossip);
     }
@@ -58,7 +59,7 @@ impl Node {
         let by_version = base.policy().has(Wrong::SameLayoutByVersion);
         if if by_version { is_same_version } else { is_same } {
             if membership.has(from) {
-                confirmation::confirm(base);
+                change.vouch(base, from, true);
             }
             change.confirm(base, from, done);
             Coordinator { requests, base }.ask_again(from);
@@ -120,8 +121,14 @@ impl Node {
         if merged != *mine {
             leftovers::before_news(base, &mine, &merged);
             self.adopt(merged.clone());
+            if confirmation::needs_half(&self.base) {
+                self.ask_for_confirmation();
+            }
         }
         if merged == **theirs {
+            if merged.has(from) {
+                self.change.vouch(&mut self.base, from, false);
+            }
             self.send_gossip(from, self.is_unconfirmed() && merged != *mine);
         } else if theirs.merge(&merged) != **theirs {
             change::send_news(&mut self.base, from);
@@ -163,6 +170,7 @@ impl Node {
         base.store.put(RecordKey::Membership, record, Durability::Durable);
         // Clear the other nodes' confirmations, because they were for the previous stage.
         change.confirmed.clear();
+        change.vouchers.clear();
         change::set_gossip_timers(base);
         change::forget_decided_plan(base);
         // Rivals have equal views if they move from different layouts to the same one.

@@ -31,7 +31,7 @@ use super::Node;
 use super::base::{Base, Flag, Rings};
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
-use crate::message::{AnyLayout, Message};
+use crate::message::{AnyLayout, Message, SameLayout};
 use crate::ring::Ring;
 use crate::store::{Durability, Record, RecordKey};
 use crate::versions::Incarnation;
@@ -274,13 +274,13 @@ pub(super) fn unheard(check: &Option<Check>) -> BTreeSet<NodeId> {
         .unwrap_or_default()
 }
 
-/// Whether this node's copies could bring deleted values back: tombstones are removed, and no
+/// Whether this node's copies could bring deleted values back: tombstones were removed, and no
 /// neighbour has said yet whether the disk is an old backup.
 pub(super) fn may_resurrect(check: &Option<Check>, base: &Base) -> bool {
     let is_unanswered = |check: &Check| {
         check.doubts && !check.silent.is_empty() && check.silent == witnesses(&base.rings, base.id)
     };
-    base.config.settings().reap && check.as_ref().is_some_and(is_unanswered)
+    check.as_ref().is_some_and(is_unanswered) && base.may_have_reaped()
 }
 
 /// Returns the nodes that store the rollback counters of `node`. These are its neighbours, the nodes
@@ -304,7 +304,8 @@ fn is_about_marks(message: &Message) -> bool {
 fn is_without_copies(message: &Message) -> bool {
     let is_of_layouts =
         matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)));
-    is_of_layouts || is_about_marks(message)
+    let tells_of_reaping = matches!(message, Message::SameLayout(SameLayout::Reap { tombstones }) if tombstones.is_empty());
+    is_of_layouts || tells_of_reaping || is_about_marks(message)
 }
 
 fn number(base: &Base, name: &RecordKey) -> u64 {

@@ -44,7 +44,7 @@ use crate::policy::Flaw;
 use crate::store::Store;
 use alloc::sync::Arc;
 use base::{Base, Flag, Volatile};
-use change::Change;
+use change::{Change, confirmation};
 use core::ops::{Deref, DerefMut};
 use marks::Check;
 use reap::{Reaper, Reaping};
@@ -83,11 +83,15 @@ impl<S: Store> Node<S> {
             Some(rest) => postcard::take_from_bytes(rest).ok()?,
             None => (Default::default(), memory),
         };
+        let (vouchers, memory) = match memory.strip_prefix(&queries::VOUCHERS) {
+            Some(rest) => postcard::take_from_bytes(rest).ok()?,
+            None => (Default::default(), memory),
+        };
         // Decode the same fields that `Node::volatile` encodes, as owned values.
         let parts: ((Volatile, Requests, Refiller, Reaper, Change), _) =
             postcard::take_from_bytes(memory).ok()?;
-        let ((base, requests, refiller, mut reaper, change), rest) = parts;
-        reaper.removed = removed;
+        let ((base, requests, refiller, mut reaper, mut change), rest) = parts;
+        (reaper.removed, change.vouchers) = (removed, vouchers);
         let check = match rest {
             [] => None,
             rest => Some(postcard::from_bytes(rest).ok()?),
@@ -240,6 +244,12 @@ impl Node {
         if is_write && base.store.is_full() {
             return base.ignore(Ignored::DiskFull);
         }
+        if view == base.rings.view {
+            base.share_reaping(from, &message);
+        }
+        if confirmation::needs_half(base) && message.objects().next().is_some() {
+            return base.ignore(Ignored::Verifying);
+        }
         base.trust(from);
         for (key, object) in message.objects() {
             if let Some(key) = key {
@@ -266,8 +276,8 @@ impl Node {
     /// - Announcements of a newer layout, because all members that this node knows may have been
     ///   replaced while it was down. These messages also tell a joining node that it is a member.
     /// - Announcements of a rival layout, because each side of a split may have removed the other.
-    /// - Hints, because a former member may hold the only copy of a put. If tombstones are removed,
-    ///   such a hint could bring a deleted value back, and is dropped.
+    /// - Hints, because a former member may hold the only copy of a put. If tombstones were ever
+    ///   removed, such a hint could bring a deleted value back, and is dropped.
     fn listens_to(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let base = &mut self.base;
         let is_known = base.rings.contains(from) || change::gossips_with(base, from);
@@ -276,7 +286,7 @@ impl Node {
         let is_behind = base.rings.view.is_before(&view) || !base.rings.contains(base.id);
         let is_leftover = matches!(message, Message::SameLayout(SameLayout::Handoff { .. }))
             && view.version > 0
-            && !base.config.settings().reap;
+            && !base.may_have_reaped();
         let is_known = is_known || is_leftover || change::is_of_a_rival(base, view, message);
         if from == base.id || !(is_known || message.is_answer() || (is_news && is_behind)) {
             base.ignore(Ignored::Stranger);

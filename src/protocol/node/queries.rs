@@ -90,6 +90,10 @@ impl Node {
             bytes.extend(REMOVED_TOMBSTONES);
             crate::encoding::append(&self.reaper.removed, &mut bytes);
         }
+        if !self.change.vouchers.is_empty() {
+            bytes.extend(VOUCHERS);
+            crate::encoding::append(&self.change.vouchers, &mut bytes);
+        }
         crate::encoding::append(&self.volatile(), &mut bytes);
         bytes
     }
@@ -175,6 +179,9 @@ pub(super) const REMOVED_TOMBSTONES: [u8; 10] = [0xff; 10];
 
 /// A prefix like [`REMOVED_TOMBSTONES`]. It says that the node's layout is unconfirmed.
 pub(super) const UNCONFIRMED: [u8; 10] = [0xfe; 10];
+
+/// A prefix like [`REMOVED_TOMBSTONES`], for the members that have an unconfirmed node's layout.
+pub(super) const VOUCHERS: [u8; 10] = [0xfd; 10];
 
 /// Serializes the last field of a node's in-memory state: the unfinished check for an old disk, if
 /// any. `None` adds no bytes, so the encoding still matches the journals (recorded runs) of

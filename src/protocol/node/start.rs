@@ -66,6 +66,7 @@ fn resumes(base: &mut Base, latest: ClientId) -> Option<Incarnation> {
     if !is_own_disk(base) {
         return None;
     }
+    base.remember_reaping();
     if buffered {
         sessions::forget(base, latest);
         base.forget_counters_and_indexes();
@@ -88,6 +89,7 @@ fn restored(base: &mut Base, incarnation: Incarnation, latest: ClientId) -> Opti
     if base.config.settings().reap || (has_identity && !is_own_disk(base)) {
         return None;
     }
+    base.remember_reaping();
     begin_incarnation(base, incarnation);
     lost_disk(base, latest);
     base.forget_counters_and_indexes();

@@ -11,7 +11,7 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{AnyLayout, Message};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Rounds are counted instead of elapsed time, so that a pause of this node is not a silence.
@@ -25,11 +25,19 @@ pub(super) struct Founders {
     quiet_rounds: u32,
     /// The members that have asked this node for a confirmation, with the hash of their membership.
     unconfirmed: BTreeMap<NodeId, LayoutHash>,
+    /// The members that have gossiped with this unconfirmed node. It may need more than one.
+    confirmed: BTreeSet<NodeId>,
 }
 
 impl Founders {
     pub(super) fn new(round: Duration, now: Duration) -> Founders {
-        Founders { round, round_ends: now + round, quiet_rounds: 0, unconfirmed: BTreeMap::new() }
+        Founders {
+            round,
+            round_ends: now + round,
+            quiet_rounds: 0,
+            unconfirmed: BTreeMap::new(),
+            confirmed: BTreeSet::new(),
+        }
     }
 }
 
@@ -54,6 +62,9 @@ impl Shell {
             self.founders.unconfirmed.insert(from, theirs.digest());
         } else if self.node.view().is_before(&view) && !self.observed.other_cluster {
             self.founders.quiet_rounds = 0;
+        } else if matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. })) && known.has(from)
+        {
+            self.founders.confirmed.insert(from);
         }
     }
 
@@ -71,11 +82,12 @@ impl Shell {
 
     fn guess_if_quiet(&mut self) {
         let Some(known) = self.node.membership() else { return };
-        let (me, Founders { quiet_rounds, unconfirmed, .. }) = (&self.me, &mut self.founders);
+        let (me, Founders { quiet_rounds, unconfirmed, confirmed, .. }) =
+            (&self.me, &mut self.founders);
         *quiet_rounds = quiet_rounds.saturating_add(1);
         let has_asked = |id| id == me.id || unconfirmed.get(&id) == Some(&known.digest());
-        let silent = known.members().find(|member| !has_asked(member.id));
-        match silent {
+        let silent = known.members().filter(|member| !has_asked(member.id));
+        match silent.min_by_key(|member| confirmed.contains(&member.id)) {
             None if *quiet_rounds >= QUIET_ROUNDS && known.current().has(me.id) => {
                 tracing::warn!(
                     "{} serves on a layout that no member has confirmed: all its members have empty or restored \

@@ -148,8 +148,8 @@ impl Admin {
         }
         if there.as_ref().is_some_and(|there| !there.hints.is_empty()) {
             bail!(
-                "{name} keeps hints from its time as a member; wait until it has handed them off, or, with \
-                 reap = \"on\", start it on an empty data folder"
+                "{name} keeps hints from its time as a member; wait until it has handed them off, or, if \
+                 reap was ever on, start it on an empty data folder"
             );
         }
         let there = there.map(|there| there.me);

@@ -129,7 +129,7 @@ impl Base {
     /// Whether this node must not hand off its hints. A former member has no vote on the removal
     /// of tombstones, so its copies could bring deleted values back.
     pub(crate) fn withholds_hints(&self) -> bool {
-        self.config.settings().reap && !self.rings.contains(self.id)
+        !self.rings.contains(self.id) && self.may_have_reaped()
     }
 
     /// Returns the hints that this node stores for the owner `home`, sorted by key.

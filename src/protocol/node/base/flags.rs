@@ -1,7 +1,7 @@
-//! Two durable flags of a node whose layout is or was outdated.
+//! The durable flags of a node.
 //!
-//! [`RecordKey`] is released and cannot grow. So each flag is stored as a rollback counter of the
-//! node for itself, which nothing else uses.
+//! [`RecordKey`] is released and cannot grow. So each flag is stored as a rollback counter that
+//! nothing else uses: of the node for itself, or for an id that no node's file can have.
 
 use super::Base;
 use crate::ids::NodeId;
@@ -14,6 +14,8 @@ pub(crate) enum Flag {
     Unconfirmed,
     /// This node may hold copies that their new owners have not fetched (`change/leftovers.rs`).
     Unfetched,
+    /// The cluster has run with `reap = "on"`, whatever the setting is now (`reaped.rs`).
+    Reaped,
 }
 
 impl Flag {
@@ -21,6 +23,7 @@ impl Flag {
         match self {
             Flag::Unconfirmed => RecordKey::MarkOf(node),
             Flag::Unfetched => RecordKey::MarkFor(node),
+            Flag::Reaped => RecordKey::MarkFor(NodeId(u64::MAX)),
         }
     }
 
@@ -33,7 +36,7 @@ impl Base {
     pub(crate) fn is(&self, flag: Flag) -> bool {
         match flag {
             Flag::Unconfirmed => self.is_unconfirmed,
-            Flag::Unfetched => flag.is_in(&self.store, self.id),
+            Flag::Unfetched | Flag::Reaped => flag.is_in(&self.store, self.id),
         }
     }
 

@@ -10,7 +10,7 @@
 //! - the node compares no Merkle trees with other nodes, because its own trees lack most keys;
 //! - the identity record says that there are no indexes, so a restart begins the sweep again.
 
-use super::Base;
+use super::{Base, Flag};
 use crate::door::{Delay, Timer};
 use crate::ids::{Key, NodeId};
 use crate::limits;
@@ -136,6 +136,10 @@ impl Base {
             let (indexes, buffered) = (Indexes::default(), buffered || self.buffers());
             let record = Record::Identity { node, incarnation, versioning, indexes, buffered };
             self.store.put(RecordKey::Identity, record, Durability::Durable);
+        }
+        // Until the sweep ends, the identity record does not show that tombstones are removed.
+        if self.config.settings().reap {
+            self.set_flag(Flag::Reaped, true);
         }
         self.set(Timer::Settle, Delay::Settle);
     }

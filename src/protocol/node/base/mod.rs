@@ -7,6 +7,7 @@ mod counts;
 mod flags;
 mod indexes;
 pub(crate) mod levels;
+mod reaped;
 mod rings;
 mod targets;
 

@@ -9,7 +9,15 @@
 //! If all members are unconfirmed, an operator or the shell must guess: `Command::Up` with the
 //! node's own id confirms its layout. A guess can be wrong, and so can a member that is itself
 //! behind. The node then serves on an old layout, and `leftovers.rs` saves its puts.
+//!
+//! If tombstones were removed, such a member is worse: it may have been removed while it was down,
+//! and hold deleted values (museum bug B13). The node then takes no copies while it is unconfirmed,
+//! and needs half of the members. That is enough, because a change skips fewer than half. If too
+//! many members are unconfirmed for that, the node waits until it has heard all that are not
+//! declared down.
 
+use super::Change;
+use crate::ids::NodeId;
 use crate::membership::Command;
 use crate::node::base::{Base, Flag};
 use crate::policy::Flaw;
@@ -20,7 +28,36 @@ pub(crate) fn require(base: &mut Base) {
     }
 }
 
-/// Handles a guess, or a member's gossip that shows the same membership as this node's.
+/// Whether this node is unconfirmed, and one member's word is not enough.
+pub(crate) fn needs_half(base: &Base) -> bool {
+    base.is(Flag::Unconfirmed)
+        && base.may_have_reaped()
+        && !base.policy().has_flaw(Flaw::RefillsFromAnyMember)
+}
+
+impl Change {
+    /// Records that `member` has the same membership as this node, and confirms the layout if that is
+    /// enough. `is_confirmed` is false if the member may have lost its disk too.
+    pub(crate) fn vouch(&mut self, base: &mut Base, member: NodeId, is_confirmed: bool) {
+        *self.vouchers.entry(member).or_default() |= is_confirmed;
+        // In the last stage, any number of leaving members can have missed the end of the change.
+        let members = base.rings.read().nodes();
+        let confirmed = members.iter().filter(|it| self.vouchers.get(it) == Some(&true)).count();
+        let is_skipped =
+            |it: &NodeId| *it == base.id || (confirmed > 0 && base.rings.down.contains(it));
+        let is_enough = !needs_half(base)
+            || 2 * confirmed >= members.len()
+            || members.iter().all(|it| is_skipped(it) || self.vouchers.contains_key(it));
+        if is_enough && self.vouchers.values().any(|it| *it) {
+            confirm(base);
+        }
+        if !needs_half(base) {
+            self.vouchers.clear();
+        }
+    }
+}
+
+/// Ends the wait, after a guess or on the word of members.
 pub(crate) fn confirm(base: &mut Base) {
     let is_changing = base.membership().is_some_and(|known| known.change().is_some());
     if base.is(Flag::Unconfirmed) && is_changing {

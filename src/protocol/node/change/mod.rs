@@ -19,7 +19,7 @@ use crate::membership::{Membership, Phase, View};
 use crate::message::{AnyLayout, Message};
 use crate::policy::{Flaw, Wrong};
 use crate::store::RecordKey;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 /// A node's progress in a layout change.
@@ -30,6 +30,10 @@ pub(super) struct Change {
     /// The record at which the cleanup after the last change continues; `None` if it is finished.
     /// While data moves, the position of a scan of the hints.
     pub(super) settling: Option<RecordKey>,
+    /// The members that have shown this unconfirmed node its own membership, each with whether it is
+    /// confirmed itself. The encoding omits them, so that released traces keep their digests.
+    #[serde(skip)]
+    pub(super) vouchers: BTreeMap<NodeId, bool>,
 }
 
 impl Change {

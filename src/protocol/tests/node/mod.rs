@@ -22,6 +22,7 @@ mod moves;
 mod put;
 mod reap;
 mod reap_limits;
+mod reaped;
 mod refill;
 mod resize;
 mod sloppy;
