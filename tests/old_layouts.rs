@@ -111,3 +111,17 @@ fn the_operator_confirms_the_layout_when_no_member_can() {
     cluster.obeyed(0, &["up", "n0"]);
     wait_until("a put", || puts(&cluster, 0, 0));
 }
+
+#[test]
+fn down_needs_force_while_a_disk_refills() {
+    let mut cluster = Cluster::start(3, 3, 2, 2);
+    cluster.kill(0);
+    wipe(&mut cluster, 1);
+    cluster.restart(1);
+    cluster.obeyed(2, &["weight", "n2", "2"]);
+    cluster.obeyed(2, &["commit", "--timeout-ms", "1000"]);
+    let (code, said) = cluster.admin(2, &["down", "n0"]);
+    assert!(code == Some(1) && said.contains("unsafe: n1 refills its disk"), "{said}");
+    assert!(cluster.members(2).membership.down().is_empty());
+    assert!(cluster.obeyed(2, &["down", "n0", "--force"]).contains("as much as a lost disk"));
+}

@@ -5,14 +5,14 @@ use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members, RIVAL,
-    STORE_ID, Status, UNCONFIRMED,
+    CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members,
+    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
-use dynamo_protocol::store::{Record, RecordKey, records_from};
+use dynamo_protocol::store::{Missing, Record, RecordKey, records_from};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -155,6 +155,10 @@ impl Shell {
 
     fn status(&self, asked: &Examination) -> Status {
         let (node, reads) = (&self.node, asked.digests == Digests::Objects);
+        let refill = match node.store().get(&RecordKey::Refill) {
+            Some(Record::Refill(refill)) => Some(refill),
+            _ => None,
+        };
         let members = node.membership().map(|membership| Members {
             me: self.me.clone(),
             membership: membership.clone(),
@@ -162,10 +166,7 @@ impl Shell {
             awaited: node.awaited(),
             has_done: node.has_done(),
             is_settling: node.is_settling(),
-            merged: match node.store().get(&RecordKey::Refill) {
-                Some(Record::Refill(gap)) => Some(gap.merged),
-                _ => None,
-            },
+            merged: refill.as_ref().map(|it| it.merged.clone()),
             hints: asked.hints.clone(),
         });
         let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
@@ -177,6 +178,7 @@ impl Shell {
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
             (INDEXING, node.is_sweeping()),
             (UNCONFIRMED, node.is_unconfirmed()),
+            (REFILLS_ALL, refill.is_some_and(|it| it.missing == Missing::All)),
         ];
         Status {
             hints: asked.hints.values().sum(),

@@ -2,7 +2,7 @@
 //! use it.
 
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::membership::{Membership, Step};
+use dynamo_protocol::membership::{Membership, Phase, Step};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::{Layout, Member, RangeId, Replication};
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,15 @@ impl Status {
         self.counters.contains_key(UNCONFIRMED)
     }
 
+    /// Whether the node fetches all its keys again, as after a lost disk. Releases up to 426f05fb do
+    /// not report that. They show it only while no data moves.
+    #[doc(hidden)]
+    pub fn refills_all(&self) -> bool {
+        let is_settled = |its: &Members| its.membership.view().phase == Phase::Settled;
+        self.counters.contains_key(REFILLS_ALL)
+            || (self.refilling && self.members.as_deref().is_some_and(is_settled))
+    }
+
     /// Whether the node is rebuilding its Merkle trees.
     pub fn is_indexing(&self) -> bool {
         self.counters.contains_key(INDEXING)
@@ -82,6 +91,9 @@ pub const INDEXING: &str = "indexing";
 
 /// The name of a counter that appears in a node's status while its layout is unconfirmed.
 pub(crate) const UNCONFIRMED: &str = "unconfirmed";
+
+/// The name of a counter that appears in a node's status while it fetches all its keys again.
+pub(crate) const REFILLS_ALL: &str = "refills-all";
 
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
 /// [`Digests::Layout`]. The id distinguishes a cluster from an earlier one with the same

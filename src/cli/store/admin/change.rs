@@ -98,8 +98,32 @@ impl Admin {
             let address = &member.address;
             bail!("{name} answers at {address}; to declare it down anyway, add --force");
         }
+        if !force && members.membership.change().is_some() {
+            self.check_no_refill(&members, member)?;
+        }
         self.tell(&Command::Down(member.id))?;
-        self.done(&format!("the change does not wait for {name} any more"), "down")
+        let text = format!(
+            "the change does not wait for {name} any more; that costs as much as a lost disk until \
+             `dynamo status` says that the cluster is whole"
+        );
+        self.done(&text, "down")
+    }
+
+    /// Refuses to declare `down` down while another member refills a lost disk. The refill would end
+    /// without the copies of `down`, which may be the last ones.
+    fn check_no_refill(&self, members: &Members, down: &Member) -> Result<()> {
+        let (known, name) = (&members.membership, &down.name);
+        let others = known.current().members().iter();
+        for other in others.filter(|it| it.id != down.id && !known.down().contains(&it.id)) {
+            if self.examine_member(other)?.is_some_and(|status| status.refills_all()) {
+                bail!(
+                    "unsafe: {} refills its disk, and {name} may have the last copy of acknowledged \
+                     writes; bring {name} back, or add --force to go on without those writes",
+                    other.name
+                );
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn up(&self, name: &str) -> Result<ExitCode> {

@@ -115,11 +115,12 @@ enum Verb {
         #[arg(long)]
         force: bool,
     },
-    /// Declare a member down, so that a layout change does not wait for it
+    /// Declare a member down, so that a layout change does not wait for it. That costs as much as a
+    /// lost disk
     Down {
         /// The member's name
         name: String,
-        /// Declare the member down even if it answers
+        /// Declare the member down even if it answers, or if another member refills its disk
         #[arg(long)]
         force: bool,
     },
