@@ -348,8 +348,8 @@ impl World {
         }
         if self.latest.version() > 0 {
             // A request that was dropped during the last change can still time out, and then makes
-            // its receiver a suspect.
-            let calm = self.now.after_ms(2.0 * self.setup.timers.request_timeout_ms as f64);
+            // its receiver a suspect. A forwarded put waits longest: 2.5 timeouts.
+            let calm = self.now.after_ms(3.0 * self.setup.timers.request_timeout_ms as f64);
             while self.step(calm) {}
         }
         while !self.are_in_touch() && self.step(latest) {}
