@@ -40,6 +40,7 @@ mod released_space;
 mod scenario_files;
 mod setups;
 mod spill;
+mod splits;
 mod stateright_actor_defects;
 mod stateright_defects;
 mod stuck;
