@@ -7,6 +7,7 @@ use crate::support::{
 use dynamo_node::client::{Client, Key, PutError, Read, Value};
 use dynamo_node::local::Plan;
 use dynamo_protocol::message::Refusal;
+use dynamo_protocol::ring::{Ring, Strategy};
 use dynamo_protocol::settings::Settings;
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
@@ -219,4 +220,34 @@ fn a_member_is_found_where_its_host_name_leads() {
     cluster.succeeds("admin commit --secrets member.secrets");
     wait_until("the change", || cluster.are_in_layout(&[0, 1, 2], 1));
     assert_eq!(cluster.succeeds("keys --secrets member.secrets"), "k\n");
+}
+
+/// The full node shares a range with the leaver, but fetches nothing.
+#[test]
+fn a_change_is_refused_if_it_would_wait_for_hints_to_a_full_disk() {
+    let strategy = Strategy::EqualPartitions { partitions: 4 };
+    let mut cluster = Cluster::start_with(4, Settings { strategy, ..Settings::new(2, 1, 2) });
+    let before = cluster.members(0).membership.current().clone();
+    let ids = Vec::from_iter((0..4).map(|node| cluster.members(node).me.id));
+    let old = Ring::new(&before);
+    let keeps_its_ranges = |&(leaver, full): &(usize, usize)| {
+        let new = Ring::new(&before.leave(ids[leaver]).unwrap());
+        let owns =
+            |ring: &Ring, at, node: usize| ring.preference_list_at(at).contains_primary(ids[node]);
+        old.starts().all(|at| owns(&old, at, full) == owns(&new, at, full))
+            && old.starts().any(|at| owns(&old, at, full) && owns(&old, at, leaver))
+    };
+    let (leaver, full) = (0..16).map(|it| (it / 4, it % 4)).find(keeps_its_ranges).unwrap();
+    cluster.stop(full);
+    cluster.configs[full].reserve_mib = 1 << 40;
+    cluster.write_config(&cluster.configs[full]);
+    cluster.restart(full);
+    let shared = |key: &Key| {
+        [leaver, full].iter().all(|it| old.preference_list(key).contains_primary(ids[*it]))
+    };
+    let key = (0..100).map(|it| Key::from(&*it.to_string())).find(shared).unwrap();
+    wait_until("a hint", || cluster.client(leaver).put(&key, "v".into(), None).is_ok());
+    cluster.obeyed(leaver, &["leave", &format!("n{leaver}")]);
+    let (code, said) = cluster.admin(leaver, &["commit"]);
+    assert!(code == Some(1) && said.contains(&format!("the disk is full on n{full};")), "{said}");
 }
