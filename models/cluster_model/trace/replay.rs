@@ -55,8 +55,9 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     let property = file.property.as_ref().map(|name| name.parse::<Property>()).transpose();
     let property = property.map_err(|problem| Mismatch::File(problem.to_string()))?;
     let replay = |scenario: &Scenario| replay_in(scenario, property, file);
-    let trace = replay(&scenario)
-        .or_else(|mismatch| replay(&scenario.with_old_numbering()).map_err(|_| mismatch))?;
+    let trace = replay(&scenario).or_else(|mismatch| {
+        as_released(&scenario).iter().find_map(|it| replay(it).ok()).ok_or(mismatch)
+    })?;
     match property {
         Some(property) if !trace.refutes() => refused(format!(
             "after the last step {property} is not false, though the trace was kept for it"
@@ -66,6 +67,26 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
         }
         _ => reaching(trace, &file.reaches),
     }
+}
+
+/// The decisions that the releases up to 426f05fb took in another way.
+const RELEASED_POLICY: [(&str, &str); 6] = [
+    ("earlier-answer", "counts"),
+    ("moving-durability", "one"),
+    ("gained-hint", "kept"),
+    ("stage-opener", "any-node"),
+    ("rival-layouts", "both-stay"),
+    ("refill-source", "any-member"),
+];
+
+/// What `scenario` may have meant to an earlier release. A replayed trace keeps the scenario that
+/// fits, so its output names the old decisions, and real nodes take them too.
+fn as_released(scenario: &Scenario) -> [Scenario; 3] {
+    let mut old = scenario.clone();
+    for (decision, choice) in RELEASED_POLICY {
+        old.cluster.policy.choose(decision, choice);
+    }
+    [scenario.clone().with_old_numbering(), old.clone(), old.with_old_numbering()]
 }
 
 fn replay_in(

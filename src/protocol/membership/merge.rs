@@ -32,10 +32,13 @@ impl Change {
     }
 
     /// Returns the change that wins, with the down and up declarations of both changes merged.
-    fn merge(&self, other: &Change, current: &Layout) -> Change {
-        let mut merged = if self.gives_way_to(other, current) { other } else { self }.clone();
-        let moves = |change: &Change| change.stage == Stage::Moving && change.layout != *current;
-        if moves(self) && moves(other) && self.layout != other.layout {
+    fn merge(&self, other: &Change, current: &Layout, heals: bool) -> Change {
+        let moves = |change: &Change| change.stage > Stage::Proposed && change.layout != *current;
+        let is_tie =
+            moves(self) && moves(other) && self.stage == other.stage && self.layout != other.layout;
+        let gives_way = (heals || !is_tie) && self.gives_way_to(other, current);
+        let mut merged = if gives_way { other } else { self }.clone();
+        if heals && is_tie && self.stage == Stage::Moving {
             merged.declared.extend(current.members().iter().map(|member| (member.id, CONTESTED)));
         }
         for (node, times) in self.declared.iter().chain(&other.declared) {
@@ -52,18 +55,23 @@ impl Membership {
     /// It is associative too, except that the order can decide whether a change is contested.
     #[must_use]
     pub fn merge(&self, other: &Membership) -> Membership {
+        self.merge_healing(other, true)
+    }
+
+    /// Without `heals`, each side of a tie keeps its own layout (museum bug E20).
+    pub(crate) fn merge_healing(&self, other: &Membership, heals: bool) -> Membership {
         if self.known.cluster != other.known.cluster || other.known.version < self.known.version {
             return self.clone();
         }
         if other.known.version > self.known.version {
             return other.clone();
         }
-        if self.has_other_layout_than(other) {
+        if heals && self.has_other_layout_than(other) {
             return core::cmp::max_by_key(self, other, |it| LayoutHash::of_layout(it.current()))
                 .clone();
         }
         let change = match (&self.known.change, &other.known.change) {
-            (Some(mine), Some(theirs)) => Some(mine.merge(theirs, &self.known.current)),
+            (Some(mine), Some(theirs)) => Some(mine.merge(theirs, &self.known.current, heals)),
             (mine, theirs) => mine.as_ref().or(theirs.as_ref()).cloned(),
         };
         // Two nodes may have ended the last change with different members declared down.

@@ -9,7 +9,7 @@ use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::{Command, LayoutHash, Membership, Phase, View};
 use crate::message::AnyLayout;
-use crate::policy::{Flaw, Wrong};
+use crate::policy::Wrong;
 use crate::store::{Durability, Record, RecordKey};
 use alloc::sync::Arc;
 
@@ -101,13 +101,8 @@ impl Node {
         if !is_sound {
             return base.ignore(Ignored::OtherCluster);
         }
-        let is_rival = mine.is_rival_of(theirs);
-        if is_rival
-            && base.policy().has_flaw(Flaw::RivalLayoutsStay)
-            && mine.view().phase == theirs.view().phase
-        {
-            return base.ignore(Ignored::OtherCluster);
-        }
+        let heals = base.heals_splits();
+        let is_rival = heals && mine.is_rival_of(theirs);
         // A node that is not a member yet takes the peer's membership as it is, if both have the
         // same version and this node knows of no layout change. A merge would add nothing except
         // this node's addresses of the members, which may be outdated.
@@ -116,7 +111,7 @@ impl Node {
             None if is_outside && !is_rival && theirs.version() == mine.version() => {
                 (**theirs).clone()
             }
-            _ => mine.merge(theirs),
+            _ => mine.merge_healing(theirs, heals),
         };
         if merged != *mine {
             leftovers::before_news(base, &mine, &merged);
@@ -130,7 +125,7 @@ impl Node {
                 self.change.vouch(&mut self.base, from, false);
             }
             self.send_gossip(from, self.is_unconfirmed() && merged != *mine);
-        } else if theirs.merge(&merged) != **theirs {
+        } else if theirs.merge_healing(&merged, heals) != **theirs {
             change::send_news(&mut self.base, from);
         } else {
             self.base.ignore(Ignored::OtherCluster);
@@ -162,8 +157,10 @@ impl Node {
         if base.rings.view.phase == Phase::Settled && rings.view != base.rings.view {
             change.settle_the_rest(base, |key| requests.is_being_put(key));
         }
-        let skips = base.membership().is_some_and(|it| leftovers::skips_a_stage(it, &membership));
-        let is_rival = base.membership().is_some_and(|it| it.is_rival_of(&membership));
+        let skips =
+            base.membership().is_some_and(|it| leftovers::skips_a_stage(base, it, &membership));
+        let is_rival =
+            base.heals_splits() && base.membership().is_some_and(|it| it.is_rival_of(&membership));
         leftovers::before_adopting(base, &membership, skips);
         let before = core::mem::replace(&mut base.rings, rings);
         let record = Record::Membership(membership);

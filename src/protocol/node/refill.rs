@@ -145,7 +145,7 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     let is_withdrawn = has_ended && base.rings.is_of_the_layout_of(before);
     let is_next = after.version == then.version
         || (has_ended && (is_withdrawn || then.phase == Phase::Reading));
-    let both = before.membership.as_ref().zip(base.membership());
+    let both = before.membership.as_ref().zip(base.membership()).filter(|_| base.heals_splits());
     let is_overruled = both.is_some_and(|(then, after)| then.is_overruled_by(after));
     let has_switched = both.is_some_and(|(then, after)| then.is_rival_of(after));
     let owned_by = |list: crate::ring::PreferenceList<'_>| list.contains_primary(base.id);

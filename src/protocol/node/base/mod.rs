@@ -81,6 +81,11 @@ impl Base {
         self.config.policy()
     }
 
+    /// False only with the museum bug E20, which the replay of a released trace may need.
+    pub(crate) fn heals_splits(&self) -> bool {
+        !self.policy().has_flaw(crate::policy::Flaw::RivalLayoutsStay)
+    }
+
     /// Whether this node owns `key` in the current layout or, during a change, in the next one.
     pub(crate) fn owns(&self, key: &Key) -> bool {
         self.rings.owns(self.id, key)

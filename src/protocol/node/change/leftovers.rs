@@ -23,11 +23,12 @@ use alloc::vec::Vec;
 
 /// Whether a node that goes from `before` to `after` has missed a stage of a layout change. The
 /// losing side of a split has missed the stages of the winner.
-pub(crate) fn skips_a_stage(before: &Membership, after: &Membership) -> bool {
+pub(crate) fn skips_a_stage(base: &Base, before: &Membership, after: &Membership) -> bool {
     let place =
         |it: &Membership| (it.version(), it.change().map_or(Stage::Proposed, |it| it.stage));
     let has_lost = before.is_rival_of(after) || before.is_overruled_by(after);
-    has_lost || (place(after) > place(before) && place(after) > place(&before.advance()))
+    (has_lost && base.heals_splits())
+        || (place(after) > place(before) && place(after) > place(&before.advance()))
 }
 
 /// Sets [`Flag::Unfetched`] unless the new owners are sure to fetch this node's copies. Call this

@@ -125,6 +125,7 @@ pub(super) fn send_news(base: &mut Base, to: NodeId) {
 pub(super) fn is_of_a_rival(base: &Base, view: View, message: &Message) -> bool {
     let mine = base.rings.view;
     match message {
+        _ if !base.heals_splits() => false,
         Message::AnyLayout(AnyLayout::News(theirs)) => {
             base.membership().is_some_and(|it| it.is_rival_of(theirs))
         }
