@@ -114,7 +114,7 @@ impl Contexts {
         if !self.callers.is_empty() {
             return Ok(self.nearest());
         }
-        let text = match fs::read_to_string(&file) {
+        let text = match read_limited(&file) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => {
@@ -250,11 +250,20 @@ impl ContextFile {
     }
 }
 
+/// The maximum size of a file with a context.
+const MAX_BYTES: u64 = 16 << 20;
+
+fn read_limited(file: &Path) -> io::Result<String> {
+    let text = io::read_to_string(io::Read::take(fs::File::open(file)?, MAX_BYTES + 1))?;
+    let too_large = || io::Error::other(format!("it is larger than {} MiB", MAX_BYTES >> 20));
+    Some(text).filter(|text| text.len() as u64 <= MAX_BYTES).ok_or_else(too_large)
+}
+
 /// Reads the saved contexts in `folder`, newest first.
 fn readings(folder: &Path) -> Vec<(PathBuf, ContextFile)> {
     let files = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let read = |file: PathBuf| {
-        let kept = serde_json::from_str(&fs::read_to_string(&file).ok()?).ok()?;
+        let kept = serde_json::from_str(&read_limited(&file).ok()?).ok()?;
         Some((file, kept))
     };
     let mut readings: Vec<(PathBuf, ContextFile)> = files.filter_map(read).collect();

@@ -18,15 +18,18 @@ mod verdicts;
 #[doc(hidden)]
 pub use caveats::Caveat;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use caveats::{Cause, Caveats};
 use data::Data;
 use dynamo_judge::clients::{Event, Store};
 use entry::Entry;
 use kind::Kind;
 use records::Records;
-use std::io::BufRead;
+use std::io::{BufRead, Read as _};
 use std::ops::Range;
+
+/// The maximum size of a history, which is checked in memory.
+const MAX_BYTES: u64 = 1 << 30;
 
 /// Facts about the tested store that the user supplies, because they cannot always be inferred from
 /// the history.
@@ -64,9 +67,14 @@ impl History {
     /// Reads a whole history, like [`History::of`]. If `is_set` is true, the store is treated as a
     /// set even if no operation shows that.
     #[doc(hidden)]
-    pub fn read(mut input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
+    pub fn read(input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
         let mut bytes = Vec::new();
-        input.read_to_end(&mut bytes).context("it cannot be read")?;
+        input.take(MAX_BYTES + 1).read_to_end(&mut bytes).context("it cannot be read")?;
+        let gibibytes = MAX_BYTES >> 30;
+        ensure!(
+            bytes.len() as u64 <= MAX_BYTES,
+            "it is larger than {gibibytes} GiB; split the history by key"
+        );
         let mut records = Records::new(dynamo_text::decode(bytes)?)?;
         let (mut notes, mut caveats) = (Vec::new(), Caveats::default());
         let mut entries = entries(&mut records, &mut caveats)?;

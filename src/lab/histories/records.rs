@@ -8,7 +8,7 @@ use clojure_reader::error::Code;
 use serde_json::{Deserializer, Value};
 use std::fmt::Display;
 
-/// The maximum nesting depth of a record. The limit protects the stack, because the EDN parser is
+/// The maximum nesting depth of a record, with its tags. The limit protects the stack, because the EDN parser is
 /// recursive.
 const MAX_DEPTH: usize = 64;
 
@@ -217,26 +217,71 @@ fn is_rounded(value: &Value) -> bool {
 /// suffixes in it, such as the `N` of `12N`. Returns `None` if the record is not closed.
 fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
     let bytes = text.as_bytes();
-    let (mut depth, mut is_text, mut marks, mut place) = (0, false, Vec::new(), 0);
+    let (mut open, mut marks, mut place) = (Vec::new(), Vec::new(), 0);
     while place < bytes.len() {
-        match bytes[place] {
-            b'\\' => place += 1,
-            b'"' => is_text = !is_text,
-            _ if is_text => {}
-            b'{' | b'[' | b'(' => depth += 1,
-            b'}' | b']' | b')' if depth <= 1 => return Ok(Some((place + 1, marks))),
-            b'}' | b']' | b')' => depth -= 1,
-            b'N' | b'M' if is_number(&bytes[..place]) && is_end(bytes.get(place + 1)) => {
-                marks.push(place);
+        let token = token(&bytes[place..]);
+        place += token.len();
+        match token {
+            b"{" | b"[" | b"(" | b"#{" => open.push(Open::Collection),
+            b"#_" => open.push(Open::Discard),
+            [b'#', rest @ ..] if !rest.starts_with(b"#") => open.push(Open::Tag),
+            b"}" | b"]" | b")" => {
+                while open.pop().is_some_and(|it| it != Open::Collection) {}
+                if !open.contains(&Open::Collection) {
+                    return Ok(Some((place, marks)));
+                }
+                end_value(&mut open);
             }
-            _ => {}
+            [first, ..] if first.is_ascii_whitespace() || b",;".contains(first) => {}
+            _ => {
+                let is_big = matches!(token, [digits @ .., b'N' | b'M'] if is_number(digits));
+                marks.extend(is_big.then_some(place - 1));
+                end_value(&mut open);
+            }
         }
-        if depth > MAX_DEPTH {
+        if open.len() > MAX_DEPTH {
             return Err(format!("a record is nested more than {MAX_DEPTH} levels deep"));
         }
-        place += 1;
     }
-    if depth == 0 { Err("this is not an EDN map".into()) } else { Ok(None) }
+    if open.contains(&Open::Collection) { Ok(None) } else { Err("this is not an EDN map".into()) }
+}
+
+/// One level of nesting in EDN.
+#[derive(PartialEq)]
+enum Open {
+    Collection,
+    Tag,
+    /// `#_`, which drops the next value.
+    Discard,
+}
+
+fn end_value(open: &mut Vec<Open>) {
+    while open.pop_if(|it| *it == Open::Tag).is_some() {}
+    open.pop_if(|it| *it == Open::Discard);
+}
+
+/// The first string, comment, word or sign of `bytes`, which must not be empty.
+fn token(bytes: &[u8]) -> &[u8] {
+    let until = |from: usize, ends: &mut dyn FnMut(&u8) -> bool| {
+        bytes.iter().skip(from).position(ends).map_or(bytes.len(), |length| from + length)
+    };
+    let mut is_escaped = false;
+    let length = match bytes {
+        [b'#', b'_' | b'{', ..] => 2,
+        [b';', ..] => until(1, &mut |byte| *byte == b'\n'),
+        [b'"', ..] => {
+            1 + until(1, &mut |byte| {
+                let is_plain = !is_escaped;
+                is_escaped = is_plain && *byte == b'\\';
+                is_plain && *byte == b'"'
+            })
+        }
+        _ if is_end(bytes.first()) => 1,
+        _ => until(1 + usize::from(bytes[0] == b'\\'), &mut |byte| {
+            is_end(Some(byte)) || *byte == b';'
+        }),
+    };
+    &bytes[..length.min(bytes.len())]
 }
 
 /// Whether the last word of these bytes is a number.

@@ -45,10 +45,10 @@ pub(crate) struct RingArgs {
         conflicts_with_all = ["nodes", "strategy", "tokens", "partitions", "placement"])]
     given: Vec<String>,
 
-    /// With --token: the number of positions on the ring [default: 100].
+    /// With --token: the number of positions on the ring, at most 2^127 [default: 100].
     #[arg(long, value_name = "COUNT", requires = "given", conflicts_with = "nodes",
-        value_parser = clap::value_parser!(u64).range(2..))]
-    size: Option<u64>,
+        value_parser = tokens::size)]
+    size: Option<u128>,
 
     /// With --token: a position to look up; may be repeated.
     #[arg(

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scale {
     /// This many positions, from 0. A range excludes its token.
-    Sized(u64),
+    Sized(u128),
     /// The signed 64-bit tokens of Cassandra's `Murmur3Partitioner`. A range includes its token.
     Signed,
 }
@@ -28,15 +28,20 @@ impl Scale {
     /// The first and the last position.
     fn bounds(self) -> (i128, i128) {
         match self {
-            Scale::Sized(size) => (0, i128::from(size) - 1),
+            Scale::Sized(size) => (0, (size - 1) as i128),
             Scale::Signed => (i64::MIN.into(), i64::MAX.into()),
         }
     }
 
-    /// Returns the size of the real 128-bit ring divided by the size of this ring, rounded up.
-    fn unit(self) -> u128 {
+    /// The real position that lies `steps` of this ring from its start: `steps * 2^128 / size`,
+    /// rounded up.
+    fn stretched(self, steps: u128) -> u128 {
         let (first, last) = self.bounds();
-        u128::MAX / (last.abs_diff(first) + 1) + 1
+        let size = last.abs_diff(first) + 1;
+        let divide =
+            |(quotient, rest): (u128, u128), _| (2 * quotient + 2 * rest / size, 2 * rest % size);
+        let (quotient, rest) = (0..u128::BITS).fold((0, steps), divide);
+        quotient + u128::from(rest > 0)
     }
 
     pub(super) fn position(self, number: i128) -> Result<Position> {
@@ -50,7 +55,7 @@ impl Scale {
             (first..=last).contains(&number),
             "the ring has the positions {first} to {last}, not {number}; {remedy}"
         );
-        Ok(Position(number.abs_diff(first) * self.unit()))
+        Ok(Position(self.stretched(number.abs_diff(first))))
     }
 
     /// The real ring's ranges exclude their ends, so a signed token lies just after its position.
@@ -59,8 +64,19 @@ impl Scale {
     }
 
     pub(super) fn number(self, position: Position) -> i128 {
-        (position.0 / self.unit()) as i128 + self.bounds().0
+        let (first, last) = self.bounds();
+        let fits =
+            |steps: &u128| *steps <= last.abs_diff(first) && self.stretched(*steps) <= position.0;
+        let add_bit = |steps: u128, bit: u32| Some(steps | 1 << bit).filter(fits).unwrap_or(steps);
+        (0..u128::BITS).rev().fold(0, add_bit) as i128 + first
     }
+}
+
+/// Parses `--size`. Cassandra's `RandomPartitioner` has the largest ring.
+pub(super) fn size(text: &str) -> Result<u128, String> {
+    const MOST: u128 = 1 << 127;
+    let size = text.parse().ok().filter(|size| (2..=MOST).contains(size));
+    size.ok_or_else(|| format!("write a number from 2 to 2^127, which is {MOST}"))
 }
 
 /// Whether `name` has the form `NAME:WEIGHT[:ZONE]` of `--node`. An address is only a name.
