@@ -63,6 +63,18 @@ pub fn remedies(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Vec<Remedy> {
+    remedies_among(&|_| true, cluster, promise, now, limits, report)
+}
+
+/// Like [`remedies`], but suggests only clusters for which `is_possible` is true.
+pub(super) fn remedies_among(
+    is_possible: &dyn Fn(&Cluster) -> bool,
+    cluster: &Cluster,
+    promise: Promise,
+    now: &[FaultCounts],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Vec<Remedy> {
     let holds = |cluster: &Cluster, promise| Some(settled(cluster, promise)?.by.is_empty());
     // A suggestion must keep the cluster's other guarantees, with one exception: for
     // linearizability we may suggest last-writer-wins, although it loses concurrent writes.
@@ -83,7 +95,7 @@ pub fn remedies(
         Some(((answering, changes.len(), sizes), Remedy { changes, broken_by, is_example }))
     };
     let mut all: Vec<((u8, usize, u8), Remedy)> =
-        neighbours(cluster, promise).into_iter().filter_map(remedy).collect();
+        neighbours(cluster, promise).into_iter().filter(is_possible).filter_map(remedy).collect();
     all.sort_by_key(|(price, one)| (*price, one.broken_by.len()));
     let needs_fault = |ways: &[FaultCounts]| ways.iter().all(|way| way.total() > 0);
     let whole = all.iter().find(|(_, one)| one.broken_by.is_empty());

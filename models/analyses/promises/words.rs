@@ -4,8 +4,8 @@ pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 
 use super::{
     Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
-    explored, is_searchable, may_be_down, may_be_down_by_rule, needs_fault, proved, remedies,
-    settled, smallest,
+    explored, is_searchable, may_be_down, may_be_down_by_rule, needs_fault, proved, settled,
+    smallest,
 };
 use crate::check::CheckError;
 use crate::cluster_model::ModelError;
@@ -55,6 +55,19 @@ impl Answer {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Result<Answer, ModelError> {
+        Answer::find_among(&|_| true, cluster, promise, most, limits, report)
+    }
+
+    /// Like [`Answer::find`], for a store that has only the settings for which `is_possible` is true.
+    #[doc(hidden)]
+    pub fn find_among(
+        is_possible: &dyn Fn(&Cluster) -> bool,
+        cluster: &Cluster,
+        promise: Promise,
+        most: u8,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Result<Answer, ModelError> {
         if proved(cluster, promise, most).is_some() {
             let found = Explored { broken_by: Some(Vec::new()), is_example: false, states: 0 };
             return Ok(Answer::of(cluster, promise, most, found, Source::Proof));
@@ -75,7 +88,7 @@ impl Answer {
         };
         let mut remedies = match &answer.broken_by {
             Some(ways) if !ways.is_empty() && most <= 1 => {
-                remedies(cluster, promise, ways, limits, report)
+                super::advice::remedies_among(is_possible, cluster, promise, ways, limits, report)
             }
             _ => Vec::new(),
         };

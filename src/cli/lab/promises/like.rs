@@ -22,6 +22,8 @@ const CASSANDRA: &[&str] = &[
      buffered. A crash here is a power cut or a crash of the machine. For commitlog_sync: batch, add --durability durable.",
     "Its client or first coordinator stamps a write. Ours stamps a forwarded put when it arrives. So this preset asks \
      about N nodes, where no put is forwarded.",
+    "It takes a clock as it is. Our coordinator raises a stamp above its own copy and above what the client has read, \
+     so with skewed clocks a later write can lose there and win here.",
     "A read repairs only the replicas that it asked, and none at ONE. So this preset has blocking read repair only if R \
      is a majority. Ours then waits for N-R+1 copies, and Cassandra for R.",
     "Its coordinators keep hints for owners that are down, so replicas stay different less often than shown here.",
@@ -77,6 +79,19 @@ impl Like {
             cluster.nodes = cluster.n;
         }
         cluster
+    }
+
+    /// Whether this store has the settings in which `to` differs from `from`.
+    pub(super) fn can_change(self, from: &Cluster, to: &Cluster) -> bool {
+        let keeps_repair = to.read_repair == from.read_repair;
+        match self {
+            Like::Riak => keeps_repair,
+            Like::CassandraQuorum | Like::CassandraOne => {
+                let has_repair =
+                    keeps_repair || to.read_repair == self.adapted(*to, false).read_repair;
+                has_repair && to.versioning == from.versioning
+            }
+        }
     }
 
     /// Returns the rule by which this database removes tombstones by default.

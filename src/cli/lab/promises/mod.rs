@@ -293,8 +293,12 @@ impl PromisesArgs {
             meter.show(progress);
             !is_interrupted()
         };
-        let find = if self.search { Answer::searched } else { Answer::find };
-        let answer = find(cluster, promise, self.faults, self.limits(), &mut report)?;
+        let (most, limits) = (self.faults, self.limits());
+        let has = |other: &Cluster| self.like.is_none_or(|like| like.can_change(cluster, other));
+        let answer = match self.search {
+            true => Answer::searched(cluster, promise, most, limits, &mut report)?,
+            false => Answer::find_among(&has, cluster, promise, most, limits, &mut report)?,
+        };
         meter.finish();
         Ok(answer)
     }
