@@ -169,9 +169,18 @@ impl History {
     }
 
     /// Whether the read result `returned` contains, for each write in `writes`, that write or one
-    /// that overwrote it. A deleted write may be missing if its tombstone was garbage-collected.
+    /// that overwrote it. A removed tombstone excuses a missing write, but never an older value in
+    /// its place.
     pub fn covers(&self, key: u32, returned: &[Write], writes: &[Write]) -> bool {
-        self.uncovered(key, returned, writes).is_empty()
+        let reaped = &self.keys[key as usize].reaped;
+        let has_older = || {
+            let floor = returned.iter().chain(writes).min().copied().unwrap_or(0);
+            let covered = self.covered_from(floor, returned);
+            let missing = Vec::from_iter(writes.iter().copied().filter(|it| !covered.contains(it)));
+            let older = self.covered_from(floor, &missing);
+            returned.iter().any(|write| older.contains(write) && !reaped.contains(write))
+        };
+        self.uncovered(key, returned, writes).is_empty() && (reaped.is_empty() || !has_older())
     }
 
     /// Whether one of these writes overwrote another. If so, they are not true siblings.
@@ -303,6 +312,15 @@ mod tests {
         assert!(!history.is_regular(0, &begun, &[0, during]), "what was overwritten comes along");
         let begun = history.begin(0);
         assert!(!history.is_regular(0, &begun, &[1]));
+    }
+
+    #[test]
+    fn a_removed_tombstone_excuses_no_value_that_it_replaced() {
+        let mut history = history(&[&[], &[0], &[]]);
+        assert!(!history.covers(0, &[], &[1]));
+        history.reap(1);
+        assert!(history.covers(0, &[], &[1]) && history.covers(0, &[2], &[1]));
+        assert!(!history.covers(0, &[0], &[1]) && !history.covers(0, &[0, 2], &[0, 1]));
     }
 
     #[test]

@@ -192,6 +192,15 @@ impl Ghost {
         puts.without(self.covered_by(held.with(self.reaped)))
     }
 
+    /// Whether a get's result, `returned`, has each of `puts` or a put that overwrote it. A removed
+    /// tombstone excuses a missing put, but never an older value in its place.
+    #[inline]
+    pub fn covers(&self, returned: Puts, puts: Puts) -> bool {
+        let missing = puts.without(self.covered_by(returned));
+        self.uncovered(returned, puts).is_empty()
+            && returned.without(self.reaped).shared(self.overwritten_by(missing)).is_empty()
+    }
+
     /// Returns the acknowledged puts that are lost. `held` is the set of puts that the stores hold.
     #[inline]
     pub fn lost(&self, held: Puts) -> Puts {

@@ -42,7 +42,14 @@ impl ReadAnswer<'_> {
             let own = writes.missed(self.returned, &session.own);
             self.miss(Property::ReadYourWrites, &own, "its own write", findings);
             let seen = writes.missed(self.returned, &session.seen);
-            self.miss(Property::MonotonicReads, &seen, "which it had read before", findings);
+            match writes.back(&session.vanished, self.returned) {
+                Some(Past { name, .. }) => findings.violated(Property::MonotonicReads, || {
+                    self.say(format_args!("it had read before that {name} was deleted"))
+                }),
+                None => {
+                    self.miss(Property::MonotonicReads, &seen, "which it had read before", findings)
+                }
+            }
         }
         if self.key.store == Store::Siblings {
             self.judge_siblings(findings);
@@ -132,7 +139,13 @@ pub(super) fn sentence(
     what: impl Display,
 ) -> String {
     let Answer { line, client, .. } = answer;
+    let key = key_words(key);
     format!("In line {line}, client {client} reads {} from {key}: {what}.", list(values))
+}
+
+/// Names a key so that it cannot be taken for a value. A history without keys has `the store`.
+pub(super) fn key_words(key: &Name) -> String {
+    if &*key.0 == "the store" { key.to_string() } else { format!("key {key}") }
 }
 
 /// Formats values as `v1 and v2`, or `nothing`.

@@ -1,6 +1,6 @@
 //! Checks the answers for one key.
 
-use super::answer::{ReadAnswer, list, sentence};
+use super::answer::{ReadAnswer, key_words, list, sentence};
 use super::counter::{self, Counter};
 use super::effect::Effect;
 use super::findings::Findings;
@@ -58,6 +58,8 @@ pub(super) struct Session {
     pub(super) own: Vec<Number>,
     /// The writes that the session's latest read returned.
     pub(super) seen: Vec<Number>,
+    /// The latest writes, at most `OWN_WRITES`, that the session has seen deleted.
+    pub(super) vanished: Vec<Number>,
     /// The contexts that the client's latest reads returned, each with the writes that the read
     /// saw. They are kept when the session ends, because the client may still use them.
     contexts: VecDeque<(Name, Vec<Number>)>,
@@ -171,7 +173,7 @@ impl Key {
         if self.store == Store::Siblings && !self.is_lost && self.writes.has(&name) {
             let why = format!(
                 "Line {line} writes {name} to {} for the second time: give each write its own value.",
-                self.name
+                key_words(&self.name)
             );
             self.lose(&why, findings);
         }
@@ -210,7 +212,7 @@ impl Key {
         let why = format!(
             "The context of line {line} is from none of the {CONTEXTS} latest reads of {} by {client}, so it is \
              unknown what the write replaces.",
-            self.name
+            key_words(&self.name)
         );
         self.lose(&why, findings);
         vec![]
@@ -336,7 +338,7 @@ impl Key {
             set.end_session(client);
         }
         let Some(session) = self.sessions.get_mut(client) else { return };
-        (session.own, session.seen) = (vec![], vec![]);
+        (session.own, session.seen, session.vanished) = Default::default();
         if session.contexts.is_empty() {
             self.sessions.remove(client);
         }
@@ -361,6 +363,9 @@ impl Key {
             read.extend(self.writes.forgotten_neighbours());
         }
         let session = self.sessions.entry(answer.client.clone()).or_default();
+        session.vanished.extend(self.writes.vanished(&session.seen, &returned));
+        session.vanished.retain(|write| !returned.known.contains(write));
+        session.vanished.drain(..session.vanished.len().saturating_sub(OWN_WRITES));
         session.seen = returned.known;
         if self.store == Store::Register && (values.is_empty() || session.seen.len() > 1) {
             session.seen.clear();
@@ -368,7 +373,7 @@ impl Key {
                 findings.unsure(Property::MonotonicReads, || {
                     format!(
                         "{value} was written to {} twice: it is unclear which write was read.",
-                        self.name
+                        key_words(&self.name)
                     )
                 });
             }
@@ -386,7 +391,7 @@ impl Key {
     fn judge_order(&mut self, judged: Result<(), End>, findings: &mut Findings) {
         let Err(end) = judged else { return };
         self.order = None;
-        let key = &self.name;
+        let key = key_words(&self.name);
         match end {
             End::NoOrder(line, action, possible) => findings.violated(Property::Linearizable, || {
                 let did = match action {
@@ -401,7 +406,7 @@ impl Key {
                 )
             }),
             End::TooMany => findings.unsure(Property::Linearizable, || {
-                format!("{key} has too many concurrent operations to try all their orders.")
+                format!("Too many operations on {key} are concurrent to try all their orders.")
             }),
             End::TooLate => findings.unsure(Property::Linearizable, || {
                 format!("An answer for {key} came after thousands of other operations.")

@@ -223,7 +223,7 @@ impl Writes {
 
     /// Returns the first write in `wanted` that the read missed. A write is not missed if the read
     /// returned it, or returned a write that may have replaced it. Reads do not show deletes, so a
-    /// write is also not missed if some delete may have removed it.
+    /// write is also not missed if some delete may have removed it, unless the read has an older value.
     pub(super) fn missed(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let is_known = |write: &&Number| !returned.known.contains(write);
         let wanted: Vec<&Past> =
@@ -236,12 +236,12 @@ impl Writes {
             let mut deletes = self.kept.iter().filter(|delete| delete.is_delete);
             past.is_deleted || deletes.any(|delete| covers(delete.number, past))
         };
+        let has_older = |past: &Past| returned.known.iter().any(|it| past.covers.contains(it));
         let is_missed = |past: &&Past| match self.is_register {
             true => returned.known.iter().all(|r| past.covers.binary_search(r).is_ok()),
             false => {
                 !returned.known.iter().any(|newer| covers(*newer, past))
-                    && !past.is_delete
-                    && !may_be_deleted(past)
+                    && (has_older(past) || !(past.is_delete || may_be_deleted(past)))
             }
         };
         let missed: Vec<&Past> = wanted.into_iter().filter(is_missed).collect();
@@ -256,6 +256,26 @@ impl Writes {
             None if missed.is_empty() => Found::Nothing,
             None => Found::Unsure,
         }
+    }
+
+    /// The writes of `seen` that a later read lacks, where only a delete can explain that.
+    pub(super) fn vanished(&self, seen: &[Number], returned: &Returned) -> Vec<Number> {
+        let values =
+            || returned.known.iter().filter_map(|it| self.get(*it)).filter(|it| !it.is_delete);
+        let is_gone = |write: &Number| {
+            !values().any(|it| self.is_register || it.number == *write || it.covers.contains(write))
+                && matches!(self.missed(returned, &[*write]), Found::Nothing)
+        };
+        self.covered_by(
+            seen.iter().copied().filter(|_| returned.unknown.is_none()).filter(is_gone).collect(),
+        )
+    }
+
+    /// A value in `returned` that is certainly one of `vanished`.
+    pub(super) fn back(&self, vanished: &[Number], returned: &Returned) -> Option<&Past> {
+        let is_unique = !self.is_register || returned.known.len() == 1;
+        let back = returned.known.iter().find(|write| is_unique && vanished.contains(write))?;
+        self.get(*back).filter(|past| !past.is_delete)
     }
 
     /// Finds a pair `(older, newer)` in `writes` such that `newer` replaced `older`.
