@@ -9,6 +9,7 @@ use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::search::Limits;
+use dynamo_models::trace::Trace;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::store::{Record, RecordKey};
@@ -93,11 +94,13 @@ impl Watched {
         next: &mut dyn FnMut(&[Action]) -> Option<Action>,
         compared: &mut Compared,
     ) -> Result<(), String> {
-        let (mut state, mut phases) = (self.model.initial(), self.phases.initial());
+        let founded = |model| Trace::new(model, None, &[]).initial;
+        let (mut state, mut phases) = (founded(&self.model), founded(&self.phases));
+        let mut setup = self.model.setup().iter().cloned();
         let mut told = HistoryFeed::new(&self.model);
         let mut is_back = [false; 2];
         compared.runs += 1;
-        while let Some(action) = next(&self.model.actions(&state)) {
+        while let Some(action) = setup.next().or_else(|| next(&self.model.actions(&state))) {
             let (after, after_phases) =
                 (self.model.step(&state, &action), self.phases.step(&phases, &action));
             let says = told.step(self, (&state, &action, &after), &after_phases);

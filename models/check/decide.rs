@@ -14,12 +14,13 @@
 //!    the delays, only the runs within that bound are searched, and no other stage runs.
 //! 4. Search the whole model exhaustively.
 //!
-//! After each stage, `hunt.rs` tries to refute with correct suspicions what seems to hold.
+//! After each stage, `hunt.rs` tries to refute with heartbeats and disk checks what seems to hold.
 //!
 //! A stage that gives up does so after a number of states, not after a time. So the results are the
 //! same on every machine, unless a search hits one of the caller's limits.
 
 use super::Verdict;
+use super::hunt::Hunted;
 use super::pass::Pass;
 use super::schedule::{self, Passes, Prelude, Stage};
 use super::storage::Storage;
@@ -149,23 +150,25 @@ pub fn decide(
     strategy: Strategy,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Decision {
-    decide_each(&[(model.clone(), asked.into())], strategy, report, &mut |_, _| true).remove(0)
+    let placements = [(model.clone(), asked.into())];
+    decide_each(&placements, (strategy, false), report, &mut |_, _| true).remove(0).0
 }
 
 /// Like [`decide`], for the placements of one scenario. Stops early if `before` returns false.
 pub(super) fn decide_each(
     placements: &[(ClusterModel, Vec<Property>)],
-    strategy: Strategy,
+    (strategy, checks_disks): (Strategy, bool),
     report: &mut dyn FnMut(&Progress) -> bool,
     before: &mut dyn FnMut(&Passes<'_>, Stage) -> bool,
-) -> Vec<Decision> {
+) -> Vec<(Decision, Hunted)> {
     let (storage, began) = (Storage::Memory(None), Instant::now());
     let passes =
         placements.iter().map(|it| vec![Pass::new(&it.0, &it.1, strategy, storage, began)]);
     let mut passes = Vec::from_iter(passes);
+    passes.iter_mut().flatten().for_each(|pass| pass.hunt.checks_disks = checks_disks);
     let prelude = if strategy.every_way { Prelude::Brief } else { Prelude::Whole };
     let rounds = schedule::rounds(placements[0].0.scenario(), prelude);
     schedule::run(&mut passes, &rounds, report, before)
         .unwrap_or_else(|_| unreachable!("a search in memory uses no file"));
-    passes.iter().flatten().map(Pass::decision).collect()
+    passes.into_iter().flatten().map(|pass| (pass.decision(), pass.hunted)).collect()
 }

@@ -1,48 +1,74 @@
-//! Says which `holds` verdicts are empty, because their premise never occurs (`cluster_model/witness.rs`).
+//! Says which `holds` verdicts are empty: something that the scenario asks for never happens, or the
+//! premise of the property never occurs (`cluster_model/demands.rs`).
 
-use super::Report;
+use super::{Method, Report};
 use crate::cluster_model::placements::{Placements, has_changes};
-use crate::cluster_model::{ClusterModel, Premise};
+use crate::cluster_model::{ClusterModel, Demand, Unmet};
 use crate::scenario::Property;
 
 impl Report {
-    /// If `property` holds only because nothing can break it, returns the reason, such as "no
-    /// client reads after its own write".
+    /// If `property` holds only because nothing can break it, returns the reasons, such as "no
+    /// client reads after its own write". They include those of [`Report::never_happens`].
     pub fn why_empty(&self, property: Property) -> Option<String> {
+        let mut reasons = self.holds(property).then(|| self.never_happens())?;
+        reasons.extend(self.missing_premise(property));
+        (!reasons.is_empty()).then(|| reasons.join("; "))
+    }
+
+    /// One sentence for each command, kind of fault and switch of the scenario that no run has.
+    pub fn never_happens(&self) -> Vec<String> {
+        let asked = Demand::of_scenario(&self.model);
+        asked.filter_map(|demand| self.unmet(demand)).map(Unmet::to_string).collect()
+    }
+
+    /// The part of [`Report::why_empty`] that concerns only `property`.
+    #[doc(hidden)]
+    pub fn missing_premise(&self, property: Property) -> Option<String> {
+        let model = self.holds(property).then_some(&self.model)?;
         // Convergence also demands one layout, so it can fail even if no key moves.
-        let stays = has_changes(self.model.scenario()) && !self.placed.moves;
-        if stays && self.holds(property) && !property.is_about_convergence() {
+        let stays = has_changes(model.scenario()) && !self.placed.moves;
+        let is_refused = |it| matches!(it, Demand::Order(..)) && self.unmet(it).is_some();
+        if stays && !property.is_about_convergence() && !Demand::of_scenario(model).any(is_refused)
+        {
             return Some("no key moves in the change".into());
         }
-        let mut premises = Premise::of(&self.model, property).filter(|_| self.holds(property));
-        let absent = |premise| {
-            self.unwitnessed
-                .get_or_init(|| self.look_for_witnesses())
-                .iter()
-                .find(|it| it.0 == premise)
-        };
-        let (premise, is_certain) = premises.find_map(absent)?;
-        let doubt = if *is_certain { "" } else { ", as far as a bounded search can tell" };
-        Some(format!("{}{doubt}", premise.absence()))
+        self.unmet(Demand::of_property(model, property)?).map(Unmet::to_string)
+    }
+
+    fn unmet(&self, demand: Demand) -> Option<&Unmet> {
+        self.unmet.get_or_init(|| self.look_for_witnesses()).iter().find(|it| it.demand == demand)
+    }
+
+    /// How often the searches of this check took the kind of action that `demand` needs.
+    fn steps(&self, demand: Demand) -> Option<u64> {
+        let coverage = Some(self.coverage()).filter(|it| it.all().steps > 0)?;
+        Some(coverage.of(demand.kind()? as u8).steps)
     }
 
     /// A witness in any placement of the keys is enough.
-    fn look_for_witnesses(&self) -> Vec<(Premise, bool)> {
-        let holding = self.judgements.iter().filter(|it| self.holds(it.property));
-        let wanted = holding.flat_map(|it| Premise::of(&self.model, it.property));
-        let mut absent = self.model.unwitnessed(wanted.collect());
+    fn look_for_witnesses(&self) -> Vec<Unmet> {
+        let holding = || self.judgements.iter().map(|it| it.property).filter(|it| self.holds(*it));
+        let premises = holding().filter_map(|it| Demand::of_property(&self.model, it));
+        let is_covered = |demand: &Demand| match demand {
+            Demand::Fault(_) => self.steps(*demand) > Some(0),
+            _ => self.reached().any(|it| Some(it) == demand.mechanism()),
+        };
+        let asked = Demand::of_scenario(&self.model).filter(|it| !is_covered(it));
+        let mut unmet = self.model.unmet(asked.chain(premises).collect());
         self.model.forget_steps();
-        let placements = (!absent.is_empty()).then(|| Placements::of(self.model.scenario()));
+        let placements = (!unmet.is_empty()).then(|| Placements::of(self.model.scenario()));
         for other in placements.into_iter().flatten().flat_map(|it| it.scenarios).skip(1) {
             let Ok(model) = ClusterModel::varied(&other, self.model.variant().clone()) else {
                 continue;
             };
-            let still = model.unwitnessed(absent.iter().map(|it| it.0).collect());
-            absent = still
-                .into_iter()
-                .map(|(it, is_sure)| (it, is_sure && absent.contains(&(it, true))))
-                .collect();
+            let still = model.unmet(unmet.iter().map(|it| it.demand).collect());
+            unmet.retain(|it| still.iter().any(|other| other.demand == it.demand));
+            unmet.iter_mut().zip(still).for_each(|(it, other)| it.is_certain &= other.is_certain);
         }
-        absent
+        let is_whole = holding().any(|it| self.method(it) == Some(Method::Exhaustive));
+        for it in &mut unmet {
+            it.is_certain |= is_whole && self.steps(it.demand) == Some(0);
+        }
+        unmet
     }
 }

@@ -2,6 +2,7 @@
 //! shortest one, unless [`Trace::may_be_longer`] is set.
 
 use super::decide::decide_each;
+use super::hunt::{Hunted, hunted};
 use super::schedule::Stage;
 use super::{Decision, Encoding, Method, decide, reach};
 use crate::cluster_model::placements::Placements;
@@ -143,7 +144,7 @@ pub fn continuation(
     let rest = model.clone().continued(begun.last());
     let Decision { exploration: done, .. } = match scenario.delays() {
         Some(_) => decide(&rest, &asked, limits.into(), report),
-        None => Decision::of(rest.search(&asked, limits, report), &asked).hunted(&rest, limits),
+        None => hunted(&rest, Decision::of(rest.search(&asked, limits, report), &asked), limits).0,
     };
     let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
     Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
@@ -175,16 +176,17 @@ fn look(
         use crate::stateright::{Order, on_actors};
         let mut results = placements.iter().map(|placed @ (model, open)| {
             let done = on_actors(model, open, Some(Order::BreadthFirst), limits, report);
-            first_run(placed, &Decision::of(done, open).hunted(model, limits))
+            first_run(placed, &hunted(model, Decision::of(done, open), limits))
         });
         return Ok(results.find(|it| !matches!(it, Found::Holds)).unwrap_or(Found::Holds));
     }
     let _ = encoding;
     // One counterexample is enough. But the abstraction may quickly refute an earlier property.
-    let decisions = decide_each(&placements, limits.into(), report, &mut |passes, stage| {
-        matches!(stage, Stage::Abstraction(_))
-            || passes.iter().flatten().all(|pass| pass.refuted().next().is_none())
-    });
+    let decisions =
+        decide_each(&placements, (limits.into(), true), report, &mut |passes, stage| {
+            matches!(stage, Stage::Abstraction(Some(_)))
+                || passes.iter().flatten().all(|pass| pass.refuted().next().is_none())
+        });
     let results = placements.iter().zip(&decisions).map(|(placed, it)| first_run(placed, it));
     Ok(most_telling(results))
 }
@@ -203,9 +205,13 @@ fn most_telling(results: impl Iterator<Item = Found>) -> Found {
 }
 
 /// The counterexample of the first refuted property in one placement.
-fn first_run((model, open): &(ClusterModel, Vec<Property>), decision: &Decision) -> Found {
+fn first_run(
+    (model, open): &(ClusterModel, Vec<Property>),
+    (decision, hunted): &(Decision, Hunted),
+) -> Found {
     let done = &decision.exploration;
     let first = open.iter().find_map(|&property| Some((property, done.trace(property)?)));
+    let model = first.and_then(|(property, _)| hunted.model_of(property)).unwrap_or(model);
     let mut found = found(model, &[], first, done);
     if let (Found::Trace(trace), Some((property, _))) = (&mut found, first) {
         trace.may_be_longer = decision.method(property) == Some(Method::Narrowed);

@@ -1,7 +1,8 @@
 //! What real nodes do, and a search of the model does not cover.
 
-use super::Report;
-use crate::scenario::{Fault, Scenario};
+use super::{Report, with_delays};
+use crate::cluster_model::Class;
+use crate::scenario::{Fault, Property, Scenario};
 
 /// One known difference between real nodes and the model. `src/sim/tests/conformance/` and
 /// `models/tests/inputs.rs` look for differences that this list lacks.
@@ -69,7 +70,7 @@ impl Gap {
     /// What real nodes do, as a noun phrase.
     pub const fn what(self) -> &'static str {
         match self {
-            Gap::Heartbeats => "noticing a dead or cut-off peer by heartbeats (searched in part)",
+            Gap::Heartbeats => "noticing a dead or cut-off peer by heartbeats",
             Gap::LateMessages => "a message that arrives after its timeout",
             Gap::DiskCheck => "the check of the disk at a restart",
             Gap::Confirmation => "the wait for a confirmed layout after a disk loss",
@@ -114,8 +115,25 @@ impl Report {
     /// that adds it. Empty if no property holds.
     pub fn not_covered(&self) -> Vec<String> {
         let scenario = self.model.scenario();
-        let holds = self.judgements.iter().any(|it| it.verdict == super::Verdict::Holds);
-        let line = |gap: Gap| Some(format!("{}: add {}", gap.what(), gap.setting(scenario)?));
-        Gap::of(scenario).filter(|_| holds).filter_map(line).collect()
+        let holding = || self.judgements.iter().map(|it| it.property).filter(|it| self.holds(*it));
+        let line = |gap: Gap| {
+            let searched = holding().filter(|it| Class::of(*it) != Class::Availability);
+            let bound = match searched.map(|it| self.delays_in(gap, it)).min().flatten() {
+                None => String::new(),
+                Some(0) => " (searched only without delays)".into(),
+                Some(delays) => format!(" (searched {})", with_delays(delays)),
+            };
+            Some(format!("{}{bound}: add {}", gap.what(), gap.setting(scenario)?))
+        };
+        Gap::of(scenario).filter(|_| holding().next().is_some()).filter_map(line).collect()
+    }
+
+    /// No run with this many delays violates `property`, even if nodes do what `gap` names. `None` if
+    /// no such search has ended.
+    pub fn delays_in(&self, gap: Gap, property: Property) -> Option<u8> {
+        let of_placements = self.placed.hunted.iter().filter(|it| it.0 == property);
+        let delays = of_placements.map(|it| it.1).min()??;
+        let checks_disks = || gap == Gap::DiskCheck && self.model.checking_disks().is_some();
+        (gap == Gap::Heartbeats || checks_disks()).then_some(delays)
     }
 }

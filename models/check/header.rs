@@ -3,7 +3,10 @@
 use super::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Batches, Fault, Membership, Property};
+use crate::scenario::{Batches, Fault, Membership, Property, Versioning};
+
+const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
+    read. Cassandra takes a clock as it is, so there a later write can lose where it wins here";
 
 impl Report {
     /// Returns a sentence that says what was checked: the numbers of nodes, keys, clients,
@@ -132,6 +135,9 @@ impl Report {
             lines.extend(self.placed.owners.iter().map(|owners| format!("owners    {owners}")));
         }
         lines.push(format!("bounds    {}", self.bounds()));
+        if scenario.has_skew() && cluster.versioning == Versioning::LastWriterWins {
+            lines.push(format!("stamps    {RAISED_STAMPS}"));
+        }
         lines.push(format!("excluded  {}", self.excluded().join(", ")));
         lines.extend(self.fairness().map(|fairness| format!("fairness  {fairness}")));
         if let Some(note) = &scenario.note {

@@ -39,7 +39,7 @@ pub use premise::{Outside, Refinement};
 pub use shorten::refutes;
 
 use crate::SOURCES;
-use crate::cluster_model::{Action, ClusterModel, Kind, ModelError, Premise};
+use crate::cluster_model::{Action, ClusterModel, Kind, ModelError, Unmet};
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::search::{
     CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped,
@@ -104,8 +104,8 @@ pub struct Report {
     extent: Option<pass::Extent>,
     /// The results for user-defined properties and goals.
     own: Vec<Finding>,
-    /// The premises without a witness, once somebody has asked.
-    unwitnessed: OnceLock<Vec<(Premise, bool)>>,
+    /// The demands without a witness, computed on first use.
+    unmet: OnceLock<Vec<Unmet>>,
 }
 
 #[doc(hidden)]
@@ -248,7 +248,7 @@ impl Report {
             no_abstraction,
             placed: placed::Placed::default(),
             own: Vec::new(),
-            unwitnessed: OnceLock::new(),
+            unmet: OnceLock::new(),
             extent: None,
         }
     }

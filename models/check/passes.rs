@@ -1,6 +1,7 @@
 //! Divides the time between a scenario's two *passes*: the searches for `linearizable`, and the
 //! searches for all other properties.
 
+use super::hunt::hunted;
 use super::pass::{Extent, Pass};
 use super::schedule::{self, Passes, Prelude};
 use super::storage::Storage;
@@ -88,6 +89,7 @@ fn report_of(model: &ClusterModel, passes: &[Pass<'_>]) -> Report {
     for pass in passes {
         let cleared = |&it| (it, Cleared { placement: placement.clone(), runs: pass.runs(it) });
         report.placed.cleared.extend(pass.asked.iter().map(cleared));
+        report.placed.add_hunt(&pass.hunted);
     }
     report
 }
@@ -144,15 +146,18 @@ pub(super) fn one_by_one(
     let began = Instant::now();
     let asked =
         models.each_ref().map(|model| Vec::from_iter(model.asked().filter(|it| can_judge(*it))));
-    let mut decisions = [None, None];
+    let (mut decisions, mut placed) = ([None, None], placed::Placed::default());
     // Run the search for `linearizable` first, with half of the time. It usually ends early, and
     // the search for the other properties then gets all the time that is left.
     for place in [1, 0].into_iter().filter(|&place| !asked[place].is_empty()) {
         let share = if place == 1 && !asked[0].is_empty() { 2 } else { 1 };
         let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()) / share);
         let found = pass(&models[place], &asked[place], Limits { time, ..options.limits })?;
-        decisions[place] =
-            Some(Decision::of(found, &asked[place]).hunted(&models[place], options.limits));
+        let (decision, log) =
+            hunted(&models[place], Decision::of(found, &asked[place]), options.limits);
+        decisions[place] = Some(decision);
+        placed.add_hunt(&log);
     }
-    Ok(Report::of(&models[0], decisions, can_judge).with_premise(options.limits, &mut |_| true))
+    let report = Report { placed, ..Report::of(&models[0], decisions, can_judge) };
+    Ok(report.with_premise(options.limits, &mut |_| true))
 }

@@ -1,6 +1,7 @@
 //! Checks a scenario for each distinct position of its keys on the ring (each *placement*, see
 //! `placements.rs`), and merges the reports. A property holds if it holds in all placements.
 
+use super::hunt::Hunted;
 use super::pass::Extent;
 use super::{CheckError, Cleared, Judgement, Method, Options, Report, Verdict};
 use crate::clock::Instant;
@@ -21,13 +22,22 @@ pub(super) struct Placed {
     missed: usize,
     /// Whether a change moves a key in some placement.
     pub(super) moves: bool,
-    /// The properties that were refuted only after a key was moved to another position on the ring.
-    /// Each entry includes the model with the moved key.
+    /// The properties that were refuted only in another model: with a moved key, with other clocks, or
+    /// with the check of the disk.
     refuting: Vec<(Property, ClusterModel)>,
     /// How far each property was searched in each placement.
     pub(super) cleared: Vec<(Property, Cleared)>,
     /// The owners of the keys in each placement.
     pub(super) owners: Vec<String>,
+    /// [`Hunted::delays`] of all placements.
+    pub(super) hunted: Vec<(Property, Option<u8>)>,
+}
+
+impl Placed {
+    pub(super) fn add_hunt(&mut self, log: &Hunted) {
+        self.refuting.extend_from_slice(&log.models);
+        self.hunted.extend_from_slice(&log.delays);
+    }
 }
 
 /// A function that checks a scenario with its keys at one position on the ring.
@@ -65,7 +75,7 @@ pub(super) fn merged(scenario: &Scenario, mut reports: Vec<Report>, missed: usiz
         (reports.len(), reports.iter().position(|it| it.model.scenario() == scenario));
     let mut all = reports.remove(own.unwrap_or(0));
     let (moves, owners) = (all.model.moves_a_key(), Vec::from_iter(all.model.placement()));
-    all.placed = Placed { count, missed, moves, refuting: Vec::new(), cleared, owners };
+    all.placed = Placed { count, missed, moves, cleared, owners, ..all.placed };
     reports.into_iter().for_each(|other| all.add(other));
     all
 }
@@ -91,7 +101,7 @@ impl Report {
                 self.methods.extend(method.map(|method| (*property, method)));
             }
             if let Verdict::Refuted(_) = verdict {
-                self.placed.refuting.push((*property, other.model.clone()));
+                self.placed.refuting.push((*property, other.placed_model(*property).clone()));
             }
             // This report may not list the property yet. `only-merges` and `refines` are added to a
             // report only when a search finds them violated (`premise.rs`).
@@ -102,7 +112,9 @@ impl Report {
             mine.for_each(|it| it.verdict = verdict.clone());
         }
         self.placed.moves |= other.model.moves_a_key();
-        self.placed.owners.extend(other.model.placement());
+        let owners = other.model.placement().filter(|it| !self.placed.owners.contains(it));
+        self.placed.owners.extend(owners);
+        self.placed.hunted.extend(other.placed.hunted);
         self.extent = self.extent.into_iter().chain(other.extent).reduce(Extent::shared);
         self.omits_repair |= other.omits_repair;
         self.no_abstraction = self.no_abstraction.take().or(other.no_abstraction);
@@ -131,6 +143,7 @@ impl Report {
         if scenario.pins_keys() {
             return ", keys pinned to one placement".into();
         }
+        let count = count / (1 + scenario.with_other_clocks().count());
         let keys = if scenario.keys().len() > 1 { "one key at a time" } else { "the key" };
         let mut text = format!(", {} of {keys} on the ring", counted(count, "placement"));
         text.extend(has_changes(scenario).then_some(" (the owners of each in one order)"));

@@ -44,15 +44,16 @@ pub(super) type Round = Vec<Stage>;
 
 const CLASSES: [Class; 3] = [Safety, Convergence, Availability];
 
-/// The abstraction is searched twice. The first search is brief and finds most violations. The second
-/// is complete, but skips the properties that are already refuted, which saves states.
-const OPENING: [Stage; 6] = [
+/// The first search of the abstraction is brief and finds most violations. The later ones skip the
+/// refuted properties, which saves states. A large abstraction waits for the first bounded answer.
+const OPENING: [Stage; 7] = [
     First,
     Abstraction(Some(30_000)),
-    Abstraction(None),
+    Abstraction(Some(700_000)),
     Delays(Safety, 0, 500_000),
     Walks(Orders::Prompt, 10_000),
     Delays(Safety, 1, 150_000),
+    Abstraction(None),
 ];
 
 const NEAR: [Stage; 4] = [

@@ -53,6 +53,18 @@ pub(super) fn shortened(
     trace
 }
 
+/// The runs of a bounded search that refute `property` in the full model.
+pub(super) fn confirmed<'a>(
+    model: &ClusterModel,
+    property: Property,
+    done: &'a Exploration<Action>,
+) -> impl Iterator<Item = &'a [Action]> {
+    let of = |wanted| done.refuted.iter().filter(move |it| it.0 == wanted).map(|it| &it.1[..]);
+    let stuck = of(Property::CanConverge).filter(move |_| property == Property::Converges);
+    let is_sure = !property.is_about_convergence();
+    of(property).chain(stuck).filter(move |run| is_sure || refutes(model, property, run))
+}
+
 /// Returns true if the actions of `trace` are possible in this order, and end in a state that
 /// violates `property`. A liveness property needs a further search from that state. If that search
 /// hits its state limit, the result is false.

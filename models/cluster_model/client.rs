@@ -13,11 +13,11 @@ use crate::network::Replies;
 use crate::plan::request_id;
 use crate::properties::cart::cart_read;
 use crate::state::{Client, Memory, State, Waiting};
-use dynamo_judge::small::{Phase, Puts};
+use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
-use dynamo_scenario::{Fault, Op};
+use dynamo_scenario::{Fault, Op, Property};
 use smallvec::SmallVec;
 
 pub(crate) struct Answered {
@@ -31,12 +31,33 @@ pub(crate) struct Answered {
     pub(crate) own: Puts,
     /// The puts that this client's previous get of the key returned.
     pub(crate) previous: Puts,
+    /// See [`Client::vanished`].
+    pub(crate) vanished: Puts,
     /// Whether the request failed. A refusal by a node that is not a member of the cluster does not
     /// count as a failure.
     pub(crate) failed: bool,
 }
 
 pub(crate) type Answers = SmallVec<[Answered; 1]>;
+
+/// [`Memory`] is released and cannot get a field. So a second entry, at the key's index plus this
+/// number, holds [`Client::vanished`].
+const VANISHED: u8 = 128;
+
+impl Client {
+    /// The puts that this client has seen deleted, although its last get returned no tombstone.
+    pub(crate) fn vanished(&self, key: u8) -> Puts {
+        self.memory.get(&(VANISHED + key)).map_or(Puts::default(), |it| it.read)
+    }
+
+    fn note_vanished(&mut self, key: u8, ghost: &Ghost, previous: Puts, returned: Puts) {
+        let missing = ghost.covered_by(previous).without(ghost.covered_by(returned));
+        let read = self.vanished(key).with(missing.shared(ghost.overwritten_by(ghost.reaped)));
+        if !read.is_empty() {
+            self.memory.insert(VANISHED + key, Memory { read, ..Memory::default() });
+        }
+    }
+}
 
 impl ClusterModel {
     pub(crate) fn client_actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -210,6 +231,7 @@ impl ClusterModel {
             acknowledged: waiting.acknowledged,
             own: memory.own,
             previous: memory.read,
+            vanished: script.vanished(key),
             failed: !matches!(
                 answer,
                 Answer::Stored { .. }
@@ -228,6 +250,7 @@ impl ClusterModel {
                 state.run.ghost.end(operation, Phase::Stored);
             }
             (Answer::Found { context, .. } | Answer::NotFound { context, .. }, None) => {
+                script.note_vanished(key, &state.run.ghost, memory.read, returned);
                 memory.read = returned;
                 memory.context = Some(context.clone());
                 memory.cart = cart_read(answer);
@@ -301,6 +324,10 @@ impl ClusterModel {
     /// would multiply the number of states. A part is needed if the client's step `next` or a later
     /// step uses it, or if a property does. Returns true if `memory` is now empty.
     fn forget(&self, client: usize, next: usize, key: u8, memory: &mut Memory) -> bool {
+        if key >= VANISHED {
+            let reads = self.plan().reads_later(client, next, (key - VANISHED).into());
+            return !reads || !self.asks(Property::MonotonicReads);
+        }
         let key = usize::from(key);
         let reads = self.plan().reads_later(client, next, key);
         let writes = self.plan().needs_context(client, next, key);

@@ -22,6 +22,7 @@ mod client;
 #[doc(hidden)]
 mod compat;
 mod config;
+mod demands;
 mod describe;
 mod disk;
 mod driver;
@@ -44,6 +45,7 @@ mod packed;
 #[doc(hidden)]
 pub mod placements;
 mod plan;
+mod premise;
 mod properties;
 mod reductions;
 mod refinement;
@@ -94,4 +96,4 @@ pub use state::{
 #[doc(hidden)]
 pub use variant::Variant;
 #[doc(hidden)]
-pub use witness::Premise;
+pub use {demands::Demand, premise::Premise, witness::Unmet};

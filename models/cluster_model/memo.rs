@@ -78,7 +78,7 @@ pub(crate) struct Memo {
     steps: Table<(Hashed<Host>, Event), Option<Arc<Handled>>>,
     hosts: Table<Hashed<Host>, Hashed<Host>>,
     envelopes: Table<Hashed<Envelope>, Hashed<Envelope>>,
-    pub(crate) orders: Table<(Hashed<Host>, Order), Option<Vec<Command>>>,
+    pub(crate) orders: Table<(Hashed<Host>, Order), crate::operators::Commands>,
     orphans: Table<Hashed<Envelope>, Hashed<Envelope>>,
 }
 

@@ -380,7 +380,7 @@ impl ClusterModel {
     /// clocks agree unless the scenario skews them. Epochs are numbered from 0.
     pub(crate) fn ambient(&self, state: &State, node: NodeId) -> Ambient {
         let epoch = Epoch(u64::from(state.run.epochs[node.0 as usize]));
-        let ahead = if self.faults().skewed_clocks { node.0 } else { 0 };
+        let ahead = self.scenario.skew(node.0);
         Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
     }
 

@@ -19,6 +19,9 @@ use std::collections::BTreeSet;
 
 use crate::Disk;
 
+/// The commands of an order, or the reason for which the node refuses one of them.
+pub(crate) type Commands = Result<Vec<Command>, String>;
+
 impl ClusterModel {
     pub(crate) fn orders(&self, state: &State, actions: &mut Vec<Action>) {
         let operators = 0..self.operators().len();
@@ -28,7 +31,7 @@ impl ClusterModel {
     pub(crate) fn next_order(&self, state: &State, operator: usize) -> Option<Action> {
         let order = self.operators()[operator].get(usize::from(state.run.ordered[operator]))?;
         let contact = NodeId(order.contact.into());
-        self.commands(state.host(contact), order)?;
+        self.commands(state.host(contact), order)?.ok()?;
         Some(Action::Order { operator, node: contact, what: order.to_string() })
     }
 
@@ -83,30 +86,37 @@ impl ClusterModel {
         state.run.ordered[operator] += 1;
         let contact = NodeId(order.contact.into());
         let commands = self.commands(state.host(contact), order);
-        (contact, Event::Commands(commands.unwrap_or_default()))
+        (contact, Event::Commands(commands.and_then(Result::ok).unwrap_or_default()))
     }
 
-    /// Like [`Self::translate`], but cached, because planning a layout hashes every partition.
-    fn commands(&self, host: &Hashed<Host>, order: &Order) -> Option<Vec<Command>> {
+    /// The node's reason for refusing the operator's order with this index, if that order is next.
+    pub(crate) fn refusal(&self, state: &State, operator: usize, index: usize) -> Option<String> {
+        let is_next = usize::from(state.run.ordered[operator]) == index;
+        let order = is_next.then(|| &self.operators()[operator][index])?;
+        self.commands(state.host(NodeId(order.contact.into())), order)?.err()
+    }
+
+    /// Like [`Self::translate`], but cached, because planning a layout hashes every partition. `None`
+    /// if the node is down.
+    fn commands(&self, host: &Hashed<Host>, order: &Order) -> Option<Commands> {
         let node = host.up()?;
-        self.memo.orders.answer(
+        Some(self.memo.orders.answer(
             host.short_hash(),
             |known| (&known.0, &known.1) == (host, order),
             || ((host.clone(), order.clone()), self.translate(node, order)),
-        )
+        ))
     }
 
-    /// Translates an operator's order into protocol commands. Returns `None` if `node` would refuse
-    /// one of the commands.
-    fn translate(&self, node: &Node<Disk>, order: &Order) -> Option<Vec<Command>> {
+    /// Translates an operator's order into protocol commands.
+    fn translate(&self, node: &Node<Disk>, order: &Order) -> Commands {
         let mut commands = Vec::new();
         obey(&mut node.clone(), order, &self.scenario().placement, &mut |node, command| {
-            node.check_command(&command).ok()?;
+            node.check_command(&command).map_err(|it| it.to_string())?;
             let _ = self.variant().handle(node, Input::Operator(command.clone()));
             commands.push(command);
-            Some(())
+            Ok(())
         })?;
-        Some(commands)
+        Ok(commands)
     }
 
     pub(crate) fn begins_gossips(&self, node: NodeId, peer: NodeId) -> bool {
@@ -174,14 +184,13 @@ fn hears(hearer: &Node<Disk>, of: &Node<Disk>) -> bool {
     hearer.awaited().contains(&of.id()) && of.has_done()
 }
 
-/// Converts an operator's `order` to protocol commands, and passes each command to `tell`. Returns
-/// `None` if the node refuses a command.
+/// Converts an operator's `order` to protocol commands, and passes each command to `tell`.
 fn obey(
     node: &mut Node<Disk>,
     order: &Order,
     placement: &Placement,
-    tell: &mut impl FnMut(&mut Node<Disk>, Command) -> Option<()>,
-) -> Option<()> {
+    tell: &mut impl FnMut(&mut Node<Disk>, Command) -> Result<(), String>,
+) -> Result<(), String> {
     match order.what[..] {
         [Move::Down(other)] => return tell(node, Command::Down(NodeId(other.into()))),
         [Move::Up(other)] => return tell(node, Command::Up(NodeId(other.into()))),
@@ -190,9 +199,10 @@ fn obey(
     }
     tell(node, Command::Clear)?;
     for part in &order.what {
-        tell(node, Command::Stage(step(*part, placement)?))?;
+        tell(node, Command::Stage(step(*part, placement).ok_or("it is no step of a plan")?))?;
     }
-    let layout = plan(node.membership()?.current(), &node.staged()).ok()?;
+    let current = node.membership().ok_or("the node has no layout")?.current();
+    let layout = plan(current, &node.staged()).map_err(|it| it.to_string())?;
     tell(node, Command::Commit(LayoutHash::of_layout(&layout)))
 }
 

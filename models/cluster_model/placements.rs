@@ -15,6 +15,8 @@
 //! The renaming must not change nodes that the scenario refers to by number. For `durable-f` and
 //! `available-*` it must also preserve which nodes share a zone. If the scenario has several keys,
 //! only one key is moved at a time.
+//!
+//! With skewed clocks, each placement is checked once for each kind of skew.
 
 use crate::{ClusterModel, ModelError};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -46,13 +48,15 @@ type Shape = Vec<(Option<NodeId>, usize)>;
 impl Placements {
     pub fn of(scenario: &Scenario) -> Result<Placements, ModelError> {
         let mut all = Placements { scenarios: vec![scenario.clone()], missed: 0 };
-        if scenario.pins_keys() || !has_placements(scenario) {
-            return Ok(all);
+        if has_placements(scenario) && !scenario.pins_keys() {
+            let model = ClusterModel::new(scenario)?;
+            for key in scenario.keys().into_iter().filter(|key| stem(key) == *key) {
+                all.add(scenario, model.rings(), key);
+            }
         }
-        let model = ClusterModel::new(scenario)?;
-        for key in scenario.keys().into_iter().filter(|key| stem(key) == *key) {
-            all.add(scenario, model.rings(), key);
-        }
+        let skewed = all.scenarios.iter().flat_map(Scenario::with_other_clocks);
+        let skewed = Vec::from_iter(skewed.filter(|it| ClusterModel::new(it).is_ok()));
+        all.scenarios.extend(skewed);
         Ok(all)
     }
 

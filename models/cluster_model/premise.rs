@@ -1,15 +1,8 @@
-//! Looks for a *witness* of each property: a run in which its premise occurs. Without one, the
-//! property cannot fail, and its `holds` is empty.
+//! The premise of each property. If no run has it, the property cannot fail, and its `holds` is empty.
 
 use crate::client::Answered;
-use crate::driver::Driver;
-use crate::hashed::long_fingerprint;
-use crate::{Action, ClusterModel, Kind, State};
+use crate::{ClusterModel, State};
 use dynamo_scenario::{Op, Property};
-use std::collections::{BTreeSet, HashSet};
-
-/// The most states that the search for witnesses visits.
-const MOST_STATES: usize = 20_000;
 
 /// What must happen before a property can fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,44 +63,7 @@ impl Premise {
 }
 
 impl ClusterModel {
-    /// Returns the premises in `wanted` that have no witness, each with whether that is certain.
-    /// It is not if the search has reached its limit.
-    #[doc(hidden)]
-    pub fn unwitnessed(&self, wanted: BTreeSet<Premise>) -> Vec<(Premise, bool)> {
-        let (mut open, absent): (Vec<_>, Vec<_>) =
-            wanted.into_iter().partition(|it| self.is_scripted(*it));
-        let mut first = self.founded();
-        open.retain(|premise| !self.occurs(*premise, &first, &[]));
-        for action in self.setup() {
-            first = self.witness_step(&first, action, &mut open);
-        }
-        let (mut seen, mut stack) = (HashSet::new(), vec![first]);
-        while !open.is_empty()
-            && seen.len() < MOST_STATES
-            && let Some(state) = stack.pop()
-        {
-            let mut actions = self.actions(&state);
-            // The last action is followed first: a calm run has most witnesses.
-            actions.reverse();
-            actions.sort_by_key(|it| {
-                (!it.is_fault(), Kind::of(it) == Kind::Deliver, Kind::of(it) == Kind::Recover)
-            });
-            let next = actions.iter().map(|action| self.witness_step(&state, action, &mut open));
-            stack.extend(next.filter(|after| seen.insert(long_fingerprint(after))));
-        }
-        let open = open.into_iter().map(|premise| (premise, stack.is_empty()));
-        absent.into_iter().map(|premise| (premise, true)).chain(open).collect()
-    }
-
-    fn witness_step(&self, before: &State, action: &Action, open: &mut Vec<Premise>) -> State {
-        let mut after = before.clone();
-        let answers = self.act(before, action, &mut after, &mut Driver::cached(&mut |_, _| {}));
-        self.tidy_up(before, &mut after);
-        open.retain(|premise| !self.occurs(*premise, &after, &answers));
-        after
-    }
-
-    fn occurs(&self, premise: Premise, state: &State, answers: &[Answered]) -> bool {
+    pub(crate) fn occurs(&self, premise: Premise, state: &State, answers: &[Answered]) -> bool {
         let (ghost, plan) = (&state.run.ghost, self.plan());
         let writes = |key| ghost.called.shared(plan.puts_of(key)).len();
         let mut reads = answers.iter().filter(|it| it.returned.is_some());
@@ -126,7 +82,7 @@ impl ClusterModel {
     }
 
     /// Whether the clients' steps allow the premise at all. If not, no search is needed.
-    fn is_scripted(&self, premise: Premise) -> bool {
+    pub(crate) fn is_scripted(&self, premise: Premise) -> bool {
         let (scenario, plan) = (self.scenario(), self.plan());
         let for_key = |key: usize| {
             let scripts = || {

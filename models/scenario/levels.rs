@@ -117,10 +117,22 @@ impl Scenario {
         Some(weakest)
     }
 
-    /// Returns the quorum for a probe: an extra put or get with which the checker tests
-    /// availability. The probe uses the quorum of the scenario's first step that is of the same
-    /// kind (put or get) and has a consistency level. Returns `None` if there is no such step.
+    /// Returns the quorums of the probes: the extra puts or gets that test availability. These are the
+    /// quorums of all steps of the same kind, or else the cluster's, which is `None`.
     #[doc(hidden)]
+    pub fn probing_quorums(&self, is_put: bool) -> Vec<Option<Quorum>> {
+        let mut quorums = Vec::new();
+        for step in self.clients.iter().flatten().filter(|step| step.is_put() == is_put) {
+            if !quorums.contains(&step.quorum) {
+                quorums.push(step.quorum);
+            }
+        }
+        if quorums.is_empty() { vec![None] } else { quorums }
+    }
+
+    /// The quorum of the first put or get that has a consistency level.
+    #[doc(hidden)]
+    #[deprecated(note = "use `probing_quorums`")]
     pub fn probing_quorum(&self, is_put: bool) -> Option<Quorum> {
         let mut steps = self.clients.iter().flatten();
         steps.find(|step| step.is_put() == is_put && step.level().is_some())?.quorum

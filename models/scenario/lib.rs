@@ -51,7 +51,7 @@
 //! # total = 2                  # of all kinds together
 //! # restored-disks = "on"      # a crash takes a disk back to any earlier state, as a backup does; "unnoticed": the node
 //!                              # is not told, and the backup is from the founding or a `flush` of the setup
-//! # skewed-clocks = "on"       # n1's clock is a tick ahead of n0's, n2's two ticks, ...
+//! # skewed-clocks = "on"       # the clocks that stamp versions disagree
 //!
 //! # [expiry]                   # what other stores drop after a time ([`Expiry`])
 //! # tombstones = "on"          # and `hints`
@@ -353,7 +353,7 @@ impl Scenario {
     /// value. Its next get may go to any node, so the search finds every stale copy. All other
     /// requests go to fixed nodes, to keep the state space small.
     ///
-    /// Properties that [need several writes](Scenario::needs_writes) are left out.
+    /// Properties that one write cannot break are left out.
     pub fn standard(cluster: Cluster, faults: Faults) -> Self {
         // Spread the requests over the N owners. If N is 1, also use a second node, if the cluster
         // has one.
@@ -383,13 +383,14 @@ impl Scenario {
             (property.is_usual() || self.application_needs(property))
                 && (writes > 1
                     || !self.past.is_empty()
+                    || property == Property::NoLostWrite
                     || !Scenario::needs_writes(property, self.cluster.versioning))
         };
         Property::ALL.iter().copied().filter(is_asked).map(|property| (property, None)).collect()
     }
 
-    /// Whether a violation of `property` needs at least two writes. Such a property holds trivially
-    /// in a scenario with one write.
+    /// Whether it takes two writes to test `property`. With one write, only a fault can break
+    /// `no-lost-write`, and nothing can break the others.
     #[doc(hidden)]
     pub fn needs_writes(property: Property, versioning: Versioning) -> bool {
         match property {

@@ -186,7 +186,7 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     let restored = restored.or_else(|| faults.unnoticed.then(checks));
     let skewed = faults
         .skewed_clocks
-        .then(|| line("skewed-clocks = \"on\"", "n1's clock is a tick ahead of n0's, and so on"));
+        .then(|| line("skewed-clocks = \"on\"", "the clocks that stamp versions disagree"));
     let lost = scenario.lost_zone();
     let lost =
         lost.map(|zone| line(format!("zone-loss = \"{zone}\""), "no other zone loses disks"));

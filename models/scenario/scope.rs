@@ -8,12 +8,13 @@ use super::table::Table;
 use super::{MAX_BUDGET, Problem, Scenario, ScenarioError};
 use dynamo_protocol::named;
 
-pub(super) const KEYS: &[&str] = &["delays", "keys", "numbering"];
+pub(super) const KEYS: &[&str] = &["delays", "keys", "clocks", "numbering"];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Scope {
     delays: Option<u8>,
     pins_keys: bool,
+    clocks: Option<Clocks>,
     has_old_numbering: bool,
 }
 
@@ -22,6 +23,18 @@ named! {
     pub enum Keys: "choice" {
         Anywhere = "anywhere",
         Pinned = "pinned",
+    }
+}
+
+named! {
+    /// The values of the key `clocks`: how the skewed clocks of n0, n1, ... differ. Each write is a tick.
+    pub enum Clocks: "skew" {
+        /// Each is one tick ahead of the one before it, so stamps can tie.
+        Near = "near",
+        /// Each is ahead of the one before it, by more than the whole run lasts.
+        Rising = "rising",
+        Falling = "falling",
+        Equal = "equal",
     }
 }
 
@@ -40,6 +53,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     scenario.faults.zones.scope = Scope {
         delays: table.bounded("delays", 1, MAX_BUDGET)?,
         pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
+        clocks: table.get("clocks").map(|_| table.name_or("clocks", Clocks::Near)).transpose()?,
         has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
     };
     Ok(())
@@ -47,10 +61,11 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 /// The lines of `[search]` that differ from the defaults, each with its comment.
 pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'static str)> {
-    let Scope { delays, pins_keys, has_old_numbering } = scenario.faults.zones.scope;
+    let Scope { delays, pins_keys, clocks, has_old_numbering } = scenario.faults.zones.scope;
     let lines = [
         delays.map(|it| (format!("delays = {it}"), "runs with more delays are not searched")),
         pins_keys.then(|| ("keys = \"pinned\"".into(), "no other placement is tried")),
+        clocks.map(|it| (format!("clocks = \"{it}\""), "no other skew is tried")),
         has_old_numbering.then(|| ("numbering = \"old\"".into(), "for a trace of a release")),
     ];
     lines.into_iter().flatten()
@@ -74,6 +89,36 @@ impl Scenario {
     #[doc(hidden)]
     pub fn pins_keys(&self) -> bool {
         self.faults.zones.scope.pins_keys
+    }
+
+    /// Whether clocks that disagree stamp versions.
+    #[doc(hidden)]
+    pub fn has_skew(&self) -> bool {
+        self.faults.skewed_clocks && self.cluster.versioning.has_stamps() && self.cluster.nodes > 1
+    }
+
+    /// The ticks that the clock of `node` is ahead.
+    #[doc(hidden)]
+    pub fn skew(&self, node: u64) -> u64 {
+        const FAR: u64 = 100;
+        match self.faults.zones.scope.clocks.unwrap_or(Clocks::Near) {
+            _ if !self.faults.skewed_clocks => 0,
+            Clocks::Near => node,
+            Clocks::Rising => FAR * node,
+            Clocks::Falling => FAR * (u64::from(self.cluster.nodes) - 1 - node),
+            Clocks::Equal => 0,
+        }
+    }
+
+    /// This scenario with each further skew that a check tries.
+    #[doc(hidden)]
+    pub fn with_other_clocks(&self) -> impl Iterator<Item = Scenario> {
+        let is_free = self.has_skew() && self.faults.zones.scope.clocks.is_none();
+        Clocks::ALL[1..].iter().filter(move |_| is_free).map(|&clocks| {
+            let mut other = Scenario { reaches: Vec::new(), ..self.clone() };
+            other.faults.zones.scope.clocks = Some(clocks);
+            other
+        })
     }
 
     /// Whether the nodes are numbered as up to the release 426f05fb, where the owners of a few keys

@@ -1,7 +1,7 @@
 //! A report says no more than its searches have shown.
 
 use dynamo_models::check::{Outcome, Refinement, Report, check};
-use dynamo_models::scenario::Scenario;
+use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
 
 fn report(steps: &[&str], rest: &str, states: Option<u64>) -> Report {
@@ -40,7 +40,38 @@ fn a_holds_without_a_witness_is_empty() {
         assert_eq!(why_empty(&["put a@0", "get a@0", "delete a@0", "get a@0"], "", property), None);
     }
     let why = why_empty(&["get a"], "repeated-puts = 1", "available-reads");
-    assert_eq!(why.as_deref(), Some("none of the faults can happen"));
+    assert_eq!(why.as_deref(), Some("no run has repeated puts"));
+}
+
+#[test]
+fn what_a_scenario_asks_for_happens_or_is_named() {
+    let membership = |orders| format!("membership = {{ founders = 2, operators = [[{orders}]] }}");
+    for (asked, never) in [
+        ("faults.restored-disks = 'on'", "no disk is ever restored, because no node crashes"),
+        ("faults = { restored-disks = 'on', crashes = 1 }", ""),
+        ("faults.disk-check = 'on'", "no node ever checks its disk, because no node crashes"),
+        ("faults = { drops = 1, crashes = 1, total = 1 }", ""),
+        ("faults = { drops = 1, crashes = 1, total = 1 }\nsetup = ['crash 1']", "no run has "),
+        ("faults.skewed-clocks = 'on'", "the skewed clocks never stamp"),
+        ("expiry.tombstones = 'on'", "no tombstone ever expires"),
+        (&membership("'leave 1@0'"), "`leave 1@0` never happens: it is always refused with \""),
+        (&membership("'replication 2 2 1@0', 'leave 1@0'"), "`leave 1@0` never happens"),
+        (&membership("'replication 1 1 1@0', 'leave 1@0'"), ""),
+    ] {
+        let report =
+            report(&["put a@0"], &format!("{asked}\nexpect.bounded-siblings = 'holds'"), None);
+        let why = report.why_empty(Property::BoundedSiblings).unwrap_or_default();
+        assert!(why.starts_with(never) && why.is_empty() == never.is_empty(), "{asked}: {why}");
+        assert_eq!(why, report.never_happens().concat());
+    }
+}
+
+#[test]
+fn an_item_cannot_return_unless_it_is_removed() {
+    for (last, is_empty) in [("add eggs to a@0", true), ("remove milk from a@0", false)] {
+        let steps = ["get a@0", "add milk to a@0", "get a@0", last];
+        assert_eq!(why_empty(&steps, "", "no-returned-item").is_some(), is_empty);
+    }
 }
 
 #[test]
@@ -76,7 +107,7 @@ fn a_holds_names_what_real_nodes_do_beyond_it() {
     assert_eq!(gaps(""), "");
     assert!(gaps("faults.drops = 1").contains("duplicates = 1"));
     assert!(
-        ["suspicions = 1", "timeouts = 1", "disk-check"]
+        ["suspicions = 1", "timeouts = 1", "(searched with up to 1 delay): add disk-check"]
             .iter()
             .all(|it| gaps("faults.crashes = 1").contains(it))
     );

@@ -18,6 +18,7 @@ mod engines;
 mod exact;
 mod expiry;
 mod explorer;
+mod false_holds;
 mod falsifier;
 mod families;
 mod former_members;

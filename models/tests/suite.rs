@@ -55,9 +55,13 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
         for Judgement { property, .. } in &report.judgements {
             unexpected.extend(
                 report
-                    .why_empty(*property)
+                    .missing_premise(*property)
                     .map(|why| format!("{name}: {property} holds, but {why}")),
             );
+        }
+        let never = report.never_happens();
+        if never.is_empty() == PREVENTING.contains(&name.as_str()) {
+            unexpected.push(format!("{name}: what never happens is {never:?}"));
         }
         if report.outcome() != Outcome::AsExpected {
             unexpected.push(format!("{name}: {}", surprises(report).join("; ")));
@@ -153,6 +157,15 @@ fn changed_verdicts_are_listed_apart_from_changed_counts() {
          New scenarios: 1\n  d: 4/4/4 | -\n"
     );
 }
+
+/// These scenarios ask for something that the nodes must prevent.
+const PREVENTING: [&str; 5] = [
+    "join-down-refused",
+    "replace-reap-hint",
+    "resize-down-refused",
+    "resize-down-second-change",
+    "resize-down-w1",
+];
 
 #[test]
 fn the_suite_stays_small() {

@@ -19,7 +19,12 @@ fn ends_with(page: &str, generated: &str) {
     let text = read(page);
     let (head, old) = text.split_once(MARK).unwrap();
     match std::env::var_os("UPDATE") {
-        Some(_) => fs::write(root().join(page), format!("{head}{MARK}{generated}")).unwrap(),
+        // Another test may be reading the page, so replace it in one step.
+        Some(_) => {
+            let (page, new) = (root().join(page), root().join(format!("{page}.new")));
+            fs::write(&new, format!("{head}{MARK}{generated}")).unwrap();
+            fs::rename(new, page).unwrap();
+        }
         None => assert_eq!(old, generated, "{page} is out of date: run .ci/renew"),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Pass, Report};
 use crate::check::Method;
-use crate::check::shorten::{refutes, shortened};
+use crate::check::shorten::{confirmed, shortened};
 use crate::cluster_model::{Action, Bound, Bounded, Class, Packed, PremiseError};
 use crate::scenario::Property;
 use crate::search::{Exploration, Stopped, Threads};
@@ -71,13 +71,9 @@ impl Pass<'_> {
         let mut open = self.unrefuted();
         open.retain(|it| Class::of(*it) == class);
         open.first()?;
-        // The bound can starve a duty, so that a stuck cluster has no fair run within it. The search
-        // for `can-converge` finds such a state, and a fair run of the full model goes on from there.
-        let both = [Property::Converges, Property::CanConverge];
-        let asked = if class == Class::Convergence { &both } else { &open[..] };
         let (packed, limits) = (self.packed(), self.limits(states));
         let Ok(done) = self.count(report, |report| {
-            Ok::<_, Infallible>(Bounded::new(&packed, bound).search(asked, limits, report))
+            Ok::<_, Infallible>(Bounded::new(&packed, bound).search(&open, limits, report))
         });
         self.found.marks = self.found.marks.with(done.marks);
         open.retain(|&it| !self.refute_by(&done, it) && done.trace(it).is_none());
@@ -94,13 +90,8 @@ impl Pass<'_> {
 
     /// Refutes `property` by a run of `done`, if the full model confirms one.
     fn refute_by(&mut self, done: &Exploration<Action>, property: Property) -> bool {
-        let stuck = done.trace(Property::CanConverge);
-        let mut runs = done.trace(property).into_iter().chain(stuck);
         let model = self.searched_model();
-        let is_sure = !property.is_about_convergence();
-        let Some(run) = runs.find(|run| is_sure || refutes(&model, property, run)) else {
-            return false;
-        };
+        let Some(run) = confirmed(&model, property, done).next() else { return false };
         let run = shortened(&model, property, run.to_vec(), &self.goes_on());
         self.refute(property, run, Method::Narrowed);
         true

@@ -5,7 +5,7 @@ mod bounded;
 mod candidates;
 
 use super::decide::{Decision, Method, Strategy};
-use super::hunt::hunt;
+use super::hunt::{Hunt, Hunted};
 use super::schedule::Stage;
 use super::storage::Storage;
 use super::{CheckError, Runs};
@@ -73,6 +73,8 @@ pub(super) struct Pass<'a> {
     other_states: u64,
     /// Whether an earlier placement is still undecided.
     is_behind: bool,
+    pub(super) hunt: Hunt,
+    pub(super) hunted: Hunted,
 }
 
 impl<'a> Pass<'a> {
@@ -105,6 +107,8 @@ impl<'a> Pass<'a> {
             given_up: Vec::new(),
             other_states: 0,
             is_behind: false,
+            hunt: Hunt { every_way: strategy.every_way, ..strategy.limits.into() },
+            hunted: Hunted::default(),
         }
     }
 
@@ -172,8 +176,7 @@ impl<'a> Pass<'a> {
         self.run_stage(stage, report)?;
         closed
             .retain(|it| !self.open.contains(it) && !self.is_covered(*it, FaultCounts::default()));
-        let Strategy { every_way, limits, .. } = self.strategy;
-        for (property, trace) in hunt(self.model, &closed, every_way, limits) {
+        for (property, trace) in self.hunt.run(self.model, &closed, &mut self.hunted) {
             if self.found.trace(property).is_none() {
                 self.methods.retain(|(decided, _)| *decided != property);
             }
@@ -349,18 +352,18 @@ impl<'a> Pass<'a> {
     /// wanted (`every_way`), the known counterexample must use a subset of `faults`.
     fn is_covered(&self, property: Property, faults: FaultCounts) -> bool {
         let mut known = self.found.refuted.iter().filter(|(refuted, _)| *refuted == property);
-        known.any(|(_, trace)| !self.strategy.every_way || self.spent(trace).is_within(faults))
+        known.any(|(_, trace)| {
+            !self.strategy.every_way || self.spent(property, trace).is_within(faults)
+        })
     }
 
-    fn spent(&self, trace: &[Action]) -> FaultCounts {
-        trace
-            .iter()
-            .fold(self.model.initial(), |state, action| self.model.step(&state, action))
-            .spent
+    fn spent(&self, property: Property, trace: &[Action]) -> FaultCounts {
+        let model = self.hunted.model_of(property).unwrap_or(self.model);
+        trace.iter().fold(model.initial(), |state, action| model.step(&state, action)).spent
     }
 
     fn refute(&mut self, property: Property, trace: Vec<Action>, method: Method) {
-        let spent = self.spent(&trace);
+        let spent = self.spent(property, &trace);
         if self.is_covered(property, spent) {
             return;
         }

@@ -29,7 +29,7 @@ use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::door::{Effect, Effects};
 use dynamo_protocol::ids::{NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
-use dynamo_scenario::Property;
+use dynamo_scenario::{Property, Quorum};
 use smallvec::{SmallVec, smallvec};
 use std::collections::HashSet;
 
@@ -51,6 +51,7 @@ type Down = u32;
 pub(crate) struct Question {
     pub(crate) property: Property,
     pub(crate) key: usize,
+    pub(crate) quorum: Option<Quorum>,
 }
 
 /// The first session number of the fresh client, the extra client that tests availability. The
@@ -68,13 +69,32 @@ impl ClusterModel {
         open: &[Property],
         known: &mut Known,
     ) -> Vec<Unanswered> {
+        let all = self.failing_probes(state, open, known).into_iter();
+        all.map(|(Question { property, key, .. }, down)| Unanswered { property, key, down })
+            .collect()
+    }
+
+    /// The requests that test `property`: each key with each quorum that a client asks for.
+    pub(crate) fn probes(&self, property: Property) -> impl Iterator<Item = Question> + use<> {
+        let quorums = self.scenario().probing_quorums(property == Property::AvailableWrites);
+        let keys = self.plan().keys().len();
+        quorums
+            .into_iter()
+            .flat_map(move |quorum| (0..keys).map(move |key| Question { property, key, quorum }))
+    }
+
+    /// The first probe of each property in `open` that cannot succeed, with the nodes that are down.
+    pub(crate) fn failing_probes(
+        &self,
+        state: &State,
+        open: &[Property],
+        known: &mut Known,
+    ) -> Vec<(Question, Vec<NodeId>)> {
         let available = [Property::AvailableWrites, Property::AvailableReads];
         let asked: Vec<Property> =
             available.into_iter().filter(|property| open.contains(property)).collect();
-        let keys = 0..self.plan().keys().len();
-        let of = |&property: &Property| keys.clone().map(move |key| Question { property, key });
-        let questions: Vec<Question> = asked.iter().flat_map(of).collect();
-        let mut unanswered: Vec<Unanswered> = Vec::new();
+        let questions: Vec<Question> = asked.iter().flat_map(|it| self.probes(*it)).collect();
+        let mut unanswered: Vec<(Question, _)> = Vec::new();
         for down in self.sets_down(state) {
             if unanswered.len() == asked.len() || !known.may_go_on(0) {
                 break;
@@ -83,10 +103,9 @@ impl ClusterModel {
                 continue;
             }
             let configuration = self.with_down(state, down);
-            for Question { property, key } in self.unanswered_from(configuration, &questions, known)
-            {
-                if unanswered.iter().all(|first| first.property != property) {
-                    unanswered.push(Unanswered { property, key, down: members(down) });
+            for question in self.unanswered_from(configuration, &questions, known) {
+                if unanswered.iter().all(|(first, _)| first.property != question.property) {
+                    unanswered.push((question, members(down)));
                 }
             }
         }
@@ -320,7 +339,7 @@ impl ClusterModel {
             }
             _ => Operation::Get,
         };
-        let quorum = self.scenario().probing_quorum(operation != Operation::Get);
+        let quorum = question.quorum;
         Request { id, key: self.plan().keys()[question.key].clone(), operation, quorum }
     }
 

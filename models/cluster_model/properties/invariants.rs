@@ -167,12 +167,11 @@ impl ClusterModel {
         match property {
             Property::Linearizable => self.linearizable(state, answered.key),
             Property::NoFalseFailure => !answered.failed || self.has_met_a_fault(state),
-            Property::ReadYourWrites => {
-                of_get(&|returned| ghost.uncovered(returned, answered.own).is_empty())
-            }
-            Property::MonotonicReads => {
-                of_get(&|returned| ghost.uncovered(returned, answered.previous).is_empty())
-            }
+            Property::ReadYourWrites => of_get(&|returned| ghost.covers(returned, answered.own)),
+            Property::MonotonicReads => of_get(&|returned| {
+                let back = returned.without(ghost.reaped).shared(answered.vanished);
+                ghost.covers(returned, answered.previous) && back.is_empty()
+            }),
             Property::Regular => {
                 of_get(&|returned| ghost.is_regular(returned, answered.acknowledged))
             }

@@ -4,11 +4,11 @@
 //! after which the violation is unavoidable.
 
 use super::Trace;
+use crate::State;
 use crate::hashed::fingerprint;
 use crate::numbers::counted;
 use crate::search::{Known, cut_off_within};
-use crate::{State, Unanswered};
-use dynamo_scenario::Property;
+use dynamo_scenario::{Property, Quorum};
 use std::collections::HashSet;
 
 /// The state limit for a search that tests whether a violation can still be avoided from one state.
@@ -40,14 +40,19 @@ impl Trace {
     }
 
     fn never_answered(&self, property: Property) -> Option<String> {
-        let mut unanswered = self.model.unanswered(self.last(), &[property], &mut Known::default());
-        let first = unanswered.pop()?;
+        let mut unanswered =
+            self.model.failing_probes(self.last(), &[property], &mut Known::default());
+        let (first, down) = unanswered.pop()?;
         let key = &self.model.plan().keys()[first.key];
+        let level = first.quorum.and_then(Quorum::level).unwrap_or_default();
+        let level = level.words(property == Property::AvailableWrites);
+        let kind = first.quorum.and_then(Quorum::kind).map_or(String::new(), |it| format!(" {it}"));
         let request = match property {
-            Property::AvailableWrites => format!("puts {key} is told that it is stored"),
-            _ => format!("gets {key} is told what there is"),
+            Property::AvailableWrites => {
+                format!("puts {key}{level}{kind} is told that it is stored")
+            }
+            _ => format!("gets {key}{level}{kind} is told what there is"),
         };
-        let Unanswered { down, .. } = first;
         let down: Vec<String> = down.iter().map(ToString::to_string).collect();
         let down = match down.as_slice() {
             [] => "even with every node up".to_string(),

@@ -148,7 +148,11 @@ impl Trace {
             Property::ReadYourWrites => missing(memory.own)
                 .map(|names| format!("c{client} was told earlier that its {names} is stored")),
             Property::MonotonicReads => {
-                missing(memory.read).map(|names| format!("c{client} had read {names} before"))
+                let back =
+                    self.names(before.run.clients[client].vanished(key as u8).shared(returned));
+                missing(memory.read)
+                    .map(|names| format!("c{client} had read {names} before"))
+                    .or_else(|| Some(format!("c{client} had seen before that {back} is deleted")))
             }
             Property::Regular => {
                 let waiting = before.run.clients[client].waiting.as_ref();

@@ -16,7 +16,7 @@ use crate::is_thorough;
 use draw::{Claim, Rng};
 use dynamo_models::analyses::promises::{Condition, Terms};
 use dynamo_models::check::{Strategy, Verdict, decide, refute_in_part};
-use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel, client_of};
+use dynamo_models::cluster_model::{Abstraction, Action, Bound, Bounded, ClusterModel, client_of};
 use dynamo_models::scenario::{
     Cluster, Expectation, Faults, Property, Quorum, ReadRepair, Scenario, Settings, Subject,
     Versioning,
@@ -70,7 +70,13 @@ fn outcome(claim: &Claim, scenario: &Scenario) -> Outcome {
     if verdict == Verdict::Inconclusive && is_safety {
         // A counterexample with a lost disk is too long for the exhaustive searches. A partial
         // search, which tries fewer orders of events, can still find it.
-        let run = refute_in_part(&model, claim.property, limits(MAX_STATES_IN_PART));
+        let (whole, limits) = (model.packed(), limits(MAX_STATES_IN_PART));
+        let bounded = |delays| {
+            let space = Bounded::new(&whole, Bound::Delays(delays));
+            Some(space.search(&[claim.property], limits, &mut |_| true).refuted.pop()?.1)
+        };
+        let run =
+            (0..=1).find_map(bounded).or_else(|| refute_in_part(&model, claim.property, limits));
         verdict = run.map_or(verdict, Verdict::Refuted);
     }
     match verdict {

@@ -5,7 +5,7 @@ use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, limits, outcome, seeds};
 use dynamo_models::analyses::promises::words::Answer;
 use dynamo_models::analyses::promises::{Promise, is_settled};
-use dynamo_models::scenario::{Fault, Quorum, Scenario};
+use dynamo_models::scenario::{Fault, Faults, Quorum, Scenario};
 use dynamo_protocol::level::{Count, Level};
 use rand::{RngExt as _, SeedableRng as _};
 use std::collections::BTreeMap;
@@ -13,8 +13,12 @@ use std::collections::BTreeMap;
 const FEATURES: [&str; 3] = ["backups", "levels", "sloppy requests"];
 
 /// Adds one of [`FEATURES`]. Returns false if the scenario has no room for it.
-fn add(feature: &str, scenario: &mut Scenario, rng: &mut Rng) -> bool {
+fn add(feature: &str, scenario: &mut Scenario, allowed: Faults, rng: &mut Rng) -> bool {
     if feature == "backups" {
+        // A backup does harm if the restarted node cannot reach a neighbour that knows better.
+        let silence = one_of(rng, &[Fault::Partition, Fault::Drop, Fault::Timeout]);
+        scenario.faults.budgets =
+            [Fault::Crash, silence].map(|it| (it, allowed[it].min(1))).into_iter().collect();
         (scenario.faults.restored_disks, scenario.faults.unnoticed) = (true, rng.random_bool(0.5));
         return scenario.faults[Fault::Crash] > 0;
     }
@@ -42,6 +46,7 @@ fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
     loop {
         let (cluster, promise, most) =
             (draw::cluster(rng), one_of(rng, Promise::ALL), one_of(rng, &[1, 1, 2]));
+        let most = if feature == "backups" { 2 } else { most };
         if cluster.n > 3 || !is_settled(&cluster, promise, most) {
             continue;
         }
@@ -50,7 +55,7 @@ fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
             Claim { cluster, property: promise.property(), terms: answer.terms.clone(), f: 1 };
         let mut scenario = draw::scenario(&claim, rng);
         if answer.holds() == Some(true)
-            && add(feature, &mut scenario, rng)
+            && add(feature, &mut scenario, answer.terms.faults, rng)
             && answer.covers(&scenario) == is_covered
         {
             return (outcome(&claim, &scenario), scenario);
@@ -73,7 +78,7 @@ fn no_yes_is_refuted_by_what_it_covers() {
 
 #[test]
 fn what_a_yes_does_not_cover_refutes_it() {
-    for feature in &FEATURES[usize::from(!crate::is_thorough())..] {
+    for feature in FEATURES {
         let seed = (0..1_000).find(|seed| tried(feature, false, *seed).0 == Outcome::Refuted);
         println!("{feature}: seed {}", seed.expect(feature));
     }

@@ -130,6 +130,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "only-the-first-silence-is-looked-after",
             "a-sloppy-put-does-not-follow-up",
             "timer-lapses",
+            "timer-lapses-across-zones",
         ],
     ),
     (

@@ -157,11 +157,14 @@ impl World {
         Ok((World::read(&self.link.with("world", place))?, found))
     }
 
-    /// A search may change the scenario to place the key on different nodes. The link must then
+    /// A search may change the scenario to move the key, skew the clocks or check disks. The link must then
     /// contain the text of the changed scenario.
     fn placed_as(self, found: &Found) -> World {
         match found {
-            Found::Trace(run) if run.model.scenario().clients != self.scenario.clients => {
+            Found::Trace(run)
+                if run.model.scenario().clients != self.scenario.clients
+                    || run.model.scenario().faults != self.scenario.faults =>
+            {
                 World::of_text(run.model.scenario().clone(), run.property).reaching(self.reaches)
             }
             _ => self,

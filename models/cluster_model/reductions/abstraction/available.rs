@@ -61,12 +61,10 @@ impl Abstraction {
     ) -> bool {
         let up = self.real.up(&state.real);
         let is_possible = |down: &&u32| (*down | up).count_ones() as usize == self.nodes().len();
-        (0..self.model().plan().keys().len()).all(|key| {
+        (0..).zip(self.model().probes(property)).all(|probe| {
             self.sets_down.iter().filter(is_possible).all(|&down| {
                 let mut coordinators = self.nodes().filter(|node| down >> node & 1 == 0);
-                coordinators.any(|node| {
-                    self.succeeds(caches, state, Question { property, key }, node, down)
-                })
+                coordinators.any(|node| self.succeeds(caches, state, probe, node, down))
             })
         })
     }
@@ -78,14 +76,14 @@ impl Abstraction {
         &self,
         caches: &mut Caches,
         state: &AbstractState,
-        question: Question,
+        (number, question): (u32, Question),
         coordinator: u8,
         down: u32,
     ) -> bool {
         let id = request_id(self.model().plan().clients(), FRESH_SESSION, 0);
         let mut attempt = Attempt { state, id, coordinator, down, seen: 0 };
         let ambients = &self.real.parts.scenes[state.real.scene].ambients;
-        let asked = [question.property as u32, question.key as u32, state.pool, coordinator.into()];
+        let asked = [question.property as u32, number, state.pool, coordinator.into()];
         let (mut read, mut witness) = (key(asked), Witness::Needs(coordinator));
         while let Witness::Needs(node) = witness {
             let host = match down >> node & 1 {

@@ -1,8 +1,8 @@
 //! Checks that an answered get does only read repair, however late it ends.
 //!
 //! The abstraction ends such a get at once, so its node is *ahead* of the real one. Here the real
-//! node follows the later steps of the node that is ahead, and ends the get after each. It must
-//! then be equal to that node, apart from merges. Gets with the same id and the same effect on
+//! node follows the later steps of the node that is ahead, and ends the get after each. Each step
+//! must have the same effects at both, and they must end equal, apart from merges. Gets with the same id and the same effect on
 //! their own node are of one *sort*. One get of each sort is taken to each later state.
 
 use super::Abstraction;
@@ -21,7 +21,7 @@ use dynamo_protocol::node::OpenRequest;
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// For each host, the events that change it, each with the host that follows.
+/// For each host, its events, each with the host that follows.
 type Graph = BTreeMap<u32, Vec<(Event, u32)>>;
 
 /// An answered get, and the pool from which its late copies come.
@@ -78,7 +78,7 @@ impl Abstraction {
             let mut steps = Vec::from_iter(events.filter_map(|event| {
                 let after = &self.model().handled(&self.real.parts.hosts[host].host, &event)?.host;
                 let after = self.without_stragglers(after, None).map_or(after.clone(), Hashed::new);
-                Some((event, self.real.pack_host(node.into(), &after))).filter(|it| it.1 != host)
+                Some((event, self.real.pack_host(node.into(), &after)))
             }));
             steps.sort_by_cached_key(|(event, _)| fingerprint(event));
             graph.push((host, steps));
@@ -96,14 +96,26 @@ impl Abstraction {
     ) -> Checked {
         let mut open = vec![first];
         while let Some((real, ahead)) = open.pop() {
-            for (event, ahead) in graph.get(&ahead).into_iter().flatten() {
-                if self.can_follow(get.id, event)
-                    && seen.insert(*ahead)
-                    && let Some((real, _)) = real.after(self.model().config(), event)
-                {
+            let steps = graph.get(&ahead).into_iter().flatten();
+            for (event, next) in steps.filter(|(event, _)| self.can_follow(get.id, event)) {
+                // A merge has no effects to compare.
+                if matches!(event, Event::Import(..)) && (*next == ahead || seen.contains(next)) {
+                    continue;
+                }
+                let Some((real, effects)) = real.after(self.model().config(), event) else {
+                    continue;
+                };
+                let theirs = self.model().handled(&self.real.parts.hosts[ahead].host, event);
+                ensure(theirs.is_some_and(|it| it.effects == effects), || {
+                    format!(
+                        "an answered get changes the effects of a later step: n{} {}",
+                        get.node, get.id
+                    )
+                })?;
+                if *next != ahead && seen.insert(*next) {
                     let real = self.without_stragglers(&real, Some(get.id)).unwrap_or(real);
-                    self.ends_with_repair(get, &real, *ahead)?;
-                    open.push((real, *ahead));
+                    self.ends_with_repair(get, &real, *next)?;
+                    open.push((real, *next));
                 }
             }
         }

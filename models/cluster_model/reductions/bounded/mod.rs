@@ -102,9 +102,25 @@ impl<'a> Bounded<'a> {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Exploration<Action> {
+        self.search_for(asked, false, limits, report)
+    }
+
+    /// With `every_way`, a property gets a run for each minimal set of faults.
+    pub fn search_for(
+        self,
+        asked: &[Property],
+        every_way: bool,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<Action> {
         let space = Bounded { class: asked.first().copied().map(Class::of), ..self };
         assert!(asked.iter().all(|it| Some(Class::of(*it)) == space.class), "one class at a time");
-        let mut done = search::of(&space, asked, limits, report).breadth_first();
+        // The bound can starve a duty, so that a stuck cluster has no fair run within it. The search
+        // for `can-converge` finds such a state, and a fair run of the full model goes on from there.
+        let both = [Property::Converges, Property::CanConverge];
+        let asked = if space.class == Some(Class::Convergence) { &both } else { asked };
+        let search = search::of(&space, asked, limits, report);
+        let mut done = if every_way { search.minimal_faults() } else { search.breadth_first() };
         if space.class == Some(Class::Safety) {
             done.refuted.iter_mut().for_each(|(it, run)| *run = self.single_steps(run, *it));
         }

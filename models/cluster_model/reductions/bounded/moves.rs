@@ -4,7 +4,7 @@
 //! and background rounds take turns. Each of these is one delay:
 //!
 //! - a message is overtaken. It is then *late*, and may arrive at any later time;
-//! - a round starts out of turn, or a step comes before a due timeout.
+//! - a round starts out of turn, or a step comes before a due timeout or heartbeat.
 //!
 //! Requests, commands, faults, restarts and the reaper's timer are free whenever only late messages
 //! are in flight.
@@ -14,8 +14,11 @@ use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
 use crate::packed::{PackedAction, PackedState};
 use crate::search::{Marks, Space as _};
+use crate::state::is_cut_off;
 use crate::{Action, Kind};
+use dynamo_protocol::door::Timer;
 use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_scenario::Fault;
 use smallvec::SmallVec;
 
 /// A round that has changed no node after this many steps passes its turn on.
@@ -25,12 +28,16 @@ const LONGEST_ROUND: usize = 32;
 /// does not repair what a bug in another round has broken.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
+    /// A node notices that the heartbeats of a peer have stopped, or are back. This is due at once.
+    Heartbeat,
     Cleanup,
     Gossip,
     Refill,
     Retry,
     Handoff,
     AntiEntropy,
+    /// A node retries a peer whose heartbeats it still misses.
+    VainRetry,
 }
 
 impl BoundedState {
@@ -107,9 +114,13 @@ impl Bounded<'_> {
         let mut actions: SmallVec<[_; 32]> =
             actions.iter().copied().map(round).zip(&actions).collect();
         actions.sort_by_key(|(round, _)| *round);
+        let heartbeat = actions.iter().find(|(round, _)| *round == Some(Round::Heartbeat));
         let mut is_taken = false;
         for &(round, &action) in &actions {
-            let must_wait = (is_taken && round.is_some()) || (is_due && !is_timeout(&action));
+            let must_wait = match heartbeat {
+                Some(&(_, &due)) => action != due,
+                None => (is_taken && round.is_some()) || (is_due && !is_timeout(&action)),
+            };
             let has_rivals = round.is_some() && actions.last().is_some_and(|it| *it.1 != action);
             is_taken |= !must_wait && has_rivals && self.changes_a_node(caches, state, action);
             let cost = if must_wait { out_of_turn } else { in_turn };
@@ -136,9 +147,19 @@ impl Bounded<'_> {
             let message = &self.whole.envelope(packet.number).message;
             matches!(message, Message::SameLayout(SameLayout::RefillAsk { .. }))
         };
+        let scene = &self.whole.parts.scenes[state.scene];
+        let is_vain = || match self.whole.parts.actions[it.number] {
+            Action::Fire { node, timer: Timer::Retry(peer), .. } => {
+                self.whole.up(state) >> peer.0 & 1 == 0 || is_cut_off(scene.far_side, peer, node)
+            }
+            _ => false,
+        };
         Some(match it.kind {
             Kind::Settle => Round::Cleanup,
             Kind::Gossip => Round::Gossip,
+            Kind::Suspect if scene.left[Fault::Suspicion] == 0 => Round::Heartbeat,
+            Kind::Retry if self.whole.model.has_heartbeats && is_vain() => Round::VainRetry,
+            Kind::Retry if self.whole.model.has_heartbeats => Round::Heartbeat,
             Kind::Retry => Round::Retry,
             Kind::Handoff => Round::Handoff,
             Kind::Exchange => match self.whole.effect(caches, state, it).0.iter().any(refills) {

@@ -28,7 +28,14 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         });
         if judgement.verdict == Verdict::Holds {
             let scenario = report.model.scenario();
-            let gap = |it: Gap| json!({ "name": it.name(), "what": it.what(), "setting": it.setting(scenario) });
+            let gap = |it: Gap| {
+                json!({
+                    "name": it.name(),
+                    "what": it.what(),
+                    "setting": it.setting(scenario),
+                    "delays": report.delays_in(it, judgement.property),
+                })
+            };
             object["empty"] = report.why_empty(judgement.property).into();
             object["not-covered"] = Gap::of(scenario).map(gap).collect();
         }
@@ -62,6 +69,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "refinement": report.refinement().to_string(),
         "bounds": report.bounds(),
         "fairness": report.fairness(),
+        "never-happens": report.never_happens(),
         "excluded": report.excluded(),
         "reached": report.reached().map(Mechanism::name).collect::<Vec<_>>(),
         "agreed": progress.agreed,

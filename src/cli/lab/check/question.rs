@@ -71,10 +71,14 @@ impl Question {
             false => standard(cluster, faults),
         };
         if self.property.is_empty() {
-            let left_out = Property::ALL.iter().filter(|it| it.is_usual() && needs_writes(it));
+            let is_asked = |it: &Property| scenario.expect.iter().any(|(asked, _)| asked == it);
+            let left_out = Property::ALL.iter().filter(|it| it.is_usual() && !is_asked(it));
             let names: Vec<&str> = left_out.map(|property| property.name()).collect();
-            let text =
+            let mut text =
                 format!(" One write cannot break {}: ask them with --property.", names.join(", "));
+            if needs_writes(&Property::NoLostWrite) {
+                text += " Last-writer-wins loses one of two concurrent writes: --property no-lost-write shows it.";
+            }
             scenario.note.get_or_insert_default().push_str(&text);
         }
         scenario.placement.zones = zoned.as_deref().map(zones).unwrap_or_default();

@@ -53,6 +53,7 @@ pub(super) fn text(
     parts.extend(
         reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
     );
+    parts.extend(never_happens(reports));
     parts.extend(bounded(reports));
     parts.extend(gaps(reports));
     parts.extend(super::refinement::text(reports));
@@ -174,10 +175,19 @@ fn empty(reports: &[Checked]) -> Option<String> {
         for property in report.judgements.iter().map(|it| it.property) {
             let line =
                 |why| format!("{}: {property} holds, but {why}", crate::visible(&named.name));
-            lines.extend(report.why_empty(property).map(line));
+            lines.extend(report.missing_premise(property).map(line));
         }
     }
     (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+fn never_happens(reports: &[Checked]) -> Option<String> {
+    let idle = reports.iter().filter(|(_, report)| !report.never_happens().is_empty());
+    let names = Vec::from_iter(idle.map(|(named, _)| crate::visible(&named.name))).join(", ");
+    let text = format!(
+        "A command, fault or switch never happens in {names}. The check of one scenario says which, and why."
+    );
+    (!names.is_empty()).then(|| paragraph("", &text))
 }
 
 /// For each bound on delays, says how many scenarios were searched only within it.

@@ -1,0 +1,122 @@
+//! Looks for a *witness* of each [`Demand`]: a run that meets it.
+
+use crate::demands::Taken;
+use crate::driver::Driver;
+use crate::hashed::{fingerprint, long_fingerprint};
+use crate::{Action, ClusterModel, Demand, Kind, Premise, State};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// The most states of the depth-first search.
+const MOST_STATES: usize = 10_000;
+
+/// That search varies only the ends of long runs. Random runs vary their beginnings.
+const WALKS: usize = 200;
+const WALK_STEPS: usize = 150;
+
+/// A demand without a witness.
+#[derive(Clone, Debug)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Unmet {
+    pub demand: Demand,
+    /// False if the search has reached its limit.
+    pub is_certain: bool,
+    absence: String,
+    /// The reasons that the node gives for refusing a command.
+    refusals: BTreeSet<String>,
+}
+
+impl std::fmt::Display for Unmet {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.absence)?;
+        f.write_str(if self.is_certain { "" } else { ", as far as a bounded search can tell" })?;
+        match Vec::from_iter(self.refusals.iter().cloned()).join("\" or \"").as_str() {
+            "" => Ok(()),
+            reasons => write!(f, ": it is always refused with \"{reasons}\""),
+        }
+    }
+}
+
+struct Search<'a> {
+    model: &'a ClusterModel,
+    open: BTreeMap<Demand, BTreeSet<String>>,
+}
+
+impl ClusterModel {
+    /// Returns the demands in `wanted` that have no witness.
+    #[doc(hidden)]
+    pub fn unmet(&self, wanted: BTreeSet<Demand>) -> Vec<Unmet> {
+        let possible = wanted.iter().filter(|it| it.is_possible(self));
+        let open = possible.map(|it| (*it, BTreeSet::new())).collect();
+        let (mut search, founded) = (Search { model: self, open }, self.founded());
+        let first = self.setup().iter().fold(founded, |state, action| search.step(&state, action));
+        let is_whole = search.depth_first(&first);
+        (0..WALKS).filter(|_| !is_whole).for_each(|seed| search.walk(&first, seed));
+        let unmet = |demand: Demand| {
+            let (is_certain, refusals) = match demand.is_possible(self) {
+                true => (is_whole, search.open.remove(&demand)?),
+                false => (true, BTreeSet::new()),
+            };
+            Some(Unmet { demand, is_certain, absence: demand.absence(self), refusals })
+        };
+        wanted.into_iter().filter_map(unmet).collect()
+    }
+
+    /// Returns the premises in `wanted` that have no witness, each with whether that is certain.
+    #[doc(hidden)]
+    #[deprecated(note = "use `unmet`")]
+    pub fn unwitnessed(&self, wanted: BTreeSet<Premise>) -> Vec<(Premise, bool)> {
+        let unmet = |it| Some((it, self.unmet([Demand::Premise(it)].into()).pop()?.is_certain));
+        wanted.into_iter().filter_map(unmet).collect()
+    }
+}
+
+impl Search<'_> {
+    /// Returns whether it has visited all states.
+    fn depth_first(&mut self, first: &State) -> bool {
+        let (mut seen, mut stack) = (HashSet::new(), vec![first.clone()]);
+        while !self.open.is_empty()
+            && seen.len() < MOST_STATES
+            && let Some(state) = stack.pop()
+        {
+            let mut actions = self.model.actions(&state);
+            // The last action is followed first: a calm run has most witnesses.
+            actions.reverse();
+            actions.sort_by_key(|it| {
+                (!it.is_fault(), Kind::of(it) == Kind::Deliver, Kind::of(it) == Kind::Recover)
+            });
+            let next = actions.iter().map(|action| self.step(&state, action));
+            stack.extend(next.filter(|after| seen.insert(long_fingerprint(after))));
+        }
+        stack.is_empty()
+    }
+
+    fn walk(&mut self, first: &State, seed: usize) {
+        let mut state = first.clone();
+        for step in 0..if self.open.is_empty() { 0 } else { WALK_STEPS } {
+            // Faults come late, and last long.
+            let weight = |it: &Action| match Kind::of(it) {
+                Kind::Recover | Kind::Heal => 1,
+                _ if it.is_fault() => 2,
+                _ => 16,
+            };
+            let (actions, random) = (self.model.actions(&state), fingerprint(&(seed, step)));
+            let Some(action) = dynamo_engine::weighted(&actions, weight, random) else { break };
+            state = self.step(&state, &action);
+        }
+    }
+
+    fn step(&mut self, before: &State, action: &Action) -> State {
+        let (model, mut after) = (self.model, before.clone());
+        let answers = model.act(before, action, &mut after, &mut Driver::cached(&mut |_, _| {}));
+        model.tidy_up(before, &mut after);
+        let step = Taken { before, action, after: &after, answers: &answers };
+        self.open.retain(|demand, refusals| {
+            if let Demand::Order(operator, index) = *demand {
+                refusals.extend(model.refusal(before, operator, index));
+            }
+            !demand.is_met(model, &step)
+        });
+        after
+    }
+}

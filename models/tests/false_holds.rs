@@ -1,0 +1,151 @@
+//! Questions that are easy to answer with a false "holds".
+
+use dynamo_judge::clients::{Judge, Verdict};
+use dynamo_models::check::{Check, Gap, Status};
+use dynamo_models::cluster_model::{Action, ClusterModel, Kind};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::trace::{Event, Trace, TraceFile, replay_on_core};
+use dynamo_protocol::door::Input;
+use dynamo_protocol::message::Answer;
+use dynamo_protocol::store::{Durability, RecordKey, Store as _};
+use rand::SeedableRng as _;
+use rand::seq::IndexedRandom as _;
+use std::collections::BTreeMap;
+
+const PAIR: &str = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off', read-repair = 'off'";
+const STAMPS: &str = "versioning = 'last-writer-wins'";
+
+/// `clients` has a `;` between two clients, and a `,` between two steps.
+pub(crate) fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
+    let client = |steps: &str| format!("{{ steps = {:?} }}, ", Vec::from_iter(steps.split(", ")));
+    let clients = String::from_iter(clients.split("; ").map(client));
+    let text =
+        format!("format = 1\ntitle = 't'\ncluster = {{ {cluster} }}\nclient = [{clients}]\n{rest}");
+    Scenario::parse(&text, "a test").unwrap()
+}
+
+/// The reason for which `property` is refuted. Its counterexample must replay from a file.
+fn refutation(mut scenario: Scenario, property: Property) -> Option<String> {
+    scenario.expect = vec![(property, None)];
+    let finding = Check::new(&scenario).run().unwrap().finding(property.name()).unwrap();
+    assert_ne!(finding.status, Status::Inconclusive);
+    Some(replay_on_core(&TraceFile::of(&finding.trace?)).unwrap().why().unwrap())
+}
+
+#[test]
+fn a_removed_tombstone_excuses_not_found_but_no_older_value() {
+    let expires = "faults.drops = 1\nexpiry.tombstones = 'on'";
+    let reading = |gets| scenario(PAIR, &format!("put k@0, get k@0, delete k@0, {gets}"), expires);
+    for property in [Property::ReadYourWrites, Property::MonotonicReads] {
+        assert_eq!(refutation(reading("get k@0, get k@0"), property), None);
+        assert!(refutation(reading("get k@0, get k@0 r=all"), property).is_some());
+    }
+}
+
+/// The history checker sees no tombstones, so it cannot tell an old "not found" from a new one. Apart
+/// from that, both must refute the same properties in a run whose requests all succeed.
+#[test]
+fn the_model_and_the_history_checker_agree_on_deletes() {
+    let properties = [Property::ReadYourWrites, Property::MonotonicReads, Property::Regular];
+    let mut refuted = BTreeMap::<_, u32>::new();
+    let removals = [("", ""), ("", "expiry.tombstones = 'on'"), (", reap = 'on'", "")];
+    for ((reap, expiry), versioning) in
+        removals.iter().flat_map(|it| [(it, "dotted"), (it, "last-writer-wins")])
+    {
+        let cluster = format!("nodes = 2, n = 2, r = 1, w = 1, versioning = '{versioning}'{reap}");
+        let steps = "put k@0, get k@0, delete k@0, get k, get k, get k";
+        let scenario = scenario(&cluster, steps, &format!("faults.drops = 2\n{expiry}"));
+        let model = ClusterModel::new(&scenario).unwrap();
+        for seed in 0..300 {
+            let rng = &mut rand_xoshiro::Xoshiro256PlusPlus::seed_from_u64(seed);
+            let mut trace = Trace::new(&model, None, &[]);
+            let weight = |it: &Action| match Kind::of(it) {
+                Kind::Call | Kind::Exchange | Kind::FinalRead => 1,
+                _ => 6,
+            };
+            while trace.steps.len() < 60
+                && let Ok(action) = model.actions(trace.last()).choose_weighted(rng, weight)
+            {
+                trace.push(action.clone());
+            }
+            let mut judge = Judge::new(trace.store());
+            trace.history(false).iter().for_each(|event| judge.take(event).unwrap());
+            for finding in judge.findings().iter().filter(|it| properties.contains(&it.property)) {
+                let wrong =
+                    || trace.steps.iter().filter(|it| it.after.violated.has(finding.property));
+                let about = || format!("{} with seed {seed}:\n{trace}", finding.property);
+                if finding.verdict == Verdict::Refuted {
+                    let first =
+                        wrong().next().unwrap_or_else(|| panic!("the model misses {}", about()));
+                    *refuted
+                        .entry((finding.property, first.after.run.ghost.reaped.is_empty()))
+                        .or_default() += 1;
+                } else {
+                    let has_value = |it: &Event| {
+                        matches!(it, Event::Answers { answer: Answer::Found { .. }, .. })
+                    };
+                    assert!(
+                        !wrong().flat_map(|it| &it.events).any(has_value),
+                        "the history misses {}",
+                        about()
+                    );
+                }
+            }
+        }
+    }
+    assert_eq!(refuted.len(), 2 * properties.len(), "with and without a tombstone: {refuted:?}");
+}
+
+#[test]
+fn a_skew_can_outlast_the_scenario_in_either_direction() {
+    for (first, second) in [(1, 0), (0, 1), (1, 1)] {
+        let steps = format!("put k@{first}, put j@0, put j@0, put k@{second}, get k@0 r=all");
+        let scenario =
+            scenario(&format!("{PAIR}, {STAMPS}"), &steps, "faults.skewed-clocks = 'on'");
+        assert_eq!(refutation(scenario, Property::ReadYourWrites).is_some(), first != second);
+    }
+}
+
+#[test]
+fn a_check_with_skewed_clocks_says_that_stamps_are_raised() {
+    let scenario = scenario(&format!("{PAIR}, {STAMPS}"), "put k", "faults.skewed-clocks = 'on'");
+    assert!(Check::new(&scenario).run().unwrap().header().contains("raises a stamp"));
+}
+
+#[test]
+fn one_write_can_be_lost_with_last_writer_wins() {
+    let scenario = scenario(&format!("{PAIR}, {STAMPS}"), "put k@0", "faults.disk-losses = 1");
+    let finding = Check::new(&scenario).run().unwrap().finding("no-lost-write");
+    assert_eq!(finding.unwrap().status, Status::Refuted);
+}
+
+#[test]
+fn availability_is_probed_with_each_level() {
+    let why = |steps, property| refutation(scenario(PAIR, steps, ""), property);
+    assert!(why("put k w=one, put k w=all", Property::AvailableWrites).unwrap().contains("w=all"));
+    assert!(why("get k r=one, get k pr=2", Property::AvailableReads).unwrap().contains("pr=2"));
+    assert_eq!(why("put k w=all, get k r=one, get k", Property::AvailableReads), None);
+}
+
+#[test]
+fn two_dead_owners_are_noticed_by_heartbeats() {
+    let cluster = "nodes = 5, n = 3, r = 2, w = 2, anti-entropy = 'off', read-repair = 'off'";
+    let scenario =
+        scenario(cluster, "put k@0 pw=all, get k", "faults.crashes = 2\nsearch.delays = 1");
+    assert!(refutation(scenario, Property::ReadYourWrites).is_some());
+}
+
+#[test]
+fn a_bug_in_the_check_of_the_disk_is_found_without_the_switch() {
+    let scenario = scenario(PAIR, "put k@0", "faults.crashes = 1\nexpect.no-lost-write = 'holds'");
+    let report = Check::new(&scenario).run().unwrap();
+    assert_eq!(report.delays_in(Gap::DiskCheck, Property::NoLostWrite), Some(1));
+    let check = Check::new(&scenario).variant(|node, input| {
+        if matches!(input, Input::Verify { .. }) {
+            node.store_mut().remove(&RecordKey::Object("k".into()), Durability::Durable);
+        }
+        node.handle(input)
+    });
+    let trace = check.run().unwrap().finding("no-lost-write").unwrap().trace.unwrap();
+    assert!(trace.refutes() && trace.model.scenario().to_toml().contains("disk-check"));
+}
