@@ -282,6 +282,9 @@ fn a_wrong_answer_counts_once() {
 #[test]
 fn what_is_no_history_is_refused_with_the_cause() {
     let deep = format!("{{:a {}{}}}", "[".repeat(10_000), "]".repeat(10_000));
+    for prefix in ["#a ", "#_", "#a #_ 1 ", "#a ; \"\n"] {
+        is_refused(&format!("{{:a {}1}}", prefix.repeat(20_000)), "nested more than 64 levels");
+    }
     for (history, cause) in [
         (deep.as_str(), "line 1: a record is nested more than 64 levels deep"),
         ("time,latency\n1,2\n", "a history has JSON objects or EDN maps"),
@@ -383,4 +386,18 @@ fn the_order_of_joined_logs_does_not_decide_a_verdict() {
 fn times_that_are_not_used_are_reported() {
     let text = run(EVENTS.join("\n").replace("1200", "\"noon\""), "").1;
     assert!(text.contains("the order of the file is used"), "{text}");
+}
+
+#[test]
+fn a_reason_tells_keys_from_values() {
+    let history =
+        EVENTS.join("\n").replace("\"x\"", "1").replace("3, \"time\": 2100", "1, \"time\": 2100");
+    let (_, said, _) = run(history, "--initial nil");
+    assert!(said.contains("reads 1 from key 1") && said.contains("but key 1 could"), "{said}");
+}
+
+#[test]
+fn an_endless_history_is_refused() {
+    let said = crate::support::refusal(&crate::support::dynamo("audit --history /dev/zero"));
+    assert!(said.contains("larger than 1 GiB"), "{said}");
 }

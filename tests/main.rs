@@ -1,5 +1,6 @@
 //! Tests of the command and of real clusters. They are one test binary, to save link time.
 
+mod answers_cli;
 mod audit;
 mod balancer;
 mod bench;

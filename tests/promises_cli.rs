@@ -280,3 +280,12 @@ fn presets_follow_the_other_flags_as_their_stores_do() {
     assert!(said("--like riak --pw 2").contains("a read with pr=0 can miss a write with pw=2"));
     assert_eq!(said("--like riak --pw 2"), said("--like riak --pw 2 --pr 0"));
 }
+
+#[test]
+fn advice_has_only_settings_of_the_compared_store() {
+    let text = said("--like cassandra-one").split_whitespace().collect::<Vec<_>>().join(" ");
+    for advice in text.split("To get it:").skip(1).filter_map(|it| it.split("It costs").next()) {
+        assert!(!advice.contains("blocking") || advice.contains(" r = "), "{advice}");
+    }
+    assert!(text.contains("To get it:") && text.contains("raises a stamp"), "{text}");
+}

@@ -309,3 +309,14 @@ fn down_without_a_key_shows_the_owners_that_remain() {
         "{table}"
     );
 }
+
+#[test]
+fn a_ring_has_up_to_two_to_the_127_positions() {
+    for size in [1_u128 << 127, 3 << 125] {
+        let (quarter, last) = (size / 4, size - 1);
+        let said =
+            text(&format!("--n 1 --size {size} --token a=0 b={quarter} --position {last} --json"));
+        assert!(said.contains("0.75") && said.contains(&last.to_string()), "{said}");
+    }
+    assert!(refusal(&format!("--size {} --token a=0", (1_u128 << 127) + 1)).contains("2^127"));
+}

@@ -1,11 +1,13 @@
 //! [`Check`], the entry point for checking a scenario.
 
+use super::outcomes::{OutcomeList, Seeker};
 use super::passes::Early;
 use super::storage::Storage;
 use super::{
     CheckError, Cleared, Judgement, Method, Options, Report, can_judge_depth_first, key, passes,
     placed,
 };
+use crate::clock::Instant;
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::{Property, Scenario, Switch};
 use crate::search::{Exploration, Limits, Progress, Spill, Team};
@@ -95,7 +97,7 @@ impl<'a> Check<'a> {
             disk: None,
             team: None,
             progress: Box::new(|_| true),
-            early: Early { verdicts: Box::new(|_, _| ()), bounds: Box::new(|_, _| ()) },
+            early: Early::default(),
         }
     }
 
@@ -222,11 +224,24 @@ impl<'a> Check<'a> {
     /// an I/O error; a refuted property is not an error.
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
-        let (scenario, options) = (self.scenario, self.options.clone());
-        let report = self.run_placed(scenario, &options)?;
+        let (scenario, mut options, began) = (self.scenario, self.options.clone(), Instant::now());
+        let outcomes = self.seeker().verdicts()?;
+        options.limits.time = options.limits.time.map(|it| it.saturating_sub(began.elapsed()));
+        let report = Report { outcomes, ..self.run_placed(scenario, &options)? };
         #[cfg(feature = "stateright")]
         let report = report.with_own(&self.own, &options, &mut self.progress)?;
         Ok(report)
+    }
+
+    /// Lists all that the clients can see, in place of a check. Like the lines of `[outcomes]`, the list
+    /// always comes from our breadth-first engine, in memory.
+    pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
+        self.seeker().list()
+    }
+
+    fn seeker(&mut self) -> Seeker<'_> {
+        let Check { scenario, variant, options, progress, .. } = self;
+        Seeker { scenario, variant, options, progress, began: Instant::now() }
     }
 
     fn chosen_engine(&self) -> Engine {

@@ -37,16 +37,21 @@ pub enum Status {
 }
 
 impl Report {
-    /// The results for the scenario's properties, then those for your own properties and goals.
+    /// The results for the scenario's properties, then those for your own properties and goals, and
+    /// then those for the scenario's outcomes.
     pub fn findings(&self) -> impl Iterator<Item = Finding> {
-        self.judgements.iter().map(|one| self.finding_of(one)).chain(self.own.iter().cloned())
+        self.judgements.iter().map(|one| self.finding_of(one)).chain(self.others().cloned())
+    }
+
+    fn others(&self) -> impl Iterator<Item = &Finding> {
+        self.own.iter().chain(self.outcomes.iter().map(|it| &it.finding))
     }
 
     /// The result for the property or goal of this name, such as `no-lost-write`; `None` if it was
     /// not checked.
     pub fn finding(&self, name: &str) -> Option<Finding> {
         let judged = self.judgements.iter().find(|one| one.property.name() == name);
-        let own = || self.own.iter().find(|one| one.name == name).cloned();
+        let own = || self.others().find(|one| one.name == name).cloned();
         judged.map(|one| self.finding_of(one)).or_else(own)
     }
 

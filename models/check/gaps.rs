@@ -114,18 +114,35 @@ impl Report {
     /// What real nodes do under this scenario's faults and no `holds` covers, each with the setting
     /// that adds it. Empty if no property holds.
     pub fn not_covered(&self) -> Vec<String> {
+        self.named_gaps().map(|(what, setting)| format!("{what}: add {setting}")).collect()
+    }
+
+    /// Like [`Report::not_covered`], without the settings.
+    #[doc(hidden)]
+    pub fn gaps(&self) -> Vec<String> {
+        self.named_gaps().map(|(what, _)| what).collect()
+    }
+
+    /// The properties that hold and the outcomes that never happen, each with its report.
+    fn holding(&self) -> impl Iterator<Item = (&Report, Property)> {
+        let reports = self.outcomes.iter().map(|it| &it.search.report).chain([self]);
+        let all = reports.flat_map(|it| it.judgements.iter().map(move |one| (it, one.property)));
+        all.filter(|(report, property)| report.holds(*property))
+    }
+
+    fn named_gaps(&self) -> impl Iterator<Item = (String, String)> {
         let scenario = self.model.scenario();
-        let holding = || self.judgements.iter().map(|it| it.property).filter(|it| self.holds(*it));
-        let line = |gap: Gap| {
-            let searched = holding().filter(|it| Class::of(*it) != Class::Availability);
-            let bound = match searched.map(|it| self.delays_in(gap, it)).min().flatten() {
+        let named = move |gap: Gap| {
+            let searched = self.holding().filter(|(_, it)| Class::of(*it) != Class::Availability);
+            let bound = match searched.map(|(report, it)| report.delays_in(gap, it)).min().flatten()
+            {
                 None => String::new(),
                 Some(0) => " (searched only without delays)".into(),
                 Some(delays) => format!(" (searched {})", with_delays(delays)),
             };
-            Some(format!("{}{bound}: add {}", gap.what(), gap.setting(scenario)?))
+            Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
         };
-        Gap::of(scenario).filter(|_| holding().next().is_some()).filter_map(line).collect()
+        Gap::of(scenario).filter(|_| self.holding().next().is_some()).filter_map(named)
     }
 
     /// No run with this many delays violates `property`, even if nodes do what `gap` names. `None` if

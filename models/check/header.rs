@@ -18,6 +18,9 @@ impl Report {
         let past = scenario.past.len();
         let operations = scenario.clients.iter().map(Vec::len).sum::<usize>() - taken - past;
         let (final_read, setup) = match scenario.setup.is_empty() {
+            true if scenario.expect.is_empty() || scenario.sought().is_some() => {
+                ("", String::new())
+            }
             true => (", then one read of any key at any node", String::new()),
             false => {
                 let steps = joined(&scenario.setup, ", ");
@@ -38,7 +41,7 @@ impl Report {
             scenario.delays().map_or_else(String::new, |it| format!(", runs {}", with_delays(it))),
             scenario.membership.as_ref().map_or_else(String::new, possible_changes),
             self.placements(),
-            self.model.leaves_out(),
+            if scenario.expect.is_empty() { "" } else { self.model.leaves_out() },
         )
     }
 

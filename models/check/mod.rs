@@ -13,6 +13,7 @@ mod findings;
 mod gaps;
 mod header;
 mod hunt;
+mod outcomes;
 mod part;
 mod pass;
 mod passes;
@@ -32,6 +33,7 @@ pub use delays::with_delays;
 pub use delays::{Cleared, Runs};
 pub use findings::{Finding, Status};
 pub use gaps::Gap;
+pub use outcomes::{OutcomeList, OutcomeSearch, OutcomeVerdict};
 #[doc(hidden)]
 pub use part::refute_in_part;
 pub use premise::{Outside, Refinement};
@@ -104,6 +106,7 @@ pub struct Report {
     extent: Option<pass::Extent>,
     /// The results for user-defined properties and goals.
     own: Vec<Finding>,
+    outcomes: Vec<OutcomeVerdict>,
     /// The demands without a witness, computed on first use.
     unmet: OnceLock<Vec<Unmet>>,
 }
@@ -248,6 +251,7 @@ impl Report {
             no_abstraction,
             placed: placed::Placed::default(),
             own: Vec::new(),
+            outcomes: Vec::new(),
             unmet: OnceLock::new(),
             extent: None,
         }
@@ -285,6 +289,7 @@ impl Report {
             Some(_) => Outcome::Different,
         };
         let own = self.own.iter().map(|finding| finding.status.outcome());
+        let own = own.chain(self.outcomes.iter().map(OutcomeVerdict::outcome));
         self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
 
@@ -324,9 +329,10 @@ impl Report {
         Kind::ALL.iter().copied().filter(|kind| kind.is_allowed(self.model.scenario()))
     }
 
-    /// Returns the results of up to two searches: the main one, and the one for `linearizable`.
+    /// Returns the results of the main search, of the one for `linearizable`, and of those for outcomes.
     pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
-        self.main.iter().chain(&self.history)
+        let outcomes = self.outcomes.iter().flat_map(|it| &it.search.report.history);
+        self.main.iter().chain(&self.history).chain(outcomes)
     }
 
     /// The number of unique states, summed over the main search and the search for `linearizable`.

@@ -23,8 +23,12 @@ pub(super) fn models(
     options: &Options,
 ) -> Result<[ClusterModel; 2], ModelError> {
     let model = ClusterModel::varied(scenario, variant.clone())?;
-    let model =
-        if options.reductions.is_on() { model.up_to_symmetry() } else { model.without_pruning() };
+    let model = match options.reductions.is_on() {
+        // An outcome tells clients with equal steps apart.
+        true if scenario.sought().is_some() => model,
+        true => model.up_to_symmetry(),
+        false => model.without_pruning(),
+    };
     Ok([model.clone(), model.with_history()])
 }
 
@@ -32,6 +36,12 @@ pub(super) fn models(
 pub(super) struct Early<'a> {
     pub(super) verdicts: Box<OnVerdict<'a>>,
     pub(super) bounds: Box<OnBound<'a>>,
+}
+
+impl Default for Early<'_> {
+    fn default() -> Self {
+        Early { verdicts: Box::new(|_, _| ()), bounds: Box::new(|_, _| ()) }
+    }
 }
 
 type OnVerdict<'a> = dyn FnMut(&Judgement, Method) + 'a;

@@ -104,7 +104,7 @@ impl ClusterModel {
     fn final_reads(&self, state: &State, actions: &mut Vec<Action>) {
         let reader = &state.run.clients[self.plan().clients()];
         let unused = reader.done == 0 && reader.waiting.is_none();
-        if !unused || !self.setup().is_empty() || !self.has_ended(state) {
+        if !unused || self.seeks_outcome() || !self.setup().is_empty() || !self.has_ended(state) {
             return;
         }
         for key in self.plan().keys() {
@@ -200,7 +200,10 @@ impl ClusterModel {
             (acknowledged, phase) = (Puts::default(), Phase::Maybe);
         }
         run.clients[client].waiting = Some(Waiting { node, key: key as u8, acknowledged });
-        run.ghost.begin(self.plan().operation(client, step), phase);
+        // An outcome does not depend on the order of the requests.
+        if !self.seeks_outcome() {
+            run.ghost.begin(self.plan().operation(client, step), phase);
+        }
     }
 
     pub(crate) fn answer_all(&self, state: &mut State, replies: Replies<'_>) -> Answers {

@@ -110,6 +110,7 @@ impl Demand {
 
     pub fn of_property(model: &ClusterModel, property: Property) -> Option<Demand> {
         match property {
+            _ if model.seeks_outcome() => None,
             Property::NoLostItem => Some(Demand::Addition),
             Property::NoReturnedItem => Some(Demand::Removal),
             _ => Premise::of(model, property).find(|it| *it != Premise::Fault).map(Demand::Premise),

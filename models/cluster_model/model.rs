@@ -270,6 +270,9 @@ impl ClusterModel {
             None => Answers::new(),
         };
         self.judge_answers(after, &answers);
+        if self.seeks_outcome() && before.run.clients != after.run.clients {
+            self.judge_outcome(after);
+        }
         if let Action::GiveUp { .. } = action {
             self.judge_lost_request(after);
         }

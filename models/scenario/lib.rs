@@ -60,6 +60,9 @@
 //! # delays = 2                 # at most this many late messages and rounds out of turn
 //! # keys = "pinned"            # the keys stay where their names hash to
 //!
+//! # [outcomes]                 # answers that clients can get ([`ClientOutcome`])
+//! # "c0.3 = none" = "never"    # or "possible"
+//!
 //! [expect]                     # without it every property is checked
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
@@ -73,6 +76,7 @@
 
 mod applications;
 mod cart;
+mod claims;
 mod cluster;
 mod compat;
 mod error;
@@ -85,6 +89,7 @@ mod levels;
 mod limits;
 mod mechanism;
 mod membership;
+mod outcome;
 mod parse;
 mod part;
 mod past;
@@ -98,6 +103,7 @@ mod table;
 mod zones;
 
 pub use cart::Edit;
+pub use claims::{OutcomeClaim, Sought};
 pub use cluster::{Cluster, Switch};
 pub use dynamo_judge::{Property, Subject};
 pub use dynamo_protocol::cart::Merge;
@@ -111,6 +117,7 @@ pub use kind::{HasKind, Kind};
 pub use limits::*;
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
+pub use outcome::{ClientOutcome, Ending};
 pub use part::{Feature, Part};
 pub use past::PastWrite;
 pub use placement::{MAX_WEIGHT, Placement};

@@ -34,6 +34,7 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "faults",
     "expiry",
     "search",
+    "outcomes",
     "expect",
 ];
 const CLIENT_KEYS: &[&str] = &["steps"];
@@ -102,6 +103,7 @@ pub(super) fn of_root<'t>(
     scope::read(root, &mut scenario)?;
     scenario.past = past::read(root, &scenario)?;
     scenario.reaches = reaches(root, &scenario)?;
+    super::claims::read(root, &mut scenario)?;
     scenario.expect = expect(root, &scenario)?;
     Ok(scenario)
 }
@@ -321,7 +323,10 @@ fn expect(
     root: &Table<'_>,
     scenario: &Scenario,
 ) -> Result<Vec<(Property, Option<Expectation>)>, ScenarioError> {
-    let Some(table) = root.table("[expect]")? else { return Ok(scenario.ask_all()) };
+    let Some(table) = root.table("[expect]")? else {
+        let asks_only_outcomes = !scenario.outcomes().is_empty() && scenario.reaches.is_empty();
+        return Ok(if asks_only_outcomes { Vec::new() } else { scenario.ask_all() });
+    };
     let mut expect = Vec::new();
     for (name, offset, value) in table.entries() {
         let property: Property =

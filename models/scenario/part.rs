@@ -122,6 +122,10 @@ impl Scenario {
         if smaller.clients.is_empty() {
             return Err(Problem::new("no client has a step left", "leave out fewer of them"));
         }
+        // Outcomes name requests and values by their positions.
+        if !smaller.clients.iter().map(Vec::len).eq(self.clients.iter().map(Vec::len)) {
+            smaller.set_outcomes([]);
+        }
         Ok(smaller)
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn file(scenario: &Scenario, style: Style) -> String {
     let mut blocks = vec![head(scenario), reaches(scenario), cluster(scenario), policy(scenario)];
     blocks.extend(clients(scenario));
     blocks.extend([past(scenario), membership(scenario), faults(scenario)]);
-    blocks.extend([expiry(scenario), search(scenario), expect(scenario)]);
+    blocks.extend([expiry(scenario), search(scenario), outcomes(scenario), expect(scenario)]);
     let mut text = String::new();
     for block in blocks.iter().filter(|block| !block.is_empty()) {
         if !text.is_empty() {
@@ -204,6 +204,12 @@ fn expiry(scenario: &Scenario) -> Vec<Line> {
 
 fn search(scenario: &Scenario) -> Vec<Line> {
     under(plain("[search]"), super::scope::lines(scenario).map(|(text, why)| line(text, why)))
+}
+
+fn outcomes(scenario: &Scenario) -> Vec<Line> {
+    let lines =
+        scenario.outcomes().iter().map(|it| format!("\"{}\" = \"{}\"", it.name, it.expected()));
+    under(plain("[outcomes]"), lines.map(plain))
 }
 
 /// Returns the lines of the `[expect]` table, or no lines if the scenario expects no verdict. A

@@ -3,6 +3,7 @@
 //! [`Scenario`] and its tables are released with public fields only, so they cannot get a new one.
 //! The values are therefore stored in a private field of `faults.zones`. Only this file uses it.
 
+use super::claims::Claims;
 use super::limits::between;
 use super::table::Table;
 use super::{MAX_BUDGET, Problem, Scenario, ScenarioError};
@@ -16,6 +17,7 @@ pub(crate) struct Scope {
     pins_keys: bool,
     clocks: Option<Clocks>,
     has_old_numbering: bool,
+    claims: Claims,
 }
 
 named! {
@@ -55,13 +57,14 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
         pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
         clocks: table.get("clocks").map(|_| table.name_or("clocks", Clocks::Near)).transpose()?,
         has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
+        claims: scenario.claims(),
     };
     Ok(())
 }
 
 /// The lines of `[search]` that differ from the defaults, each with its comment.
 pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'static str)> {
-    let Scope { delays, pins_keys, clocks, has_old_numbering } = scenario.faults.zones.scope;
+    let Scope { delays, pins_keys, clocks, has_old_numbering, .. } = scenario.faults.zones.scope;
     let lines = [
         delays.map(|it| (format!("delays = {it}"), "runs with more delays are not searched")),
         pins_keys.then(|| ("keys = \"pinned\"".into(), "no other placement is tried")),
@@ -72,6 +75,14 @@ pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'stat
 }
 
 impl Scenario {
+    pub(crate) fn claims(&self) -> Claims {
+        self.faults.zones.scope.claims
+    }
+
+    pub(crate) fn claims_mut(&mut self) -> &mut Claims {
+        &mut self.faults.zones.scope.claims
+    }
+
     /// The most delays in a run, if the scenario bounds them. A delay is a late message, or a
     /// background round out of turn.
     pub fn delays(&self) -> Option<u8> {

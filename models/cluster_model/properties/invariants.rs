@@ -125,6 +125,7 @@ impl ClusterModel {
         }
         let stores = self.asked().filter(|property| property.subject() == Subject::Stores);
         self.judge_anew(state, stores.collect::<Vec<_>>());
+        self.judge_outcome(state);
     }
 
     pub(crate) fn judge_anew(
@@ -165,7 +166,9 @@ impl ClusterModel {
         let ghost = &state.run.ghost;
         let of_get = |holds: &dyn Fn(Puts) -> bool| answered.returned.is_none_or(holds);
         match property {
-            Property::Linearizable => self.linearizable(state, answered.key),
+            Property::Linearizable => {
+                self.seeks_outcome() || self.linearizable(state, answered.key)
+            }
             Property::NoFalseFailure => !answered.failed || self.has_met_a_fault(state),
             Property::ReadYourWrites => of_get(&|returned| ghost.covers(returned, answered.own)),
             Property::MonotonicReads => of_get(&|returned| {

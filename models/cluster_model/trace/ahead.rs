@@ -4,15 +4,18 @@
 //! after which the violation is unavoidable.
 
 use super::Trace;
-use crate::State;
-use crate::hashed::fingerprint;
 use crate::numbers::counted;
-use crate::search::{Known, cut_off_within};
+use crate::search::{Known, Marks, Space as _, cut_off_within, number};
+use crate::{Action, Kind, State};
+use dynamo_protocol::door::Timer;
 use dynamo_scenario::{Property, Quorum};
 use std::collections::HashSet;
 
 /// The state limit for a search that tests whether a violation can still be avoided from one state.
 const MAX_STATES: usize = 200_000;
+
+/// The same limit, for a search that only marks a step in the output.
+const BRIEF_STATES: usize = 50_000;
 
 impl Trace {
     /// Explains why the trace's liveness or availability property is false at the end of the trace.
@@ -62,7 +65,7 @@ impl Trace {
     }
 
     /// Returns the first step, counted from 1, after which the violation is unavoidable. That means
-    /// that every fault-free continuation violates the property before all requests and messages
+    /// that every fault-free continuation violates the property before all requests, messages and changes
     /// are finished. Returns 0 if the violation is unavoidable from the start. Returns `None` if
     /// the trace is not a counterexample, or if the search is too large.
     ///
@@ -86,37 +89,70 @@ impl Trace {
         if property.is_about_continuations() {
             return Some(self.steps.len());
         }
-        // Examine the states from last to first, because late states are cheaper to search. Do not
-        // stop at a state in which the violation is avoidable. The violation may be unavoidable in
-        // an earlier state, if a fault in between opened a way to avoid it.
-        let mut first = self.steps.len();
+        self.first_doomed(property, MAX_STATES)
+    }
+
+    /// The index of the step that makes a violation of safety unavoidable, if a brief search finds it
+    /// before the last step.
+    pub(super) fn deciding_step(&self) -> Option<usize> {
+        *self.deciding_step.get_or_init(|| {
+            let property =
+                self.property.filter(|it| !it.is_about_continuations() && self.refutes())?;
+            let point = self.first_doomed(property, BRIEF_STATES)?;
+            (self.model.setup().len() < point && point < self.steps.len()).then(|| point - 1)
+        })
+    }
+
+    /// The number of steps before the first state that is *doomed*: no run without further faults
+    /// avoids the violation. `None` if a search exceeds `most` states.
+    fn first_doomed(&self, property: Property, most: usize) -> Option<usize> {
+        let (packed, mut doomed, mut first) =
+            (self.model.packed(), HashSet::new(), self.steps.len());
         for step in (0..self.steps.len()).rev() {
-            if !self.is_avoidable(self.before(step), property)? {
-                first = step;
+            // A state is as safe as the next one, unless a fault lies between them.
+            if first > step + 1 && !self.steps[step].action.is_fault() {
+                continue;
+            }
+            let (mut seen, mut is_safe) = (doomed.clone(), false);
+            let mut left = vec![packed.pack(self.before(step))];
+            while !is_safe && let Some(state) = left.pop() {
+                is_safe = state.network.is_empty() && self.is_at_rest(&packed.unpack(&state));
+                for action in packed.actions(&state).iter().filter(|it| !packed.is_fault(it)) {
+                    let after = packed.step(&state, action, &mut Marks::default());
+                    if seen.insert(after.fingerprint())
+                        && !packed.violated(&after).has(number(property))
+                    {
+                        left.push(after);
+                    }
+                }
+                (seen.len() <= most).then_some(())?;
+            }
+            if !is_safe {
+                (first, doomed) = (step, seen);
             }
         }
         Some(first)
     }
 
-    /// Whether some fault-free run from `state` ends without violating the property; `None` if the
-    /// search reaches [`MAX_STATES`]. The search is depth-first, because one such run is enough.
-    fn is_avoidable(&self, state: &State, property: Property) -> Option<bool> {
-        let mut seen = HashSet::from([fingerprint(state)]);
-        let mut left = vec![state.clone()];
-        while let Some(state) = left.pop() {
-            if self.model.has_ended(&state) {
-                return Some(true);
+    /// Whether all requests have ended, and no change can go on.
+    fn is_at_rest(&self, state: &State) -> bool {
+        let changes = |action: &Action| match *action {
+            Action::Fire { node, timer: Timer::Exchange(_), .. } => {
+                state.up(node).is_some_and(|it| it.is_refilling())
             }
-            for action in self.model.actions(&state).iter().filter(|action| !action.is_fault()) {
-                let after = self.model.step(&state, action);
-                if !after.violated.has(property) && seen.insert(fingerprint(&after)) {
-                    left.push(after);
-                }
-            }
-            if seen.len() > MAX_STATES {
-                return None;
-            }
-        }
-        Some(false)
+            _ => matches!(
+                Kind::of(action),
+                Kind::Order | Kind::Gossip | Kind::Settle | Kind::Recover | Kind::Heal
+            ),
+        };
+        let is_changing = || {
+            let mut nodes = state.nodes.iter().filter_map(|host| host.up());
+            let actions = self.model.actions(state);
+            let is_open = nodes.any(|it| {
+                it.is_settling() || it.membership().is_some_and(|it| it.change().is_some())
+            });
+            actions.iter().any(|it| Kind::of(it) == Kind::Order || (is_open && changes(it)))
+        };
+        self.model.has_ended(state) && (self.model.operators().is_empty() || !is_changing())
     }
 }

@@ -1,7 +1,7 @@
 //! The events of a step, derived from the effects of the acting node and from the states before and
 //! after.
 
-use crate::{Envelope, State, client_of};
+use crate::{ClusterModel, Envelope, State, client_of};
 use dynamo_protocol::door::{Effect, Effects, Ignored, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::membership::View;
@@ -76,11 +76,23 @@ pub enum Event {
 }
 
 /// The events of the step from `before` to `after`.
-pub(super) fn events(before: &State, after: &State, did: Option<(NodeId, Effects)>) -> Vec<Event> {
+pub(super) fn events(
+    model: &ClusterModel,
+    before: &State,
+    after: &State,
+    did: Option<(NodeId, Effects)>,
+) -> Vec<Event> {
     let mut events = Vec::new();
     for place in 0..after.nodes.len() {
         if before.nodes[place] != after.nodes[place] {
-            changes(before, after, NodeId(place as u64), &mut events);
+            let node = NodeId(place as u64);
+            events.extend(
+                model
+                    .learned(node, before.host(node), after.host(node))
+                    .into_iter()
+                    .map(Event::Other),
+            );
+            changes(before, after, node, &mut events);
         }
     }
     if let Some((node, effects)) = did {
@@ -113,7 +125,9 @@ fn changes(before: &State, after: &State, node: NodeId, events: &mut Vec<Event>)
         RecordKey::Hint { home, key } => {
             Some(Event::Other(format!("{node} releases {key} of {home}")))
         }
-        RecordKey::Refill => Some(Event::Other(format!("{node} counts as a replica again"))),
+        RecordKey::Refill => {
+            Some(Event::Other(format!("{node} stops fetching, and counts as a replica")))
+        }
         _ => None,
     }));
     let old: Vec<RequestId> = before.up(node).iter().flat_map(|n| n.pending()).collect();
@@ -149,9 +163,6 @@ fn effect_event(node: NodeId, effect: Effect, before: &State, after: &State) -> 
             Event::Other(format!("{node} sets {timer}"))
         }
         Effect::Note(Note::Suspects(peer)) => Event::Suspects { node, peer },
-        Effect::Note(Note::Layout(view) | Note::Withdrawn(view)) => {
-            Event::Other(format!("{node} acts on {view}"))
-        }
         Effect::Note(Note::OldDisk) => {
             Event::Other(format!("{node} learns that its disk is an old backup"))
         }
@@ -178,7 +189,7 @@ fn reason(why: Ignored) -> &'static str {
         Ignored::KeyTooLong => "the key is too long",
         Ignored::Stranger => "the sender is not a member",
         Ignored::NotAReplica => "it keeps no copy of the key",
-        Ignored::OtherView => "the sender acts on other layouts",
+        Ignored::OtherView => "the sender is in another layout or stage",
         Ignored::OtherCluster => "the sender's layout cannot follow from its own",
         Ignored::BadCommand => "the command cannot be obeyed",
         Ignored::DiskFull => "the disk is full",

@@ -41,7 +41,7 @@ fn begin(trace: &Trace, number: usize, step: &Step) -> String {
     let arrow = |envelope: &Envelope, arrow: &str, what: &str| {
         let flight = step.flight.map(|flight| &trace.flights[flight]);
         let sent = flight.map_or(String::new(), |flight| format!(", sent in {}", flight.sent + 1));
-        let message = escaped(&envelope.message.to_string());
+        let message = escaped(&trace.message_words(&envelope.message));
         format!("{}{arrow}{}: {number} {what}{message}{sent}", envelope.from, envelope.to)
     };
     let place = match &step.action {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `reach` | the steps of a run that reach a mechanism |
 //! | [`event`] | the events of a step, one line each |
+//! | `rows`, `layouts` | the steps for people: folded, and with layouts in words |
 //! | [`text`] | text for people who know the protocol |
 //! | `story` | text for people who do not: one sentence for each step |
 //! | [`json`], [`replay`] | the trace file: writes it, reads it, and runs it again on the core |
@@ -15,13 +16,16 @@
 //! and the messages ([`Trace::flights`]).
 
 mod ahead;
+mod bug;
 mod clients;
 pub mod event;
 pub mod json;
 mod lasso;
+mod layouts;
 pub mod mermaid;
 mod reach;
 pub mod replay;
+mod rows;
 pub mod shiviz;
 mod story;
 pub mod svg;
@@ -32,6 +36,8 @@ pub use event::Event;
 pub use json::TraceFile;
 pub use lasso::Lasso;
 pub use replay::{Mismatch, replay_on_core};
+#[doc(hidden)]
+pub use rows::Row;
 pub use why::copies;
 
 use crate::numbers::counted;
@@ -40,7 +46,7 @@ use dynamo_protocol::door::{Effects, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store;
-use dynamo_scenario::{Mechanism, Property, Scenario, Subject};
+use dynamo_scenario::{ClientOutcome, Mechanism, Property, Scenario, Subject};
 use std::fmt;
 use std::sync::OnceLock;
 
@@ -64,6 +70,9 @@ pub struct Trace {
     /// The cached explanation of a liveness or availability violation ([`Trace::ahead`]). It is
     /// cached because computing it needs a search.
     ahead: OnceLock<Option<String>>,
+    deciding_step: OnceLock<Option<usize>>,
+    bug_step: OnceLock<Option<(usize, String)>>,
+    is_unfolded: bool,
 }
 
 /// One step of a [`Trace`].
@@ -182,6 +191,9 @@ impl Trace {
             may_be_longer: false,
             reaches: Vec::new(),
             ahead: OnceLock::new(),
+            deciding_step: OnceLock::new(),
+            bug_step: OnceLock::new(),
+            is_unfolded: false,
         }
     }
 
@@ -204,7 +216,7 @@ impl Trace {
         if let Some((_, effects)) = &mut did {
             effects.0.retain(|effect| !self.model.is_lost_answer(before, &action, effect));
         }
-        let events = event::events(before, &after, did);
+        let events = event::events(&self.model, before, &after, did);
         let mut text = action.to_string();
         if action.is_fault() && after.spent == before.spent {
             // A correct suspicion.
@@ -222,7 +234,7 @@ impl Trace {
         self.flights.extend(sent);
         let digests = after.nodes.iter().map(|host| digest(host)).collect();
         self.steps.push(Step { action, text, flight, events, after, digests });
-        self.ahead = OnceLock::new();
+        (self.ahead, self.deciding_step, self.bug_step) = Default::default();
     }
 
     /// Records the step that delivers or loses a message, and returns the message's index.
@@ -297,6 +309,11 @@ impl Trace {
     pub fn clients(&self) -> usize {
         let reads = |step: &Step| matches!(step.action, Action::FinalRead { .. });
         self.model.plan().clients() + usize::from(self.steps.iter().any(reads))
+    }
+
+    /// The answers that the clients have got.
+    pub fn outcome(&self) -> ClientOutcome {
+        self.model.outcome_of(self.steps.iter().map(|step| &step.action))
     }
 
     /// The number of nodes.

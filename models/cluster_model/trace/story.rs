@@ -42,9 +42,11 @@ impl Trace {
                     if step.action.is_fault() { " Fault: the answer will be lost." } else { "" };
                 format!("Client c{client} asks {node} to {asked}.{fault}")
             }
-            Action::Deliver(envelope) => arrival(envelope.from, envelope.to, &envelope.message),
+            Action::Deliver(envelope) => {
+                arrival(self, envelope.from, envelope.to, &envelope.message)
+            }
             Action::Duplicate(envelope) => {
-                let arrival = arrival(envelope.from, envelope.to, &envelope.message);
+                let arrival = arrival(self, envelope.from, envelope.to, &envelope.message);
                 format!("Fault: a message arrives, and will arrive once more. {arrival}")
             }
             Action::Drop(envelope) => {
@@ -95,7 +97,7 @@ impl Trace {
                 format!("{home} has been away for too long. {node} drops its hint of {key}.")
             }
             Action::Heal => "The network is whole again.".into(),
-            Action::Order { node, what, .. } => ordered(*node, what),
+            Action::Order { node, what, .. } => format!("An operator {}.", order(*node, what)),
             Action::GiveUp { client, node } => format!("Client c{client} gives up on {node}."),
         }
     }
@@ -110,15 +112,15 @@ fn values(object: &Object) -> String {
     values.collect::<Vec<_>>().join(" and ")
 }
 
-/// Returns the sentence that describes an operator's command, such as `join 3@0`.
-fn ordered(node: NodeId, what: &str) -> String {
+/// Describes an operator's command, such as `join 3@0`.
+pub(super) fn order(node: NodeId, what: &str) -> String {
     let words: Vec<&str> = what.split('@').next().unwrap_or(what).split(' ').collect();
     match words[..] {
-        ["join", new] => format!("An operator tells {node} that n{new} joins."),
-        ["leave", old] => format!("An operator tells {node} that n{old} leaves."),
-        ["replace", old, new] => format!("An operator tells {node} that n{new} replaces n{old}."),
-        ["down", lost] => format!("An operator tells {node} that n{lost} is down for good."),
-        _ => format!("An operator tells {node}: {what}."),
+        ["join", new] => format!("tells {node} that n{new} joins"),
+        ["leave", old] => format!("tells {node} that n{old} leaves"),
+        ["replace", old, new] => format!("tells {node} that n{new} replaces n{old}"),
+        ["down", lost] => format!("tells {node} that n{lost} is down for good"),
+        _ => format!("tells {node}: {what}"),
     }
 }
 
@@ -144,8 +146,8 @@ fn due(node: NodeId, timer: Timer) -> String {
 }
 
 /// The sentence for the arrival of a message.
-fn arrival(from: NodeId, to: NodeId, message: &Message) -> String {
-    let other = || format!("{to} receives from {from}: {message}.");
+fn arrival(trace: &Trace, from: NodeId, to: NodeId, message: &Message) -> String {
+    let other = || format!("{to} receives from {from}: {}.", trace.message_words(message));
     match message {
         Message::SameLayout(message) => match message {
             SameLayout::Replicate { object, .. } => {
@@ -182,7 +184,8 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
         Event::Holds { node, .. } => Some(format!("{node} stores the value.")),
         Event::Keeps { node, home, .. } => Some(format!("{node} keeps the value for {home}.")),
         Event::Removes { node, .. } => Some(format!("{node} has no copy any more.")),
-        _ => None,
+        _ => super::rows::layout(event)
+            .map(|(node, it)| format!("For {node}, the owners are now {it}.")),
     });
     let writes = asked(step, "sends the value to", |message| match message {
         SameLayout::Replicate { home, .. } => Some(*home),

@@ -37,23 +37,35 @@ pub fn text(trace: &Trace) -> String {
     for write in &scenario.past {
         let _ = writeln!(text, "before    {write}");
     }
-    text.push('\n');
-    let width = trace.steps.len().to_string().len();
-    let cycle = trace.cycle_mark();
-    for (number, step) in (1..).zip(&trace.steps) {
-        if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| stem + 1 == number) {
+    if !trace.model.operators().is_empty() {
+        let _ = writeln!(text, "stages    {}", super::layouts::STAGES);
+    }
+    trace.model.readable(&format!("{text}\n{}", steps(trace, true)))
+}
+
+/// Like [`text`], without the header, the ending, the sent messages and the open requests.
+#[doc(hidden)]
+pub fn brief(trace: &Trace) -> String {
+    trace.model.readable(&steps(trace, false))
+}
+
+fn steps(trace: &Trace, has_details: bool) -> String {
+    let (mut text, rows, cycle) = (String::new(), trace.rows(), trace.cycle_mark());
+    let width = rows.iter().map(|row| row.number().len()).max().unwrap_or(0);
+    for row in &rows {
+        if let Some((_, words)) = cycle.as_ref().filter(|(stem, _)| *stem == row.steps.start) {
             let _ = writeln!(text, "{:-<width$}  {words}", "");
         }
-        let _ = writeln!(text, "{number:>width$}  {}", step.text);
-        for event in &step.events {
+        let _ = writeln!(text, "{:>width$}  {}", row.number(), row.text);
+        for (event, _) in row.events.iter().filter(|(_, is_detail)| has_details || !is_detail) {
             let _ = writeln!(text, "{:width$}      {event}", "");
         }
     }
-    let _ = writeln!(text, "\n{}", ending(trace));
-    for line in trace.summary() {
-        let _ = writeln!(text, "  {line}");
+    if has_details {
+        let _ = writeln!(text, "\n{}", ending(trace));
+        text.extend(trace.summary().iter().map(|line| format!("  {line}\n")));
     }
-    trace.model.readable(&text)
+    text
 }
 
 pub(super) fn ending(trace: &Trace) -> String {

@@ -2,6 +2,7 @@
 //! every kind of violation.
 
 use super::{Event, Step, Trace};
+use crate::shown::objects;
 use crate::{Action, Host, Puts, State};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_scenario::{Fault, Property};
@@ -10,13 +11,27 @@ impl Trace {
     /// Returns the closing lines of a trace. They list each node's copies, the acknowledged writes,
     /// and the reason why the property is false.
     pub fn summary(&self) -> Vec<String> {
-        let last = self.last();
-        let mut lines: Vec<String> = (0..self.nodes()).map(|node| holdings(last, node)).collect();
-        let acknowledged = self.names(last.run.ghost.acknowledged);
-        let acknowledged = if acknowledged.is_empty() { "nothing" } else { &acknowledged };
-        lines.push(format!("acknowledged: {acknowledged}"));
+        let mut lines = self.situation(self.last());
+        if !self.model.scenario().outcomes().is_empty() {
+            lines.push(format!("outcome: {}", self.outcome()));
+        }
+        let deciding = self.marked_steps().next().map(|(step, _)| step);
+        lines.extend(
+            deciding
+                .map(|it| format!("decided in step {}: {}", it + 1, self.words(&self.steps[it]))),
+        );
         lines.extend(self.why().map(|why| format!("because {why}")));
         lines
+    }
+
+    /// A line for each node, and one for the acknowledged writes.
+    pub(super) fn situation(&self, state: &State) -> Vec<String> {
+        let stage = |node| self.model.stage(node, &state.nodes[node]).map(|it| format!(" ({it})"));
+        let nodes =
+            (0..self.nodes()).map(|node| holdings(state, node) + &stage(node).unwrap_or_default());
+        let acknowledged = self.names(state.run.ghost.acknowledged);
+        let acknowledged = if acknowledged.is_empty() { "nothing" } else { &acknowledged };
+        nodes.chain([format!("acknowledged: {acknowledged}")]).collect()
     }
 
     /// Names the members that hold an overwritten value which no newer version hides any more.
@@ -83,7 +98,16 @@ impl Trace {
         let of_keys = (0..plan.keys().len()).map(|key| plan.puts_of(key));
         let of_keys = of_keys.filter(|puts| !puts.shared(lost).is_empty());
         let left = self.model.held(self.last()).shared(of_keys.fold(Puts::default(), Puts::with));
+        let has_it = |host: &Host| {
+            objects(host.disk()).any(|(_, it)| !self.model.puts_in(it).shared(lost).is_empty())
+        };
+        let holder = self.last().nodes.iter().position(|host| has_it(host));
         let lost = self.names(lost);
+        if let (Some(node), true) = (holder, left.is_empty()) {
+            return format!(
+                "{lost} was acknowledged, and no owner has it: the copy on n{node} does not count any more"
+            );
+        }
         match left.is_empty() {
             true => format!("{lost} was acknowledged, and no copy of it is left"),
             false => format!(

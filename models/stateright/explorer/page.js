@@ -26,9 +26,11 @@
     App = function () {
         stock.App.call(this);
         this.showPerStateProperties(true);
-        // The end of a run is at the bottom of its diagram.
+        // The end of a run is at the bottom of its diagram. The step that decides it stays in sight.
         this.selectedStep.subscribe(() => setTimeout(() => {
             diagram.scrollTo(0, diagram.scrollHeight);
+            const decides = diagram.querySelector('.decides')?.getBoundingClientRect().top ?? Infinity;
+            diagram.scrollBy(0, Math.min(0, decides - diagram.getBoundingClientRect().top - 80));
             diagram.onscroll();
         }));
     };
@@ -38,7 +40,7 @@
         const svg = diagram.querySelector('svg');
         if (!svg) return;
         const hidden = diagram.scrollTop / svg.getScreenCTM().d - svg.querySelector('.box').y.baseVal.value;
-        for (const head of svg.querySelectorAll('.client, .box, .name[text-anchor=middle]')) {
+        for (const head of svg.querySelectorAll('.client:not(.fold), .box, .name[text-anchor=middle]')) {
             head.style.transform = `translateY(${Math.max(0, hidden)}px)`;
             svg.append(head);
         }
@@ -69,7 +71,7 @@
         .main-flex-right { min-width: 0; margin: 0 10px }
         #verdicts a { text-decoration: underline }
         #findings p { margin: 0 0 5px; font-weight: bold }
-        .hscroll { max-height: 72vh; overflow: auto; background: #fff }
+        .hscroll { max-height: 82vh; overflow: auto; background: #fff }
         .hscroll svg { max-width: 100%; min-width: 760px; height: auto }
     </style>`);
 

@@ -7,8 +7,8 @@
 //! highlights.
 
 use super::{Encodes, follow};
-use crate::cluster_model::hashed::fingerprint;
-use crate::cluster_model::{Action, ClusterModel};
+use crate::cluster_model::hashed::{Hashed, fingerprint};
+use crate::cluster_model::{Action, ClusterModel, Host};
 use crate::scenario::{Mechanism, Property};
 use crate::search::{Marks, Space as _, number};
 use crate::stateright::space;
@@ -43,6 +43,7 @@ pub(super) struct Start<M> {
     pub(super) indexes: Vec<usize>,
     /// The protocol mechanisms (such as read repair) that this run demonstrates.
     pub(super) mechanisms: Vec<Mechanism>,
+    pub(super) is_unfolded: bool,
 }
 
 #[derive(Clone)]
@@ -104,11 +105,19 @@ impl<M: Encodes> Start<M> {
     /// and says whether each property is true in that state.
     pub(super) fn correct(&self, indexes: &[usize], view: &mut Value) -> Option<()> {
         let (actions, state) = follow(&space(&self.model), indexes)?;
-        let action = actions.last().map_or(self.purpose.label(), Action::to_string);
+        let trace = Trace::new(&self.cluster, None, &actions);
+        let action = actions
+            .last()
+            .and(trace.steps.last())
+            .map_or(self.purpose.label(), |it| trace.words(it));
         view["action"] = self.cluster.readable(&action).into();
         // Append the state's fingerprint. The page treats states with equal text as the same state,
         // but the text omits details, so different states could otherwise look equal.
-        let text = format!("{state:?}\nfingerprint: {:016x}", fingerprint(&state));
+        let stage = |(node, host): (usize, &Hashed<Host>)| {
+            Some(format!("\nn{node}: {}", self.cluster.stage(node, host)?))
+        };
+        let stages = String::from_iter(trace.last().nodes.iter().enumerate().filter_map(stage));
+        let text = format!("{state:?}{stages}\nfingerprint: {:016x}", fingerprint(&state));
         view["state"] = self.cluster.readable(text.trim_start()).into();
         view["outcome"] = Value::Null;
         let truths = self.truths(&actions, &state).into_iter();
@@ -167,6 +176,7 @@ impl<M: Encodes> Start<M> {
     fn diagram(&self, actions: &[Action], state: &<M as Model>::State) -> String {
         let refuted = self.truths(actions, state).into_iter().find(|(_, is_true)| !is_true);
         let trace = Trace::new(&self.cluster, refuted.map(|(property, _)| property), actions);
+        let trace = if self.is_unfolded { trace.unfolded() } else { trace };
         svg::diagram(&trace.reaching(&self.mechanisms))
     }
 }

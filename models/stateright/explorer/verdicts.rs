@@ -7,7 +7,7 @@
 use super::front::{self, Corrections};
 use super::starts::{Purpose, Start, Starts};
 use super::{Encodes, ExplorerError, indexes, joined};
-use crate::check::{Finding, Report, Status, with_delays};
+use crate::check::{Finding, Outcome, OutcomeVerdict, Report, Status, with_delays};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::scenario::Mechanism;
@@ -62,6 +62,9 @@ impl<M: Encodes> Explorer<M> {
             let subject = match (report.judgements.get(index), status) {
                 (Some(judgement), _) => Purpose::Refutes(judgement.property),
                 (None, Status::Reached | Status::Unreachable) => Purpose::ReachesOwn(name),
+                _ if report.outcomes().iter().any(|it| it.claim.name == name) => {
+                    Purpose::ReachesOwn(name)
+                }
                 (None, _) => Purpose::RefutesOwn(name),
             };
             explorer.add_result(subject, status, trace.as_ref())?;
@@ -73,7 +76,12 @@ impl<M: Encodes> Explorer<M> {
         let runs = explorer.starts.0.iter().enumerate().skip(1);
         let counterexamples = runs.filter(|it| !matches!(it.1.purpose, Purpose::ReachesOwn(_)));
         let shortest = counterexamples.min_by_key(|(_, start)| start.run.len());
-        explorer.opening = shortest.map_or(0, |(index, _)| index);
+        let outcome = report.outcomes().iter().filter(|it| it.finding.trace.is_some());
+        let outcome = outcome
+            .min_by_key(|it| it.claim.is_possible)
+            .map(|it| Purpose::ReachesOwn(&it.claim.name));
+        let example = explorer.starts.0.iter().position(|it| Some(it.purpose) == outcome);
+        explorer.opening = shortest.map(|(index, _)| index).or(example).unwrap_or(0);
         Ok(explorer)
     }
 
@@ -116,6 +124,11 @@ impl<M: Encodes> Explorer<M> {
         Ok(())
     }
 
+    /// Makes the diagrams of the runs added so far show each step of the setup and of gossip.
+    pub fn unfold(&mut self) {
+        self.starts.0.iter_mut().for_each(|start| start.is_unfolded = true);
+    }
+
     /// The path at which the page opens, such as `/#/steps/1/0/3`.
     pub fn path(&self) -> String {
         format!("/#/steps/{}", self.link(self.opening))
@@ -135,6 +148,10 @@ impl<M: Encodes> Explorer<M> {
                 format!("The saved run refutes {property} after {length}")
             }
             Purpose::Saved(None) => format!("The saved run has {length}"),
+            Purpose::ReachesOwn(name) => format!("{name} is possible after {length}"),
+            _ if asked == 0 && !report.outcomes().is_empty() => {
+                "No run with one of the outcomes was found".into()
+            }
             _ if holding == asked => match report.model.scenario().delays() {
                 Some(delays) => format!("Every property holds {}", with_delays(delays)),
                 None => "Every property holds within the scenario's bounds".into(),
@@ -168,7 +185,12 @@ impl<M: Encodes> Explorer<M> {
             }
             _ => String::new(),
         };
-        self.add_line(subject, format!("{}{after}{bound}", verdict(status)), start);
+        let mut outcomes = self.report.outcomes().iter();
+        let verdict = match outcomes.find(|it| Purpose::ReachesOwn(&it.claim.name) == subject) {
+            Some(it) => outcome_verdict(it),
+            None => format!("{}{after}{bound}", verdict(status)),
+        };
+        self.add_line(subject, verdict, start);
         Ok(())
     }
 
@@ -186,7 +208,15 @@ impl<M: Encodes> Explorer<M> {
             return Err(ExplorerError::Action(cluster.readable(&impossible.to_string())));
         }
         let mechanisms = trace.reaches().iter().map(|(mechanism, _)| *mechanism).collect();
-        self.starts.0.push(Start { purpose, model, cluster, run, indexes, mechanisms });
+        self.starts.0.push(Start {
+            purpose,
+            model,
+            cluster,
+            run,
+            indexes,
+            mechanisms,
+            is_unfolded: false,
+        });
         Ok(self.starts.0.len() - 1)
     }
 
@@ -197,6 +227,16 @@ impl<M: Encodes> Explorer<M> {
 
     fn length(&self, start: usize) -> String {
         counted(self.starts.0[start].run.len(), "action")
+    }
+}
+
+fn outcome_verdict(one: &OutcomeVerdict) -> String {
+    let sign = if one.outcome() == Outcome::AsExpected { "✓" } else { "⚠" };
+    match (one.finding.status, one.search.report.model.scenario().delays()) {
+        (Status::Reached, _) => format!("{sign} Possible"),
+        (Status::Unreachable, None) => format!("{sign} Never"),
+        (Status::Unreachable, Some(delays)) => format!("{sign} Never {}", with_delays(delays)),
+        (status, _) => verdict(status).into(),
     }
 }
 

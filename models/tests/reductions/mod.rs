@@ -6,6 +6,7 @@
 mod abstraction;
 mod later;
 mod messages;
+mod outcomes;
 mod packed;
 mod random;
 mod symmetry;

@@ -54,6 +54,10 @@ pub(crate) struct ExploreArgs {
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20s")]
     timeout: Duration,
 
+    /// Show each step of the setup and of gossip in the diagrams
+    #[arg(long)]
+    unfold: bool,
+
     /// The port on which the page is served. 0 picks a free port
     #[arg(long, default_value_t = 3000)]
     port: u16,
@@ -64,6 +68,7 @@ struct Results {
     report: Report,
     examples: Vec<(Mechanism, Found)>,
     saved: Option<Trace>,
+    unfolds: bool,
 }
 
 pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
@@ -97,10 +102,8 @@ impl ExploreArgs {
         let (mut scenario, saved) = if name.extension().is_some_and(|ending| ending == "json") {
             let saved = replay_on_core(&trace::read(name)?)?;
             (saved.model.scenario().clone(), Some(saved))
-        } else if let Some(bug) = bug(name) {
-            (exhibit(bug)?, None)
         } else {
-            (scenarios::load(&scenarios::file(name)?)?, None)
+            (scenario_or_bug(name)?, None)
         };
         self.question.narrow(&mut scenario)?;
         Ok((scenario, saved))
@@ -118,8 +121,12 @@ impl ExploreArgs {
             let found = example(scenario, &[mechanism], left, &mut |it| meter.show(it))?;
             examples.push((mechanism, found));
         }
-        Ok(Results { report, examples, saved })
+        Ok(Results { report, examples, saved, unfolds: self.unfold })
     }
+}
+
+pub(super) fn scenario_or_bug(name: &Path) -> anyhow::Result<Scenario> {
+    bug(name).map_or_else(|| scenarios::load(&scenarios::file(name)?), exhibit)
 }
 
 /// Returns the id of the museum bug called `name`. Returns `None` if there is no such bug, or if a
@@ -146,6 +153,9 @@ impl Results {
         self.saved.iter().try_for_each(|saved| explorer.open_at(saved))?;
         for (mechanism, found) in &self.examples {
             explorer.add_example(*mechanism, found)?;
+        }
+        if self.unfolds {
+            explorer.unfold();
         }
         Ok(explorer)
     }

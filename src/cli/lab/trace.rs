@@ -2,16 +2,14 @@
 //! reaches a given protocol event (*mechanism*).
 
 use super::check::progress::Meters;
-use super::check::{DelaysArg, Encoding};
+use super::check::{DelaysArg, Encoding, WithArg};
 use super::colour::say_findings;
-use super::{
-    INCONCLUSIVE, heed_interruptions, interruptible, is_interrupted, say, scenarios, write,
-};
+use super::{INCONCLUSIVE, heed_interruptions, interruptible, is_interrupted, say, write};
 use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
-use dynamo_models::check::with_delays;
+use dynamo_models::check::{Check, Status, with_delays};
 use dynamo_models::cluster_model::ModelError;
-use dynamo_models::scenario::{Fault, Mechanism, Property, Scenario};
+use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::find::{counterexample_in, example_in};
 use dynamo_models::trace::{self, Found, TraceFile, continuation, replay_on_core};
@@ -40,7 +38,7 @@ Examples:
   dynamo trace hint --save hint.json            # a run that succeeds, for `dynamo replay hint.json`
   dynamo trace hint.json --from 3 --faults 1    # what can still go wrong there?")]
 pub(crate) struct TraceArgs {
-    /// The name of a built-in scenario, a scenario file, or a trace file
+    /// The name of a built-in scenario, a scenario file, a trace file, or the id of a museum bug
     #[arg(value_name = "SCENARIO")]
     scenario: PathBuf,
     /// Replay the trace file up to this step, and show the shortest continuation that violates a
@@ -63,6 +61,15 @@ pub(crate) struct TraceArgs {
     encoding: Encoding,
     #[command(flatten)]
     bound: DelaysArg,
+    #[command(flatten)]
+    with: WithArg,
+    /// Show the shortest run with these answers, as in 'c0.1 = stored, c1.1 = none' [default: the first
+    /// possible line of the scenario's outcomes]
+    #[arg(long, value_name = "ANSWERS", conflicts_with_all = ["property", "from", "reaches", "encoding"])]
+    outcome: Option<String>,
+    /// Show each step of the setup and of gossip
+    #[arg(long)]
+    unfold: bool,
     /// The output format
     #[arg(long, value_enum, default_value_t = Format::Text)]
     format: Format,
@@ -105,15 +112,25 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
     if args.from.is_some() || is_saved {
         return args.of_saved_run();
     }
-    let mut scenario = scenarios::load(&scenarios::file(&args.scenario)?)?;
+    let mut scenario = super::explore::scenario_or_bug(&args.scenario)?;
+    args.with.apply(&mut scenario)?;
     args.bound.apply(&mut scenario)?;
     if !args.reaches.is_empty() {
         args.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
         return args.show(args.example(&scenario, &args.reaches)?);
     }
+    if let Some(text) = &args.outcome {
+        scenario.set_outcomes([(ClientOutcome::parse(text, &scenario)?, true)]);
+    }
+    if args.outcome.is_some() || (scenario.expect.is_empty() && args.property.is_none()) {
+        return args.show(args.run_with_outcome(&scenario)?);
+    }
     match args.counterexample(&scenario, |limits, report| {
         counterexample_in(args.encoding.into(), &scenario, args.property, limits, report)
     })? {
+        Found::Holds if args.property.is_none() && !scenario.outcomes().is_empty() => {
+            args.show(args.run_with_outcome(&scenario)?)
+        }
         Found::Holds if args.property.is_none() && !scenario.reaches.is_empty() => {
             args.show(args.run_that_succeeds(&scenario)?)
         }
@@ -126,6 +143,8 @@ type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 impl TraceArgs {
     fn of_saved_run(&self) -> anyhow::Result<ExitCode> {
         ensure!(self.reaches.is_empty(), "--reaches needs a scenario, not a trace file");
+        let is_plain = self.outcome.is_none() && self.with.words().is_empty();
+        ensure!(is_plain, "--outcome and --with need a scenario, not a trace file");
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
         let run = replay_on_core(&read(&self.scenario)?)?;
         let Some(step) = self.from else { return self.show(Found::Trace(Box::new(run))) };
@@ -156,6 +175,26 @@ impl TraceArgs {
             }
         }
         Ok(found)
+    }
+
+    /// Searches for the runs of the scenario's outcomes. One that is expected never to happen comes first.
+    fn run_with_outcome(&self, scenario: &Scenario) -> anyhow::Result<Found> {
+        let asked = Scenario { expect: Vec::new(), reaches: Vec::new(), ..scenario.clone() };
+        let report = self.search("looking for an outcome", |limits, report| {
+            Check::new(&asked).limits(limits).progress(report).run()
+        })?;
+        let runs =
+            report.outcomes().iter().filter_map(|it| Some((it.claim, it.finding.trace.clone()?)));
+        if let Some((_, run)) = runs.min_by_key(|(claim, _)| claim.is_possible) {
+            return Ok(Found::Trace(run.into()));
+        }
+        let what = Vec::from_iter(scenario.outcomes().iter().map(|it| &*it.name)).join(", or ");
+        if report.outcomes().iter().any(|it| it.finding.status == Status::Inconclusive) {
+            eprintln!("{what}: {ENDED_EARLY}");
+            return Ok(Found::Inconclusive);
+        }
+        eprintln!("no run {} has {what}", bounds(scenario));
+        Ok(Found::Holds)
     }
 
     /// Runs a search for a counterexample, and says so if it finds none.
@@ -193,11 +232,11 @@ impl TraceArgs {
     }
 
     /// Runs a search within the limits, and shows its progress under `name`.
-    fn search(
+    fn search<T, E: std::error::Error + Send + Sync + 'static>(
         &self,
         name: &str,
-        search: impl FnOnce(Limits, Report<'_>) -> Result<Found, ModelError>,
-    ) -> anyhow::Result<Found> {
+        search: impl FnOnce(Limits, Report<'_>) -> Result<T, E>,
+    ) -> anyhow::Result<T> {
         let limits = Limits { states: self.max_states, ..interruptible() };
         let meters = Meters::new(1);
         let meter = meters.start(name);
@@ -209,7 +248,8 @@ impl TraceArgs {
     /// Prints and saves the run, if there is one. Returns the exit code.
     fn show(&self, found: Found) -> anyhow::Result<ExitCode> {
         let run = match found {
-            Found::Trace(run) => run,
+            Found::Trace(run) if self.unfold => run.unfolded(),
+            Found::Trace(run) => *run,
             Found::Holds => return Ok(ExitCode::FAILURE),
             Found::Inconclusive => return Ok(INCONCLUSIVE.into()),
         };

@@ -4,15 +4,19 @@
 use super::world::{Origin, World, places, written};
 use crate::Query;
 use crate::museum::consequence;
+use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::{Action, Process, State, Violated};
 use dynamo_models::scenario::{Mechanism, Property};
-use dynamo_models::trace::{Step, Trace, copies, svg};
+use dynamo_models::trace::{Row, Step, Trace, copies, svg};
 use maud::{Markup, PreEscaped, html};
 
 /// Renders the player for a run. It opens at the step in the query's field `at`, or else at the
 /// beginning.
 pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
+    let run = &if query.has("unfold") { run.clone().unfolded() } else { run.clone() };
     let (places, count) = (places(run), run.steps.len());
+    let folds = Vec::from_iter(run.rows().into_iter().filter(Row::is_folded));
+    let cluster = &run.model.scenario().cluster;
     let link = world.link_to(run, &places);
     let at = query.parsed("at").ok().flatten().unwrap_or(0).min(count);
     let refutes = run.refutes();
@@ -25,19 +29,29 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                 p.eyebrow { (kind) }
                 h1 { (heading) }
                 (about(world))
+                p.small {
+                    (cluster.line(&counted(run.nodes(), "node")))
+                    @if !folds.is_empty() { ". " a href={ "#" (link.clone().with("unfold", "on")) } { "Unfold all steps" } }
+                }
             }
             (controls(count, at, &link))
             div.stage {
                 figure.diagram tabindex="0" { (PreEscaped(svg::played(run))) }
                 div.told {
                     ol.story {
-                        li data-step="0" { button.jump type="button" { "The beginning." } (nodes(&run.initial, &run.initial)) }
+                        li data-step="0" { button.jump type="button" { "The beginning." } (nodes(run, &run.initial, &run.initial)) }
                         @for ((number, step), sentence) in (1..).zip(&run.steps).zip(run.story()) {
-                            li data-step=(number) class=[step.action.is_fault().then_some("fault")] {
+                            @let fold = folds.iter().find(|it| it.steps.contains(&(number - 1)));
+                            @let summary = fold.filter(|it| it.steps.end == number);
+                            li data-step=(number) class=[step.action.is_fault().then_some("fault")] data-folded[fold.is_some()] {
+                                @if let Some(row) = summary {
+                                    p.fold { "Steps " (row.number()) ": " (row.text) @for (line, _) in &row.events { br; (line) } }
+                                }
                                 button.jump type="button" { (sentence) }
                                 (truth(run, number, step))
                                 (reached(run, number))
-                                (nodes(run.before(number - 1), &step.after))
+                                @for (_, line) in run.marked_steps().filter(|it| it.0 + 1 == number) { p.small { (line) } }
+                                (nodes(run, run.before(number - 1), &step.after))
                             }
                         }
                     }
@@ -150,7 +164,7 @@ fn reached(run: &Trace, number: usize) -> Markup {
 
 /// Renders the copies that each node holds after a step. Copies that the step wrote are
 /// highlighted, and copies that it removed are struck out.
-fn nodes(before: &State, after: &State) -> Markup {
+fn nodes(run: &Trace, before: &State, after: &State) -> Markup {
     html! {
         dl.nodes {
             @for (number, (old, host)) in before.nodes.iter().zip(&after.nodes).enumerate() {
@@ -158,6 +172,7 @@ fn nodes(before: &State, after: &State) -> Markup {
                 @let (old, copies) = (copies(old), copies(host));
                 div.node.down[is_down].changed[old != copies] {
                     dt { "n" (number) @if is_down { " is down" } }
+                    @if let Some(stage) = run.model.stage(number, host) { dd.empty { (stage) } }
                     @if copies.is_empty() && old.is_empty() { dd.empty { "no copy" } }
                     @for copy in old.iter().filter(|copy| !copies.contains(copy)) { dd { del { (copy) } } }
                     @for copy in &copies {

@@ -90,10 +90,17 @@ impl Bounded<'_> {
         moves
     }
 
-    /// Whether a search for `linearizable` has seen the last answer of this run, to the final read.
+    /// Whether a search for `linearizable` or for an outcome has seen the last answer of this run.
     fn has_whole_history(&self, at: &BoundedState) -> bool {
         let clients = || &self.whole.parts.scenes[at.state.scene].run.clients;
-        self.whole.model.has_history()
+        let model = &self.whole.model;
+        if model.seeks_outcome() {
+            return clients()
+                .iter()
+                .zip(&model.scenario().clients)
+                .all(|(it, steps)| usize::from(it.done) == steps.len());
+        }
+        model.has_history()
             && clients().last().is_some_and(|reader| reader.done > 0 && reader.waiting.is_none())
     }
 

@@ -22,6 +22,32 @@ pub(super) fn bounded() -> String {
     )
 }
 
+/// Returns this process's command line with `options`, for the default search.
+pub(super) fn by_default_and(options: &str) -> String {
+    let flags = [
+        "--engine",
+        "--encoding",
+        "--checkpoint",
+        "--spill",
+        "--workers",
+        "--reductions",
+        "--max-states",
+    ];
+    format!("{} {options}", this_without(&flags))
+}
+
+/// The flags that change the scenario and that `dynamo trace` has too, each after a space.
+fn changes(args: &CheckArgs) -> String {
+    let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
+    args.question.with.words() + &delays
+}
+
+/// Returns a command line that prints a run with `outcome`.
+pub(super) fn outcome(args: &CheckArgs, named: &Named, outcome: &str) -> String {
+    let scenario = named.argument().unwrap_or_default();
+    format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(outcome), changes(args))
+}
+
 fn this_without(flags: &[&str]) -> String {
     let all = Vec::from_iter(std::env::args().skip(1));
     let words = flags.iter().fold(all, |words, flag| without(words.into_iter(), flag).collect());
@@ -31,7 +57,7 @@ fn this_without(flags: &[&str]) -> String {
 /// Returns a command line that prints the counterexample to `property`, step by step.
 pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
     let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
-    let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
+    let delays = changes(args);
     match named.argument() {
         Some(scenario) if args.without.is_empty() => {
             let scenario = quoted(&scenario);

@@ -18,6 +18,24 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
 
+/// Adds what a verdict does not cover.
+pub(super) fn add_limits(object: &mut Value, report: &Report, judgement: &Judgement) {
+    if judgement.verdict == Verdict::Holds {
+        let scenario = report.model.scenario();
+        let gap = |it: Gap| {
+            json!({
+                "name": it.name(),
+                "what": it.what(),
+                "setting": it.setting(scenario),
+                "delays": report.delays_in(it, judgement.property),
+            })
+        };
+        object["empty"] = report.why_empty(judgement.property).into();
+        object["not-covered"] = Gap::of(scenario).map(gap).collect();
+    }
+    super::delays::add_json(object, report, judgement.property);
+}
+
 pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
     let property = |judgement: &Judgement| {
         let mut object = json!({
@@ -26,20 +44,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
             "expected": judgement.expected.map(|expected| expected.name()),
             "method": report.method(judgement.property).map(Method::name),
         });
-        if judgement.verdict == Verdict::Holds {
-            let scenario = report.model.scenario();
-            let gap = |it: Gap| {
-                json!({
-                    "name": it.name(),
-                    "what": it.what(),
-                    "setting": it.setting(scenario),
-                    "delays": report.delays_in(it, judgement.property),
-                })
-            };
-            object["empty"] = report.why_empty(judgement.property).into();
-            object["not-covered"] = Gap::of(scenario).map(gap).collect();
-        }
-        super::delays::add_json(&mut object, report, judgement.property);
+        add_limits(&mut object, report, judgement);
         if let Verdict::Refuted(trace) = &judgement.verdict {
             object["steps"] = trace.len().into();
             object["counterexample"] = counterexample(report, judgement.property, trace);
@@ -77,6 +82,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "unreached": report.unreached().map(Mechanism::name).collect::<Vec<_>>(),
         "coverage": (!search.is_stateright()).then(|| coverage::json(report)),
         "not-asked-of-engine": unasked.map(|(property, _)| property.name()).collect::<Vec<_>>(),
+        "outcomes": super::outcomes::json(report),
         "properties": report.judgements.iter().map(property).collect::<Vec<_>>(),
     })
 }
@@ -92,7 +98,9 @@ pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
         let odd = judgements.iter().filter(|one| one.outcome() != Outcome::AsExpected);
         let odd = odd.map(|one| format!("{}: {}", one.property, one.verdict.name()));
         let unreached = list("unreached").into_iter().map(|name| format!("{name} is not reached"));
-        let odd: Vec<String> = odd.chain(unreached).collect();
+        let outcomes = list("outcomes").into_iter().filter(|it| it["verdict"] != it["expected"]);
+        let outcomes = outcomes.map(|it| format!("{}: {}", it["name"], it["verdict"]));
+        let odd: Vec<String> = odd.chain(unreached).chain(outcomes).collect();
         if !odd.is_empty() {
             let name = crate::visible(object["scenario"].as_str().unwrap_or_default());
             surprises += &(paragraph(&format!("{name}: "), &odd.join(", ")) + "\n");

@@ -1,11 +1,14 @@
 //! `dynamo check`: explores scenarios and prints the verdicts.
 
+mod advice;
 pub(super) mod commands;
 mod delays;
 mod engine;
 mod generated;
 mod json;
 mod large;
+mod limits;
+mod outcomes;
 pub(super) mod progress;
 pub(super) mod question;
 mod refinement;
@@ -14,6 +17,7 @@ mod summary;
 mod table;
 mod verdicts;
 
+pub(super) use advice::WithArg;
 pub(super) use delays::DelaysArg;
 pub(super) use engine::{Encoding, EngineArgs};
 pub(super) use json::merged;
@@ -94,6 +98,12 @@ pub(crate) struct CheckArgs {
     /// Print every verdict in tables, then the summary
     #[arg(long, conflicts_with = "json")]
     table: bool,
+    /// List all answers that the clients of one scenario can get, and check no property
+    #[arg(long, conflicts_with_all = ["property", "table", "coverage", "engine", "encoding", "checkpoint", "spill", "shard"])]
+    outcomes: bool,
+    /// For one scenario, also print all its parts and limits, the effort, and whole counterexamples
+    #[arg(long)]
+    verbose: bool,
     /// Print one JSON object per scenario, each on its own line
     #[arg(long)]
     json: bool,
@@ -140,6 +150,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
     match args.paths == [Path::new(generated::NAME)] && !args.paths[0].exists() {
         true => generated::alone(&args),
+        false if args.outcomes => outcomes::list(&args),
         false => judge(&args),
     }
 }
@@ -198,7 +209,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     }
     let worst = reports.iter().map(|(_, report)| report.outcome()).max();
     let is_whole = reports.len() == scenarios.len()
-        && reports.iter().any(|(_, report)| !report.judgements.is_empty())
+        && reports.iter().any(|(_, report)| report.judgements.len() + report.outcomes().len() > 0)
         && tried.as_ref().is_none_or(|tried| tried.is_whole)
         && worst == Some(Outcome::AsExpected);
     let is_refuted = tried.is_some_and(|tried| tried.is_refuted());
@@ -390,7 +401,13 @@ impl CheckArgs {
 
     fn smaller(&self, scenario: Scenario) -> anyhow::Result<Scenario> {
         let without = |scenario: Scenario, part: &Part| scenario.without(&[*part]);
-        Ok(self.without.iter().try_fold(scenario, without)?)
+        let asked = scenario.outcomes();
+        let smaller = self.without.iter().try_fold(scenario, without)?;
+        anyhow::ensure!(
+            self.outcomes || smaller.outcomes() == asked,
+            "--without renumbers the requests of [outcomes]: edit the file, or add --property or --outcomes"
+        );
+        Ok(smaller)
     }
 
     pub(super) fn scenarios(&self) -> anyhow::Result<Vec<Named>> {

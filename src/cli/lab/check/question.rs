@@ -1,6 +1,6 @@
 //! Builds the scenario that the flags of the command line describe.
 
-use super::DelaysArg;
+use super::{DelaysArg, WithArg};
 use crate::lab::{members, scenarios};
 use crate::settings::SettingFlags;
 use crate::visible;
@@ -43,6 +43,8 @@ pub(crate) struct Question {
     property: Vec<Property>,
     #[command(flatten)]
     pub(super) bound: DelaysArg,
+    #[command(flatten)]
+    pub(super) with: WithArg,
     /// Print the scenario as a file that you can edit, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
@@ -182,13 +184,15 @@ impl Question {
         Ok(Some((settings.least_nodes(), settings)))
     }
 
-    /// Restricts the scenario to `--delays`, and to the properties of `--property` in their order. A
+    /// Applies `--delays` and `--with`, and keeps only the properties of `--property` in their order. A
     /// property that the scenario does not list is added without an expected verdict.
     pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         self.bound.apply(scenario)?;
+        self.with.apply(scenario)?;
         if self.property.is_empty() {
             return Ok(());
         }
+        scenario.set_outcomes([]);
         let known = std::mem::take(&mut scenario.expect);
         let expected =
             |property| known.iter().find(|(p, _)| *p == property).and_then(|(_, it)| *it);

@@ -64,7 +64,7 @@ pub(super) fn answerable<'a>(
             .any(|it| it.verdict == Verdict::Inconclusive && !it.property.is_about_continuations()),
     };
     let limited = report.limited_by().is_some_and(|by| by != Stopped::Interrupted.reason());
-    if !limited || args.checkpoint.is_some() {
+    if !limited || !named.scenario.outcomes().is_empty() || args.checkpoint.is_some() {
         return Ok(answerable);
     }
     answerable.was_searched = true;

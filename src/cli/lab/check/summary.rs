@@ -3,7 +3,7 @@
 
 use super::generated::Tried;
 use super::verdicts::{block, unjudged, unreached};
-use super::{CheckArgs, commands};
+use super::{CheckArgs, commands, outcomes};
 use crate::lab::columns::{self, paragraph};
 use comfy_table::presets;
 use dynamo_lab::report::suite::Checked;
@@ -41,11 +41,12 @@ pub(super) fn text(
     if parts.len() > 1 {
         parts.push(format!("In all, {}.", tally.sentence()));
     }
+    parts.extend(outcomes::headline(reports.iter().flat_map(|(_, it)| it.outcomes())));
     parts.splice(..0, tried.and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
     parts.extend(empty(reports));
-    parts.push(topics(reports));
+    parts.extend((tally.all() > 0).then(|| topics(reports)));
     if tally.on_purpose > 0 {
         parts.push(paragraph("", GOOD_NEWS));
     }
@@ -66,6 +67,9 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     let count = |outcome| reports.iter().filter(|(_, report)| report.outcome() == outcome).count();
     let all = reports.len();
     let result = match (count(Outcome::Different), count(Outcome::Inconclusive)) {
+        (0, 0) if tally.all() == 0 && reports.iter().any(|(_, it)| !it.outcomes().is_empty()) => {
+            "As expected.".into()
+        }
         (0, 0) => format!("As expected: {}.", tally.sentence()),
         (0, open) => {
             format!("INCONCLUSIVE in {open} of {all} scenarios: the search stopped early.")
@@ -84,6 +88,8 @@ fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
     let different = report.judgements.iter().filter(|one| one.outcome() == Outcome::Different);
     let mut lines: Vec<String> =
         different.map(|judgement| block(args, named, report, judgement)).collect();
+    let odd = report.outcomes().iter().filter(|one| one.outcome() != Outcome::AsExpected);
+    lines.extend(odd.map(|one| outcomes::block(args, named, one)));
     if report.limited_by().is_none() {
         lines.extend(unreached(report));
     }

@@ -2,15 +2,14 @@
 //! shows what breaks it.
 
 use super::engine::{Engine, name};
-use super::{CheckArgs, commands};
+use super::{CheckArgs, advice, commands, limits, outcomes};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::{Checked, Named, names};
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict, with_delays};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Property, Scenario};
-use dynamo_models::search::Progress;
-use dynamo_models::trace::{Trace, text};
+use dynamo_models::trace::text;
 use std::time::Duration;
 
 /// Formats the report on one scenario: the overall result, each property's verdict, and a
@@ -20,6 +19,12 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     let scenario = report.model.scenario();
     let mut parts = vec![format!("{}\n{}", scenario.title, headline(report))];
     parts.extend(unreached(report));
+    parts.extend(limits::never_happens(report));
+    if !report.outcomes().is_empty() {
+        let blocks = report.outcomes().iter().map(|one| outcomes::block(args, named, one));
+        parts.push(format!("Outcomes:\n{}", Vec::from_iter(blocks).join("\n")));
+        parts.push(outcomes::requests(scenario));
+    }
     let refuted = match args.search.engine() {
         Engine::Dynamo => "Refuted, each after the shortest run that breaks it:",
         _ => "Refuted:",
@@ -54,31 +59,42 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
         }
     }
     parts.extend(super::delays::text(report));
-    parts.extend(not_covered(report));
-    let without = |why: &String| {
-        paragraph("", &format!("The abstraction could not decide everything: {why}."))
-    };
-    parts.extend(report.no_abstraction.as_ref().map(without));
+    parts.extend(counterexample(args, report));
+    parts.extend(advice::text(args, report));
     parts.extend(unjudged(args, scenario));
-    let is_replaced = scenario.delays().is_some() && !args.search.is_usual();
-    parts.extend(
-        is_replaced
-            .then(|| "The default engine ran, because the scenario bounds its delays.".into()),
-    );
-    let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
-    parts.extend(args.search.of(scenario).about_actors(&asked).map(|text| paragraph("", &text)));
-    parts.push(question(args, report));
-    parts.push(paragraph("", &effort(std::slice::from_ref(checked), Some(elapsed))));
-    parts.extend(super::refinement::text(std::slice::from_ref(checked)));
-    parts.extend(counterexample(report));
-    parts.extend(next(args, named, report));
+    parts.push(limits::text(args, report));
+    parts.extend(methods(args, checked, elapsed));
     parts.join("\n\n") + "\n"
 }
 
-fn not_covered(report: &Report) -> Option<String> {
-    let gaps = Vec::from_iter(report.not_covered().iter().map(|gap| paragraph("  - ", gap)));
-    let heading = "Real nodes do more under these faults. \"Holds\" does not cover:";
-    (!gaps.is_empty()).then(|| format!("{heading}\n{}", gaps.join("\n")))
+/// Paragraphs on how the verdicts were reached. Most need `--verbose`.
+fn methods(args: &CheckArgs, checked @ (_, report): &Checked, elapsed: Duration) -> Vec<String> {
+    let (scenario, mut parts) = (report.model.scenario(), Vec::new());
+    let why =
+        report.no_abstraction.as_ref().filter(|_| args.verbose || report.limited_by().is_some());
+    parts.extend(why.map(|why| format!("The abstraction could not decide everything: {why}.")));
+    if !args.search.is_usual() {
+        parts.extend(
+            scenario
+                .delays()
+                .map(|_| "The default engine ran, because the scenario bounds its delays.".into()),
+        );
+        parts.extend(
+            report
+                .outcomes()
+                .first()
+                .map(|_| "The default engine searched for the outcomes.".into()),
+        );
+    }
+    let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
+    parts.extend(args.search.of(scenario).about_actors(&asked).filter(|_| !asked.is_empty()));
+    if args.verbose {
+        parts.push(effort(std::slice::from_ref(checked), Some(elapsed)));
+        parts.extend(
+            super::refinement::text(std::slice::from_ref(checked)).map(|it| it.replace('\n', " ")),
+        );
+    }
+    parts.iter().map(|text| paragraph("", text)).collect()
 }
 
 /// The groups of verdicts, in the order in which they are printed.
@@ -102,7 +118,7 @@ impl Group {
             (_, Verdict::Inconclusive) | (Outcome::Inconclusive, _) => Group::Inconclusive,
             (Outcome::AsExpected, Verdict::Refuted(_)) if is_exhaustive => Group::Refuted,
             (Outcome::AsExpected, Verdict::Refuted(_)) => Group::RefutedInPart,
-            _ if report.why_empty(judgement.property).is_some() => Group::Empty,
+            _ if report.missing_premise(judgement.property).is_some() => Group::Empty,
             _ if report.method(judgement.property) == Some(Method::Bounded) => {
                 Group::HoldingInBound
             }
@@ -119,6 +135,9 @@ fn headline(report: &Report) -> String {
         (0, open) => format!("{open} of {} properties are inconclusive.", tally.all()),
         (different, _) => format!("{different} of {} properties are NOT as expected.", tally.all()),
     };
+    if let Some(outcomes) = outcomes::headline(report.outcomes().iter()) {
+        sentence = if tally.all() == 0 { outcomes } else { format!("{outcomes} {sentence}") };
+    }
     if let Some(delays) = report.model.scenario().delays() {
         sentence += &format!(" Only runs {} count.", with_delays(delays));
     }
@@ -133,9 +152,9 @@ fn headline(report: &Report) -> String {
 pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judgement) -> String {
     let Judgement { property, verdict, expected } = one;
     let verdict_text = match verdict {
-        Verdict::Holds => {
-            report.why_empty(*property).map_or("holds".into(), |why| format!("holds, but {why}"))
-        }
+        Verdict::Holds => report
+            .missing_premise(*property)
+            .map_or("holds".into(), |why| format!("holds, but {why}")),
         Verdict::Refuted(actions) => {
             let after = match actions.len() {
                 0 => "before any action".into(),
@@ -172,10 +191,17 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
         ],
     };
     if matches!(verdict, Verdict::Refuted(_)) {
+        // Finding the reason takes a search of its own if the property is about the future.
+        let is_wanted = report.judgements.len() == 1 || !property.is_about_continuations();
+        let why = is_wanted.then(|| report.finding(property.name())?.trace?.why()).flatten();
+        lines.extend(
+            why.map(|why| paragraph("    ", &format!("Here, {}.", report.model.readable(&why)))),
+        );
         let placement = report.model_of(*property).placement();
         lines.extend(placement.map(|placement| paragraph("    Placement: ", &placement)));
     }
-    let is_shown_here = report.judgements.len() == 1;
+    let is_shown_here =
+        report.judgements.len() == 1 && (named.file.is_none() || !args.without.is_empty());
     if matches!(verdict, Verdict::Refuted(_)) && !is_shown_here {
         lines.push(format!("    {}", commands::steps(args, named, *property)));
     }
@@ -220,64 +246,9 @@ pub(super) fn unjudged(args: &CheckArgs, scenario: &Scenario) -> Option<String> 
     (!beyond.is_empty()).then(|| format!("Engine {engine} does not check: {}", beyond.join(", ")))
 }
 
-fn question(args: &CheckArgs, report: &Report) -> String {
-    let header = report.header();
-    let mut lines = vec!["The scenario:".to_string()];
-    for line in header.lines().skip(1) {
-        // Split off the line's label, if it has one. In a note of several lines, only the first
-        // line has a label.
-        let is_label = |label: &str| label.ends_with(' ') && !label.trim_end().contains(' ');
-        let labelled = line.split_at_checked(10).filter(|(label, _)| is_label(label));
-        let (label, text) = labelled.unwrap_or(("", line));
-        lines.push(paragraph(&format!("  {label:10}"), text));
-    }
-    if is_f_asked(report) {
-        let Scenario { f, placement, .. } = report.model.scenario();
-        let (disks, nodes) =
-            if placement.zones.is_empty() { ("disks", "nodes") } else { ("zones", "zones") };
-        lines.push(format!(
-            "  f         {f}: {disks} lost under durable-f, {nodes} down under available-*"
-        ));
-    }
-    if args.coverage {
-        lines.push(paragraph("  reached   ", &names(report.reached())));
-        lines.extend(agreement(report));
-    }
-    lines.join("\n")
-}
-
-fn is_f_asked(report: &Report) -> bool {
-    let counted = [Property::DurableF, Property::AvailableWrites, Property::AvailableReads];
-    report.judgements.iter().any(|judgement| counted.contains(&judgement.property))
-}
-
-/// Returns a line with two counts: the states in which all replicas agree, and how many of those
-/// states have a stored write. If none has, replicas agree only when empty, and `converges` holds
-/// trivially.
-fn agreement(report: &Report) -> Option<String> {
-    let is_asked = report.judgements.iter().any(|one| one.property.is_about_convergence());
-    let Progress { agreed, agreed_on_something, .. } =
-        report.main.as_ref().filter(|_| is_asked)?.progress;
-    Some(format!(
-        "  replicas  all agree in {agreed} states, in {agreed_on_something} of them on a write"
-    ))
-}
-
-fn counterexample(report: &Report) -> Option<String> {
+/// The run that refutes the only property of the check.
+fn counterexample(args: &CheckArgs, report: &Report) -> Option<String> {
     let [judgement] = &report.judgements[..] else { return None };
-    let Verdict::Refuted(actions) = &judgement.verdict else { return None };
-    let model = report.model_of(judgement.property);
-    Some(text::text(&Trace::new(&model, Some(judgement.property), actions)).trim_end().into())
-}
-
-fn next(args: &CheckArgs, named: &Named, report: &Report) -> Option<String> {
-    let is_done = named.file.is_none() && report.limited_by().is_none() && args.without.is_empty();
-    let faults = match report.model.scenario().faults.budgets.is_none() {
-        true => ["crashes=1", "timeouts=1", "disk-losses=1"]
-            .map(|fault| format!("  {}\n", commands::this_and(&format!("--faults {fault}"))))
-            .concat(),
-        false => String::new(),
-    };
-    let file = commands::this_and("--print > my.toml");
-    is_done.then(|| format!("Next:\n{faults}  {file}"))
+    let trace = report.finding(judgement.property.name())?.trace?;
+    Some(if args.verbose { text::text(&trace) } else { text::brief(&trace) }.trim_end().into())
 }

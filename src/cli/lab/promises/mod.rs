@@ -4,6 +4,7 @@ mod every;
 mod label;
 mod levels;
 mod like;
+mod limits;
 mod zones;
 
 pub(super) use every::table;
@@ -43,8 +44,8 @@ use zones::Zones;
 /// Say what a configuration promises, and what breaks each promise.
 ///
 /// For each promise that is not kept, the answer names the smallest faults that break it, the
-/// command that shows such a run, and the settings that would keep it. Each answer says whether it
-/// comes from a proof (`dynamo prove`), a search, or a rule.
+/// command that shows such a run, and the settings that would keep it. The last lines say which answers
+/// come from a proof (`dynamo prove`).
 #[derive(Args)]
 #[command(after_help = "\
 Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
@@ -95,6 +96,9 @@ pub(crate) struct PromisesArgs {
     /// `dynamo merge` combines their --json output
     #[arg(long, value_name = "I/N", requires = "every")]
     shard: Option<Shard>,
+    /// Also print the basis and the limits of each answer
+    #[arg(long)]
+    verbose: bool,
     /// Print a JSON object instead of sentences. With --every, print one object for each row
     #[arg(long)]
     json: bool,
@@ -201,7 +205,11 @@ impl PromisesArgs {
                 ))?;
             }
             say_findings(&(zones.text(&self.settings.words()) + &levels.text()))?;
-            say(end(cluster, self.faults, &self.bounds(), &down) + &self.differences())?;
+            let end = match self.verbose {
+                true => limits::whole(cluster, self.faults, &self.bounds()),
+                false => limits::brief(&answers, self.faults),
+            };
+            say(format!("\n{}\n{end}{}", paragraph("", &down), self.differences()))?;
         }
         let mut json = self.json(cluster, &answers, &down);
         zones.add_to(&mut json);
@@ -398,12 +406,11 @@ impl PromisesArgs {
                         text += &format!("{}\n", paragraph("     It costs:   ", &costs));
                     }
                 }
-                text += &format!("{}\n", paragraph("     Basis:      ", &answer.basis()));
-                if verdict == Some(true) {
-                    text +=
-                        &(paragraph("     Not with:   ", &answer.not_covered().join(", ")) + "\n");
-                }
+                text.extend(self.verbose.then(|| limits::of_answer(answer)));
             }
+            text.extend(
+                (verdict == Some(true) && !self.verbose).then(|| limits::of_yeses(answers)),
+            );
         }
         text
     }
@@ -423,15 +430,4 @@ impl PromisesArgs {
             "store-differs": self.like.map(|like| like.differences().1),
         })
     }
-}
-
-/// Formats the notes that follow the answers: how many nodes may be down, and the size limits of
-/// the search.
-fn end(cluster: &Cluster, most: u8, bounds: &str, down: &str) -> String {
-    let mut text = format!("\n{}\n", paragraph("", down));
-    for note in notes(cluster) {
-        text += &format!("\n{}\n", paragraph("", &note));
-    }
-    let bounded = format!("{bounds} Searches and rules do not cover: {}.", not_covered(most));
-    text + &format!("\n{}\n", paragraph("", &bounded))
 }

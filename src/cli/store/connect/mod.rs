@@ -68,7 +68,7 @@ pub(super) struct ConnectArgs {
     /// Print one JSON object
     #[arg(long)]
     pub(super) json: bool,
-    /// Save the key's context in this file. By default it is saved for the calling shell or script
+    /// Save the key's context in this file, of at most 16 MiB. By default it is saved for the calling shell or script
     #[arg(long, value_name = "FILE", conflicts_with = "no_context")]
     context: Option<PathBuf>,
     /// Do not save or use a context, so that a write replaces no value. For scripts that only read,

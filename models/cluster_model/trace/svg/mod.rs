@@ -4,9 +4,13 @@
 //! The column on the right describes each step beside its row. The arrows carry only the first word
 //! of their message, so that labels do not overlap.
 
-use super::{Event, Flight, Step, Trace};
+mod changes;
+
+use super::{Event, Flight, Row, Step, Trace};
 use crate::Action;
+use changes::legend;
 use dynamo_protocol::ids::NodeId;
+use std::collections::BTreeSet;
 
 #[doc(hidden)]
 #[allow(deprecated)]
@@ -85,6 +89,8 @@ struct Picture<'t> {
     out: String,
     /// The y coordinate of each step's arrow, and of the end.
     rows: Vec<f64>,
+    /// The steps that share their row with others.
+    folded: BTreeSet<usize>,
     ending: Vec<String>,
     width: f64,
     /// Whether the picture is for the web page's trace player (see [`played`]), not a standalone
@@ -97,9 +103,12 @@ impl<'t> Picture<'t> {
     fn new(trace: &'t Trace, is_played: bool) -> Picture<'t> {
         let sizes = if is_played { &SCREEN } else { &PAPER };
         let (mut y, mut rows, mut longest) = (HEAD + sizes.rise, Vec::new(), 0);
-        for step in &trace.steps {
-            rows.push(y);
-            let lines = if is_played { Vec::new() } else { lines(step) };
+        let mut folded = BTreeSet::new();
+        for row in trace.rows() {
+            rows.resize(row.steps.end, y);
+            folded.extend(row.steps.clone().filter(|_| row.is_folded()));
+            let step = &trace.steps[row.steps.start];
+            let lines = if is_played { Vec::new() } else { lines(&row) };
             let text = sizes.line * lines.len().max(1) as f64;
             let answer = if answer(step).is_some() { sizes.answer + 1.5 * sizes.line } else { 0.0 };
             y += text.max(answer) + sizes.gap;
@@ -110,21 +119,26 @@ impl<'t> Picture<'t> {
         let (mut ending, mut below) = (Vec::new(), 0);
         if !is_played {
             ending.push(super::text::ending(trace));
-            ending.extend(trace.summary());
+            ending.extend(trace.summary().into_iter().chain(legend(trace)));
             let heads = [&trace.model.scenario().title, &subtitle(trace)];
             let heads = heads.map(|text| text.chars().count());
-            below =
-                ending.iter().map(|line| line.chars().count() + 4).chain(heads).max().unwrap_or(0);
+            below = ending
+                .iter()
+                .map(|line| line.chars().count().min(MAX_CHARS) + 4)
+                .chain(heads)
+                .max()
+                .unwrap_or(0);
         }
         let lanes = (trace.clients() + trace.nodes()) as f64;
         let beside = 2.0 * sizes.side + sizes.lane * (lanes - 1.0) + CHAR * longest as f64;
         let width = 2.0 * MARGIN + beside.max(8.4 * below as f64);
-        Picture { trace, out: String::new(), rows, ending, width, is_played, sizes }
+        Picture { trace, out: String::new(), rows, folded, ending, width, is_played, sizes }
     }
 
     fn draw(mut self) -> String {
         let trace = self.trace;
         self.frame();
+        self.deciding_row();
         self.lifelines();
         if self.is_played {
             self.row_rectangles();
@@ -133,10 +147,14 @@ impl<'t> Picture<'t> {
         for flight in &trace.flights {
             self.flight(flight);
         }
-        for (place, step) in trace.steps.iter().enumerate() {
-            self.group(place, place, |picture| picture.marks(place, step));
+        for row in trace.rows() {
+            let place = row.steps.start;
+            self.group(place, place, |picture| match row.is_folded() {
+                true => picture.fold(&row),
+                false => picture.marks(place, &trace.steps[place]),
+            });
             if !self.is_played {
-                self.words(place, step);
+                self.words(&row);
             }
         }
         if !self.is_played {
@@ -225,7 +243,8 @@ impl<'t> Picture<'t> {
     /// Draws a rectangle behind each step, so that the player can highlight it.
     fn row_rectangles(&mut self) {
         for number in 1..self.rows.len() {
-            let (y, end, width) = (self.rows[number - 1], self.rows[number], self.width);
+            let (y, width) = (self.rows[number - 1], self.width);
+            let end = self.rows.iter().copied().find(|next| *next > y).unwrap_or(y);
             let (top, height) = (y - self.sizes.rise, end - y);
             self.add(&format!(
                 "<rect class=\"row\" data-row=\"{number}\" x=\"0\" y=\"{top:.1}\" \
@@ -252,11 +271,14 @@ impl<'t> Picture<'t> {
     fn flight(&mut self, flight: &Flight) {
         let start = (self.node(flight.from), self.rows[flight.sent]);
         let to = self.node(flight.to);
-        if flight.ends.is_empty() {
+        if flight.ends.is_empty() && !self.folded.contains(&flight.sent) {
             let tip = (start.0 + (to - start.0) * 0.3, (start.1 + 26.0).min(self.end_y()));
             self.group(flight.sent, flight.sent, |picture| picture.line("open", start, tip, None));
         }
         for &step in &flight.ends {
+            if self.folded.contains(&step) {
+                continue;
+            }
             let y = self.rows[step];
             let (class, head, reach) = match self.trace.steps[step].action {
                 Action::Duplicate(_) => ("fault", Some("fault"), 1.0),
@@ -318,21 +340,27 @@ impl<'t> Picture<'t> {
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
                 self.text("word", x, top, anchor, &name);
             }
+            Action::Order { node, what, .. } => self.command(*node, what, y),
             Action::GiveUp { client, .. } => self.cross((self.lane(*client), y)),
             _ => {}
         }
     }
 
     /// Writes the text of a step beside its row.
-    fn words(&mut self, place: usize, step: &Step) {
+    fn words(&mut self, row: &Row) {
+        let place = row.steps.start;
         let x = self.lane(self.trace.clients() + self.trace.nodes() - 1) + self.sizes.side;
         let mut y = self.rows[place] + 4.0;
-        self.text("small", x + 3.0 * CHAR, y, "end", &(place + 1).to_string());
-        for (number, line) in lines(step).iter().enumerate() {
+        self.text("small", x + 3.0 * CHAR, y, "end", &row.number());
+        for (number, line) in lines(row).iter().enumerate() {
             let class = match number {
-                0 if step.action.is_fault() => "bad",
+                0 if line.starts_with("FAULT") => "bad",
                 0 => "name",
-                _ if line.starts_with("now false") => "bad",
+                _ if line.starts_with("now false")
+                    || self.trace.marked_steps().any(|it| it.1 == line) =>
+                {
+                    "bad"
+                }
                 _ if line.starts_with(super::reach::REACHED) => "name",
                 _ => "small",
             };
@@ -349,7 +377,8 @@ impl<'t> Picture<'t> {
         }
         y += 20.0;
         for (place, line) in std::mem::take(&mut self.ending).iter().enumerate() {
-            let is_loud = is_bad && (place == 0 || line.starts_with("because"));
+            let is_loud = is_bad
+                && (place == 0 || line.starts_with("because") || line.starts_with("decided"));
             self.text(if is_loud { "bad" } else { "small" }, MARGIN, y, "start", line);
             y += self.sizes.line * 1.3;
         }
@@ -390,10 +419,9 @@ impl<'t> Picture<'t> {
 }
 
 /// Returns the lines to print beside a step: its text, then the events that no arrow shows.
-fn lines(step: &Step) -> Vec<String> {
-    let is_shown = |event: &&Event| !matches!(event, Event::Sends { .. } | Event::Coordinates(_));
-    let events = step.events.iter().filter(is_shown).map(Event::to_string);
-    std::iter::once(step.text.clone()).chain(events).collect()
+fn lines(row: &Row) -> Vec<String> {
+    let events = row.events.iter().filter(|(_, is_arrow)| !is_arrow).map(|(line, _)| line);
+    std::iter::once(&row.text).chain(events).cloned().collect()
 }
 
 /// If the step answers a client, returns the answering node, the client's index, and a short label

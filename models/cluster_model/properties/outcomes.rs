@@ -1,0 +1,50 @@
+//! Reads the clients' answers off a state, and finds the runs that `Scenario::seeking` asks for.
+
+use crate::{Action, ClusterModel, Phase, Puts, State};
+use dynamo_scenario::{ClientOutcome, Ending, Op, Property};
+
+impl ClusterModel {
+    pub(crate) fn seeks_outcome(&self) -> bool {
+        self.scenario().sought().is_some()
+    }
+
+    /// The requests that have ended in `state`, which must have a history.
+    #[doc(hidden)]
+    pub fn outcome(&self, state: &State) -> ClientOutcome {
+        let (plan, ghost) = (self.plan(), &state.run.ghost);
+        let history = ghost.history.as_ref().expect("a model with history");
+        let ending = |client, step| match (
+            plan.put(client, step),
+            history[plan.operation(client, step)].phase,
+        ) {
+            (Some(put), _) if ghost.acknowledged.has(put) => Ending::Stored,
+            (None, Phase::Returned(puts)) => {
+                let values = puts.iter().filter(|put| plan.step_of(*put).op != Op::Delete);
+                match values.map(Puts::one).fold(Puts::default(), Puts::with) {
+                    Puts(0) => Ending::None,
+                    values => Ending::Values(values, values != puts),
+                }
+            }
+            _ => Ending::Failed,
+        };
+        let mut outcome = ClientOutcome::default();
+        for (client, script) in state.run.clients[..plan.clients()].iter().enumerate() {
+            let steps = 0..usize::from(script.done);
+            outcome.endings.extend(steps.map(|step| ((client, step), ending(client, step))));
+        }
+        outcome
+    }
+
+    /// The outcome of `run`, which includes the setup.
+    pub(crate) fn outcome_of<'a>(&self, run: impl Iterator<Item = &'a Action>) -> ClientOutcome {
+        let model = self.clone().with_history();
+        model.outcome(&run.fold(model.founded(), |state, action| model.step(&state, action)))
+    }
+
+    pub(crate) fn judge_outcome(&self, state: &mut State) {
+        if self.seeks_outcome() && self.has_history() {
+            let is_sought = self.scenario().seeks(&self.outcome(state));
+            state.violated.judge(Property::Linearizable, !is_sought);
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! Finds the step in which an injected bug first shows: the same actions run on correct nodes, until
+//! their events differ.
+
+use super::{Event, Trace};
+use crate::ClusterModel;
+use dynamo_scenario::Scenario;
+
+impl Trace {
+    /// The index of that step, and a line that says what correct nodes do there.
+    pub(super) fn bug_step(&self) -> Option<&(usize, String)> {
+        self.bug_step.get_or_init(|| self.first_difference()).as_ref()
+    }
+
+    fn first_difference(&self) -> Option<(usize, String)> {
+        let scenario = self.model.scenario();
+        scenario.cluster.policy.unsafe_choices().next().filter(|_| self.refutes())?;
+        let mut correct = Scenario { setup: Vec::new(), ..scenario.clone() };
+        correct.cluster.policy = Default::default();
+        let model = ClusterModel::varied(&correct, self.model.variant().clone()).ok()?;
+        let model = ClusterModel { with_history: self.model.with_history, ..model };
+        let mut twin = Trace::founded(&model, None);
+        for (place, step) in self.steps.iter().enumerate() {
+            let actions = model.clone().with_heartbeats().actions(twin.last());
+            twin.push(actions.into_iter().find(|it| *it == step.action)?);
+            let only_in = |one: &Trace, other: &Trace| {
+                let mut events = one.steps[place]
+                    .events
+                    .iter()
+                    .filter(|it| !matches!(it, Event::Coordinates(_)));
+                events
+                    .find(|it| !other.steps[place].events.contains(it))
+                    .map(|it| one.event_words(it))
+            };
+            let right = only_in(&twin, self).map(|it| format!("right is \"{it}\""));
+            if let Some(what) =
+                right.or_else(|| Some(format!("\"{}\" is wrong", only_in(self, &twin)?)))
+            {
+                return Some((place, format!("the injected bug acts here: {what}")));
+            }
+        }
+        None
+    }
+}

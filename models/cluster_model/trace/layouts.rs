@@ -1,0 +1,146 @@
+//! Layouts in words. A layout is named by the owners of the scenario's keys: `n0 n1 → n1 n2, moving`.
+
+use super::{Step, Trace};
+use crate::{Action, ClusterModel, Host};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::membership::{Membership, Stage};
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use dynamo_protocol::ring::{Layout, Replication, Ring};
+use dynamo_protocol::store::{Record, RecordKey, Store as _};
+use std::sync::Arc;
+
+/// Stands between a node and its new layout in the text of an event.
+pub(super) const NOW_HAS: &str = ": owners ";
+
+pub(super) const STAGES: &str =
+    "proposed; moving (new owners fetch, gets ask old ones); reading (gets ask new ones)";
+
+/// The layouts that a node has, even while it is down.
+fn known(host: &Host) -> Option<Arc<Membership>> {
+    match (host.up(), host.disk().get(&RecordKey::Membership)) {
+        (Some(node), _) => node.membership().cloned(),
+        (None, Some(Record::Membership(stored))) => Some(stored),
+        (None, _) => None,
+    }
+}
+
+fn spaced(nodes: impl IntoIterator<Item = NodeId>) -> String {
+    Vec::from_iter(nodes.into_iter().map(|node| node.to_string())).join(" ")
+}
+
+impl ClusterModel {
+    /// The owners of the keys. Quorums are named unless they are the founders', and so are the members
+    /// if the owners do not show the difference.
+    fn owners(&self, layout: &Layout) -> String {
+        let (ring, founding, keys) = (Ring::new(layout), self.config().ring(), self.plan().keys());
+        let of_keys = |ring: &Ring| {
+            let of_key = |key: &Key| {
+                let owners = spaced(ring.preference_list(key).primaries().iter().copied());
+                if keys.len() > 1 { format!("{owners} for {key}") } else { owners }
+            };
+            Vec::from_iter(keys.iter().map(of_key)).join(" and ")
+        };
+        let (owners, settings) = (of_keys(&ring), self.config().settings());
+        match ring.replication(settings) {
+            now @ Replication { r, w, .. } if now != founding.replication(settings) => {
+                format!("{owners} (R={r} W={w})")
+            }
+            _ if owners == of_keys(founding) && ring != **founding => {
+                format!("{owners} (members {})", spaced(layout.members().iter().map(|it| it.id)))
+            }
+            _ => owners,
+        }
+    }
+
+    fn layouts(&self, known: &Membership) -> String {
+        let now = self.owners(known.current());
+        let Some(change) = known.change() else { return format!("{now}, settled") };
+        let stage = match change.stage {
+            _ if known.is_withdrawal() => return format!("{now}, withdrawing a change"),
+            Stage::Proposed => "proposed",
+            Stage::Moving => "moving",
+            Stage::Reading => "reading",
+        };
+        let down = String::from_iter(known.down().iter().map(|node| format!(", {node} is down")));
+        format!("{now} → {}, {stage}{down}", self.owners(&change.layout))
+    }
+
+    /// The lines that say what a step has taught `node` about the layout.
+    pub(super) fn learned(&self, node: NodeId, old: &Host, new: &Host) -> Vec<String> {
+        let Some(new) = self.scenario().membership.as_ref().and_then(|_| known(new)) else {
+            return Vec::new();
+        };
+        let old = known(old);
+        let is_new = old.as_ref().map_or(new.version() > 0, |old| old.digest() != new.digest());
+        let has_left = old.is_some_and(|old| old.has(node)) && !new.has(node);
+        let layouts = is_new.then(|| format!("{node}{NOW_HAS}{}", self.layouts(&new)));
+        layouts
+            .into_iter()
+            .chain(has_left.then(|| format!("{node} has left the cluster")))
+            .collect()
+    }
+
+    /// The layout and the role of a node, if the scenario has operators.
+    #[doc(hidden)]
+    pub fn stage(&self, node: usize, host: &Host) -> Option<String> {
+        let known = known(host).filter(|_| !self.operators().is_empty())?;
+        let was_member = node < self.scenario().founders().into();
+        let role = match known.has(NodeId(node as u64)) {
+            false if was_member => "has left; ",
+            false => "not a member; ",
+            true if host.up().is_some_and(|it| it.is_refilling()) => "still fetching its keys; ",
+            true => "",
+        };
+        Some(format!("{role}owners {}", self.layouts(&known)))
+    }
+}
+
+impl Trace {
+    /// A message for people. Unlike its `Display`, which trace files store, it has no hash of a layout.
+    pub(super) fn message_words(&self, message: &Message) -> String {
+        match message {
+            Message::AnyLayout(AnyLayout::Gossip { digest, done, .. }) => {
+                let hosts = (0..=self.steps.len()).flat_map(|step| &self.before(step).nodes);
+                let told = hosts.filter_map(|host| known(host)).find(|it| it.digest() == *digest);
+                let done = if *done && told.as_ref().is_some_and(|it| it.change().is_some()) {
+                    ", done"
+                } else {
+                    ""
+                };
+                told.map_or("gossip".into(), |it| {
+                    format!("gossip ({}{done})", self.model.layouts(&it))
+                })
+            }
+            Message::AnyLayout(AnyLayout::News(known)) => {
+                format!("news ({})", self.model.layouts(known))
+            }
+            Message::SameLayout(SameLayout::RefillAsk { .. }) => {
+                format!("{message} (asks for its keys)")
+            }
+            Message::SameLayout(SameLayout::RefillPage { objects, .. }) if objects.is_empty() => {
+                format!("{message} with no copy in it")
+            }
+            _ => message.to_string(),
+        }
+    }
+
+    /// The action of a step for people.
+    #[doc(hidden)]
+    pub fn words(&self, step: &Step) -> String {
+        let text = &step.text;
+        match (&step.action, step.flight.map(|flight| &self.flights[flight].message)) {
+            (_, Some(message)) => text.replace(&message.to_string(), &self.message_words(message)),
+            (Action::Order { node, what, .. }, _) => {
+                format!("{text} ({})", super::story::order(*node, what))
+            }
+            (Action::Fire { timer: Timer::Settle, .. }, _) => {
+                format!("{text} (cleans up after the change)")
+            }
+            (Action::Fire { timer: Timer::Reap, .. }, _) => {
+                format!("{text} (a round of removing tombstones)")
+            }
+            _ => text.clone(),
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! The rows that people see of a trace. The setup is one row, and so is each stretch of gossip.
+
+use super::layouts::NOW_HAS;
+use super::{Event, Step, Trace};
+use crate::network::is_gossip;
+use crate::{Action, Kind};
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+const DECIDES: &str = "point of no return: each run from here without a further fault is wrong";
+
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Row {
+    pub steps: Range<usize>,
+    pub text: String,
+    /// The lines below the text, each with whether a diagram shows it as an arrow.
+    pub events: Vec<(String, bool)>,
+}
+
+impl Row {
+    /// `7`, or `3-17`.
+    pub fn number(&self) -> String {
+        let Range { start, end } = self.steps;
+        if self.is_folded() { format!("{}-{end}", start + 1) } else { end.to_string() }
+    }
+
+    pub fn is_folded(&self) -> bool {
+        self.steps.len() > 1
+    }
+}
+
+impl Trace {
+    /// Makes text and diagrams show each step of the setup and of gossip.
+    #[must_use]
+    pub fn unfolded(self) -> Trace {
+        Trace { is_unfolded: true, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn rows(&self) -> Vec<Row> {
+        // The last step, a cycle and the marked steps always stay in sight.
+        let end = self.cycle_mark().map_or(self.steps.len().saturating_sub(1), |(stem, _)| stem);
+        let may_fold = |step: usize| {
+            !self.is_unfolded && step < end && self.marked_steps().all(|it| it.0 != step)
+        };
+        let setup = self.model.setup().len();
+        let (mut rows, mut next) = (Vec::new(), 0);
+        if setup > 1 && (0..setup).all(may_fold) {
+            rows.push(self.setup_row());
+            next = setup;
+        }
+        while next < self.steps.len() {
+            let gossip = (next..).take_while(|it| may_fold(*it) && only_gossips(&self.steps[*it]));
+            let steps = next..next + gossip.count().max(1);
+            next = steps.end;
+            rows.push(if steps.len() > 1 { self.gossip_row(steps) } else { self.row(steps.start) });
+        }
+        rows
+    }
+
+    /// The steps that explain a violation, each with a line that says how.
+    #[doc(hidden)]
+    pub fn marked_steps(&self) -> impl Iterator<Item = (usize, &str)> {
+        let bug = self.bug_step().map(|(step, line)| (*step, line.as_str()));
+        bug.into_iter().chain(self.deciding_step().map(|step| (step, DECIDES)))
+    }
+
+    pub(super) fn event_words(&self, event: &Event) -> String {
+        match event {
+            Event::Sends { from, to, message } => {
+                format!("sends {from} -> {to} {}", self.message_words(message))
+            }
+            _ => event.to_string(),
+        }
+    }
+
+    fn row(&self, place: usize) -> Row {
+        let line =
+            |it| (self.event_words(it), matches!(it, Event::Sends { .. } | Event::Coordinates(_)));
+        let step = &self.steps[place];
+        let mut events = Vec::from_iter(step.events.iter().map(line));
+        events
+            .extend(self.marked_steps().filter(|it| it.0 == place).map(|it| (it.1.into(), false)));
+        Row { steps: place..place + 1, text: self.words(step), events }
+    }
+
+    fn setup_row(&self) -> Row {
+        let steps = 0..self.model.setup().len();
+        let written = Vec::from_iter(self.model.scenario().setup.iter().map(ToString::to_string));
+        let events = self.situation(self.before(steps.end)).into_iter().map(|it| (it, false));
+        Row { steps, text: format!("setup: {}", written.join(", ")), events: events.collect() }
+    }
+
+    /// Shows only the last layout that each node learns.
+    fn gossip_row(&self, steps: Range<usize>) -> Row {
+        let events = self.steps[steps.clone()].iter().flat_map(|step| &step.events);
+        let mut nodes = BTreeMap::<_, Vec<_>>::new();
+        for (node, layout) in BTreeMap::from_iter(events.filter_map(layout)) {
+            nodes.entry(layout).or_default().push(node);
+        }
+        let lines =
+            nodes.iter().map(|(it, nodes)| (format!("{}{NOW_HAS}{it}", nodes.join(", ")), false));
+        Row { steps, text: "gossip".into(), events: lines.collect() }
+    }
+}
+
+/// The node and the layout that it has learned.
+pub(super) fn layout(event: &Event) -> Option<(&str, &str)> {
+    if let Event::Other(text) = event { text.split_once(NOW_HAS) } else { None }
+}
+
+fn only_gossips(step: &Step) -> bool {
+    let is_quiet = |event: &Event| match event {
+        Event::Sends { message, .. } => is_gossip(message),
+        _ => layout(event).is_some(),
+    };
+    let is_gossip = match &step.action {
+        Action::Deliver(envelope) => is_gossip(&envelope.message),
+        action => Kind::of(action) == Kind::Gossip,
+    };
+    is_gossip && step.events.iter().all(is_quiet)
+}

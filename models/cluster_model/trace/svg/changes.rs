@@ -1,0 +1,59 @@
+//! The parts of a diagram that explain a long run: folded rows, commands, and the deciding step.
+
+use super::Picture;
+use crate::trace::layouts::STAGES;
+use crate::trace::{Row, Trace};
+use dynamo_protocol::ids::NodeId;
+
+impl Picture<'_> {
+    /// Draws a band across all nodes.
+    pub(super) fn fold(&mut self, row: &Row) {
+        let (first, last) =
+            (self.node(NodeId(0)), self.node(NodeId(self.trace.nodes() as u64 - 1)));
+        let word = row.text.split(':').next().unwrap_or_default();
+        self.label(
+            "client fold",
+            ((first + last) / 2.0, self.rows[row.steps.start]),
+            last - first + 50.0,
+            word,
+        );
+    }
+
+    /// Draws an operator's command on the lifeline of its node.
+    pub(super) fn command(&mut self, node: NodeId, what: &str, y: f64) {
+        let what = what.split('@').next().unwrap_or(what);
+        let what = if what.len() > 12 { super::first_word(what) } else { what };
+        self.label("clock", (self.node(node), y), 8.0 * what.len() as f64 + 8.0, what);
+    }
+
+    fn label(&mut self, class: &str, (x, y): (f64, f64), width: f64, text: &str) {
+        let (left, top) = (x - width / 2.0, y - 9.0);
+        self.add(&format!(
+            "<rect class=\"{class}\" x=\"{left:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"18\" rx=\"9\"/>"
+        ));
+        self.text("word", x, y + 4.0, "middle", text);
+    }
+
+    pub(super) fn deciding_row(&mut self) {
+        let Some((step, _)) = self.trace.marked_steps().next() else { return };
+        let (top, height) =
+            (self.rows[step] - self.sizes.line, self.rows[step + 1] - self.rows[step]);
+        self.add(&format!(
+            "<rect class=\"decides\" y=\"{top:.1}\" width=\"100%\" height=\"{height:.1}\" fill=\"#c01c28\" opacity=\".1\"/>"
+        ));
+    }
+}
+
+/// The last lines of a diagram with a change or an injected bug.
+pub(super) fn legend(trace: &Trace) -> Vec<String> {
+    let cluster = &trace.model.scenario().cluster;
+    let bugs = cluster
+        .policy
+        .unsafe_choices()
+        .map(|(key, choice)| format!(", injected bug {key} = {choice}"));
+    let (bugs, has_changes) = (String::from_iter(bugs), !trace.model.operators().is_empty());
+    let settings = format!("N={} R={} W={}{bugs}", cluster.n, cluster.r, cluster.w);
+    let lines =
+        [(has_changes || !bugs.is_empty(), settings), (has_changes, format!("stages: {STAGES}"))];
+    lines.into_iter().filter_map(|(is_shown, line)| is_shown.then_some(line)).collect()
+}

@@ -1,0 +1,137 @@
+//! The `[outcomes]` table: which answers the clients can get, and which they never get.
+//!
+//! A [`Scenario`] has room only for private values that are `Copy` (`scope.rs`). So each distinct table
+//! is interned, and lives as long as the process.
+
+use super::table::{Table, wrong_type};
+use super::{ClientOutcome, Problem, Property, Scenario, ScenarioError};
+use dynamo_protocol::names::unknown;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+/// The most lines of `[outcomes]`. Each takes a search of its own.
+const MAX_OUTCOMES: usize = 64;
+
+/// One line of `[outcomes]`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub struct OutcomeClaim {
+    /// The answers.
+    pub outcome: ClientOutcome,
+    /// The answers as text.
+    pub name: String,
+    /// True for `possible`, and false for `never`.
+    pub is_possible: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Claims {
+    lines: &'static [OutcomeClaim],
+    sought: Option<Sought>,
+}
+
+/// The runs that a search for outcomes looks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum Sought {
+    /// A run with the answers of this line of `[outcomes]`.
+    Line(usize),
+    /// A run whose requests have all ended, and that fits no line.
+    Unlisted,
+}
+
+impl OutcomeClaim {
+    /// `possible` or `never`.
+    pub fn expected(&self) -> &'static str {
+        if self.is_possible { "possible" } else { "never" }
+    }
+}
+
+pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    let Some(table) = root.table("[outcomes]")? else { return Ok(()) };
+    let mut lines: Vec<(ClientOutcome, bool)> = Vec::new();
+    for (text, offset, value) in table.entries() {
+        let fail = |problem| root.source.problem_at(offset, problem);
+        let outcome = ClientOutcome::parse(text, scenario).map_err(fail)?;
+        if lines.iter().any(|(earlier, _)| *earlier == outcome) {
+            return Err(fail(Problem::new(
+                format!("`{outcome}` is there twice"),
+                "remove one line",
+            )));
+        }
+        lines.push(match value.get_ref().as_str() {
+            Some(word @ ("possible" | "never")) => (outcome, word == "possible"),
+            Some(word) => return Err(fail(unknown("verdict", word, &["possible", "never"]))),
+            None => return Err(fail(wrong_type(text, value, "write \"possible\" or \"never\""))),
+        });
+    }
+    if !(1..=MAX_OUTCOMES).contains(&lines.len()) {
+        let help = format!("write 1 to {MAX_OUTCOMES}, such as \"c0.1 = failed\" = \"never\"");
+        return Err(
+            table.problem(Problem::new(format!("[outcomes] has {} lines", lines.len()), help))
+        );
+    }
+    scenario.set_outcomes(lines);
+    Ok(())
+}
+
+impl Scenario {
+    /// The lines of `[outcomes]`.
+    pub fn outcomes(&self) -> &'static [OutcomeClaim] {
+        self.claims().lines
+    }
+
+    /// Replaces the lines of `[outcomes]`. Each has whether it is expected to be possible.
+    pub fn set_outcomes(&mut self, lines: impl IntoIterator<Item = (ClientOutcome, bool)>) {
+        static TABLES: Mutex<BTreeSet<&[OutcomeClaim]>> = Mutex::new(BTreeSet::new());
+        let claim = |(outcome, is_possible): (ClientOutcome, bool)| OutcomeClaim {
+            name: outcome.to_string(),
+            outcome,
+            is_possible,
+        };
+        let lines = Vec::from_iter(lines.into_iter().map(claim));
+        let mut tables = TABLES.lock().expect("no thread panics here");
+        let lines = tables.get(&lines[..]).copied().unwrap_or_else(|| lines.leak());
+        tables.insert(lines);
+        *self.claims_mut() = Claims { lines, sought: None };
+    }
+
+    /// This scenario with one question: whether a run is `sought`. [`Property`] is released and cannot
+    /// grow, so such a run refutes `linearizable`, the one property whose model records all answers.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn seeking(mut self, sought: Sought) -> Scenario {
+        self.claims_mut().sought = Some(sought);
+        Scenario { expect: vec![(Property::Linearizable, None)], reaches: Vec::new(), ..self }
+    }
+
+    /// The reverse of [`Scenario::seeking`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn asking_as(mut self, original: &Scenario) -> Scenario {
+        *self.claims_mut() = original.claims();
+        Scenario { expect: original.expect.clone(), ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn sought(&self) -> Option<Sought> {
+        self.claims().sought
+    }
+
+    /// Whether all requests have ended in `outcome`.
+    #[doc(hidden)]
+    pub fn is_complete(&self, outcome: &ClientOutcome) -> bool {
+        outcome.endings.len() == self.clients.iter().map(Vec::len).sum()
+    }
+
+    /// Whether a run with the answers `so_far` is sought.
+    #[doc(hidden)]
+    pub fn seeks(&self, so_far: &ClientOutcome) -> bool {
+        let fits = |line: &OutcomeClaim| so_far.includes(&line.outcome);
+        self.sought().is_some_and(|sought| match sought {
+            Sought::Line(index) => fits(&self.outcomes()[index]),
+            Sought::Unlisted => self.is_complete(so_far) && !self.outcomes().iter().any(fits),
+        })
+    }
+}

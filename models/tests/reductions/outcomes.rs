@@ -1,0 +1,122 @@
+//! No reduction adds or loses an outcome.
+
+use super::random;
+use dynamo_models::check::{Check, Method, Strategy, Verdict, decide};
+use dynamo_models::cluster_model::hashed::long_fingerprint;
+use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel, client_of, request_id};
+use dynamo_models::scenario::{Property, Scenario, Sought, Switch};
+use dynamo_models::search::{Exhaust as _, Limits};
+use dynamo_protocol::door::Effect;
+use dynamo_protocol::message::Answer;
+use std::collections::{BTreeSet, HashSet};
+
+fn words(answer: &Answer) -> String {
+    match answer {
+        Answer::Stored { .. } => "stored".into(),
+        Answer::NotFound { .. } => "none".into(),
+        Answer::Found { siblings, .. } => {
+            let values = BTreeSet::from_iter(
+                siblings.iter().flat_map(|it| &it.value).map(ToString::to_string),
+            );
+            let deleted = siblings.iter().any(|it| it.value.is_none()).then(|| "deleted".into());
+            Vec::from_iter(values.into_iter().chain(deleted)).join("|")
+        }
+        _ => "failed".into(),
+    }
+}
+
+/// Collects the nodes' replies in a plain search, without the engine and the model's history.
+fn plain(scenario: &Scenario) -> Option<BTreeSet<String>> {
+    let model = ClusterModel::new(&Scenario { expect: Vec::new(), ..scenario.clone() }).unwrap();
+    let (model, requests) = (model.without_pruning(), scenario.clients.concat().len());
+    let (mut seen, mut outcomes) = (HashSet::new(), BTreeSet::new());
+    let mut left = vec![(model.initial(), BTreeSet::<String>::new())];
+    while let Some((state, answers)) = left.pop().filter(|_| seen.len() < 5_000) {
+        if answers.len() == requests {
+            outcomes.insert(Vec::from_iter(answers).join(", "));
+            continue;
+        }
+        for action in model.actions(&state) {
+            let (mut replies, mut answers) = (vec!["failed".to_string(); 5], answers.clone());
+            let after = model.explain(&state, &action, &mut |_, effects| {
+                for effect in
+                    effects.0.iter().filter(|_| !matches!(action, Action::LoseAnswer { .. }))
+                {
+                    let Effect::Reply { id, answer } = effect else { continue };
+                    let (client, script) =
+                        (client_of(id.client), &state.run.clients[client_of(id.client)]);
+                    if *id == request_id(client, script.session, script.done.into()) {
+                        replies[client] = words(answer);
+                    }
+                }
+            });
+            for (client, (old, new)) in state.run.clients.iter().zip(&after.run.clients).enumerate()
+            {
+                answers.extend(
+                    (new.done > old.done)
+                        .then(|| format!("c{client}.{} = {}", new.done, replies[client])),
+                );
+            }
+            if seen.insert(long_fingerprint(&(&after, &answers))) {
+                left.push((after, answers));
+            }
+        }
+    }
+    (seen.len() < 5_000).then_some(outcomes)
+}
+
+/// The verdict of a search that starts with the abstraction.
+fn abstracted(scenario: &Scenario, sought: Sought) -> (Verdict, Option<Method>) {
+    let model = ClusterModel::new(&scenario.clone().seeking(sought)).unwrap().with_history();
+    let strategy = Strategy { first_states: 0, ..Limits::default().into() };
+    let decision = decide(&model, &[Property::Linearizable], strategy, &mut |_| true);
+    (decision.verdict(Property::Linearizable), decision.method(Property::Linearizable))
+}
+
+#[test]
+fn the_outcomes_are_those_of_the_unreduced_model() {
+    let (wanted, mut compared, mut by_abstraction) =
+        (if crate::is_thorough() { 100 } else { 15 }, 0, 0);
+    for seed in 0.. {
+        let mut scenario =
+            if seed % 3 == 0 { random::operated(seed / 3) } else { random::scenario(seed) };
+        let Some(expected) = plain(&scenario) else { continue };
+        let limits = Limits { states: Some(20_000), ..Limits::default() };
+        let whole =
+            Check::new(&scenario).reductions(Switch::Off).limits(limits).outcomes().unwrap();
+        if !whole.is_complete {
+            continue;
+        }
+        let (list, about) = (Check::new(&scenario).outcomes().unwrap(), scenario.to_bare_toml());
+        assert!(list.is_complete && list.outcomes == whole.outcomes, "{about}");
+        let names = BTreeSet::from_iter(list.outcomes.iter().map(ToString::to_string));
+        // Heartbeats and other placements add runs to those of the plain search.
+        let is_wider = list.search.report.not_covered().len() > 1 || seed % 3 == 0;
+        assert!(
+            names == expected || (is_wider && names.is_superset(&expected)),
+            "{names:?} {expected:?} {about}"
+        );
+        scenario.set_outcomes(list.outcomes.into_iter().map(|it| (it, true)));
+        for (index, line) in
+            scenario.outcomes().iter().enumerate().filter(|it| expected.contains(&it.1.name))
+        {
+            let model = ClusterModel::new(&scenario.clone().seeking(Sought::Line(index))).unwrap();
+            let Ok(abstraction) = Abstraction::of(&model.with_history()) else { continue };
+            let done = abstraction.in_memory(
+                &[Property::Linearizable],
+                false,
+                Limits::default(),
+                &mut |_| true,
+            );
+            assert!(!done.refuted.is_empty(), "the abstraction lacks {}:\n{about}", line.name);
+        }
+        by_abstraction += usize::from(
+            abstracted(&scenario, Sought::Unlisted) == (Verdict::Holds, Some(Method::Abstraction)),
+        );
+        compared += 1;
+        if compared == wanted {
+            break;
+        }
+    }
+    assert!(2 * by_abstraction > wanted, "{by_abstraction}");
+}

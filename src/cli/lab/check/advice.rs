@@ -1,0 +1,126 @@
+//! The flag `--with`, and the commands that widen a scenario in which something holds.
+
+use super::{CheckArgs, commands};
+use clap::Args;
+use dynamo_models::check::{Gap, Report, Status};
+use dynamo_models::cluster_model::{Abstraction, ClusterModel};
+use dynamo_models::scenario::{Fault, MAX_BUDGET, Membership, Part, Problem, Scenario};
+use dynamo_protocol::names::unknown;
+use std::str::FromStr;
+
+/// After a check of more states, a further fault needs a bound on delays.
+const SMALL_STATES: u64 = 55_000;
+
+#[derive(Args, Clone, Default)]
+pub(in crate::lab) struct WithArg {
+    /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; disk-check
+    /// (restarted nodes check their disks); or confirmation (wiped nodes wait for their layout)
+    #[arg(long, value_name = "PART,...", value_delimiter = ',')]
+    with: Vec<Extra>,
+}
+
+#[derive(Clone, Copy)]
+enum Extra {
+    Fault(Fault),
+    DiskCheck,
+    Confirmation,
+}
+
+impl WithArg {
+    pub(in crate::lab) fn apply(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
+        Ok(self.with.iter().try_for_each(|extra| extra.add_to(scenario))?)
+    }
+
+    /// The flag as it was given, after a space.
+    pub(in crate::lab) fn words(&self) -> String {
+        self.with.iter().map(|extra| format!(" --with {}", extra.name())).collect()
+    }
+}
+
+impl Extra {
+    fn name(self) -> &'static str {
+        match self {
+            Extra::Fault(fault) => fault.name(),
+            Extra::DiskCheck => "disk-check",
+            Extra::Confirmation => "confirmation",
+        }
+    }
+
+    fn add_to(self, scenario: &mut Scenario) -> Result<(), Problem> {
+        let faults = &mut scenario.faults;
+        match self {
+            Extra::Fault(fault) if faults.total.unwrap_or(0).max(faults[fault]) >= MAX_BUDGET => {
+                let message = format!("another {fault} exceeds the largest budget, {MAX_BUDGET}");
+                return Err(Problem::new(message, "add fewer faults"));
+            }
+            Extra::Fault(fault) => {
+                faults.budgets[fault] += 1;
+                faults.total = faults.total.map(|total| total + 1);
+            }
+            Extra::DiskCheck => faults.unnoticed = true,
+            Extra::Confirmation => {
+                let (founders, operators, gossips) =
+                    (scenario.cluster.nodes, Vec::new(), Vec::new());
+                scenario.membership.get_or_insert(Membership { founders, operators, gossips });
+            }
+        }
+        let parsed = Scenario::parse(&scenario.to_bare_toml(), "--with");
+        parsed.map(drop).map_err(|it| Problem::new(it.message, it.help))
+    }
+
+    /// What closes `gap`, unless the scenario has some of it.
+    fn of(gap: Gap, scenario: &Scenario) -> Option<Extra> {
+        let first = |fault| (scenario.faults[fault] == 0).then_some(Extra::Fault(fault));
+        match gap {
+            Gap::Heartbeats => first(Fault::Suspicion),
+            Gap::LateMessages => first(Fault::Timeout),
+            Gap::Repeats => first(Fault::Duplicate),
+            Gap::DiskCheck => Some(Extra::DiskCheck),
+            Gap::Confirmation => Some(Extra::Confirmation),
+            _ => None,
+        }
+    }
+}
+
+impl FromStr for Extra {
+    type Err = Problem;
+
+    fn from_str(text: &str) -> Result<Extra, Problem> {
+        if let Ok(Part::Fault(fault)) = text.parse() {
+            return Ok(Extra::Fault(fault));
+        }
+        let faults = Fault::ALL.iter().copied().map(Extra::Fault);
+        let all = faults.chain([Extra::DiskCheck, Extra::Confirmation]);
+        let known = all.clone().find(|it| it.name() == text);
+        known.ok_or_else(|| unknown("part", text, &Vec::from_iter(all.map(Extra::name))))
+    }
+}
+
+/// Suggests the next checks. A check with `--with` suggests none, so the advice ends.
+pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
+    let scenario = report.model.scenario();
+    let is_plain = args.without.is_empty() && args.question.with.with.is_empty();
+    if report.limited_by().is_some() || !is_plain {
+        return None;
+    }
+    let holds =
+        report.findings().any(|it| matches!(it.status, Status::Holds | Status::Unreachable));
+    let (is_calm, is_from_flags) = (scenario.faults.budgets.is_none(), args.paths.is_empty());
+    let wider = |extra: Extra| {
+        let mut wider = scenario.clone();
+        extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
+        let is_large = Abstraction::refusal(&wider).is_some() || report.unique() > SMALL_STATES;
+        let bound = if is_large && scenario.delays().is_none() { " --delays 1" } else { "" };
+        Some(commands::by_default_and(&format!("--with {}{bound}", extra.name())))
+    };
+    let mut lines = match (is_calm, is_from_flags) {
+        (true, true) => ["crashes=1", "timeouts=1", "disk-losses=1"]
+            .map(|fault| commands::this_and(&format!("--faults {fault}")))
+            .into(),
+        (true, false) => Vec::from_iter(wider(Extra::Fault(Fault::Crash))),
+        (false, _) => Gap::of(scenario).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
+    };
+    lines
+        .extend((is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml")));
+    (!lines.is_empty()).then(|| format!("Next:\n  {}", lines.join("\n  ")))
+}

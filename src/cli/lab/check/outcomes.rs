@@ -1,0 +1,132 @@
+//! Prints the verdicts on `[outcomes]`, and the list of `--outcomes`.
+
+use super::progress::Meters;
+use super::{CheckArgs, advice, commands, json, limits};
+use crate::lab::columns::paragraph;
+use crate::lab::{judged, say};
+use dynamo_lab::report::suite::Named;
+use dynamo_models::check::{
+    Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, Runs, Status, with_delays,
+};
+use dynamo_models::cluster_model::numbers::counted;
+use dynamo_models::scenario::{Op, Scenario};
+use dynamo_models::trace::TraceFile;
+use serde_json::{Value, json};
+use std::process::ExitCode;
+
+pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
+    let [Named { name, scenario, .. }] = &args.scenarios()?[..] else {
+        anyhow::bail!("--outcomes needs one scenario: name it, or add --n, as in --n 3")
+    };
+    let meters = Meters::new(1);
+    let meter = meters.start(name);
+    let list =
+        Check::new(scenario).options(&args.options()).progress(|it| meter.show(it)).outcomes()?;
+    meter.finish();
+    drop(meters);
+    let (report, all) =
+        (&list.search.report, Vec::from_iter(list.outcomes.iter().map(ToString::to_string)));
+    if args.json {
+        let mut object = json!({ "scenario": name, "title": scenario.title, "outcomes": all });
+        object["complete"] = list.is_complete.into();
+        object["limited-by"] = report.limited_by().into();
+        object["bounds"] = report.bounds().into();
+        object["never-happens"] = report.never_happens().into();
+        add_search(&mut object, &list.search);
+        say(format_args!("{object}\n"))?;
+        return Ok(judged(false, list.is_complete));
+    }
+    let bound =
+        scenario.delays().map_or(String::new(), |it| format!(" for runs {}", with_delays(it)));
+    let end = match list.is_complete {
+        true => format!("The list is complete{bound}."),
+        false => format!(
+            "The list may be INCOMPLETE, {} came first.",
+            report.limited_by().unwrap_or("a limit")
+        ),
+    };
+    let lines = String::from_iter(all.iter().map(|it| format!("\n\"{it}\" = \"possible\"")));
+    let mut parts = vec![format!("{}\n{}. {end}", scenario.title, counted(all.len(), "outcome"))];
+    parts.extend([format!("[outcomes]{lines}"), requests(scenario)]);
+    parts.extend((!list.is_complete).then(|| how_far("no other outcome", &list.search).join("\n")));
+    parts.extend(limits::never_happens(report));
+    parts.extend(advice::text(args, report));
+    parts.push(limits::text(args, report));
+    parts.retain(|it| !it.is_empty());
+    say(parts.join("\n\n") + "\n")?;
+    Ok(judged(false, list.is_complete))
+}
+
+/// Says which request each name stands for, and which value it writes.
+pub(super) fn requests(scenario: &Scenario) -> String {
+    let puts = scenario.puts();
+    let scripts = scenario.clients.iter().enumerate().map(|(client, steps)| {
+        let steps = steps.iter().enumerate().map(|(index, step)| {
+            let put = puts
+                .iter()
+                .find(|it| (it.client, it.index) == (client, index) && step.op != Op::Delete);
+            let value = put.map_or(String::new(), |put| format!(" (v{})", put.value));
+            format!("c{client}.{} is {step}{value}", index + 1)
+        });
+        paragraph("  ", &Vec::from_iter(steps).join(", "))
+    });
+    format!("Requests:\n{}", Vec::from_iter(scripts).join("\n"))
+}
+
+/// A sentence that counts the verdicts.
+pub(super) fn headline<'a>(
+    verdicts: impl Iterator<Item = &'a OutcomeVerdict> + Clone,
+) -> Option<String> {
+    let worst = verdicts.clone().map(OutcomeVerdict::outcome).max()?;
+    let (count, all) =
+        (verdicts.clone().filter(|it| it.outcome() == worst).count(), verdicts.count());
+    let (all, are) = (counted(all, "outcome"), if count == 1 { "is" } else { "are" });
+    Some(match worst {
+        Outcome::AsExpected => format!("{all} {are} as expected."),
+        Outcome::Inconclusive => format!("{count} of {all} {are} inconclusive."),
+        Outcome::Different => format!("{count} of {all} {are} NOT as expected."),
+    })
+}
+
+/// One verdict, with the command that shows its run.
+pub(super) fn block(args: &CheckArgs, named: &Named, one: &OutcomeVerdict) -> String {
+    let (name, is_different) = (&one.claim.name, one.outcome() == Outcome::Different);
+    let expected =
+        if is_different { format!("; expected: {}", one.claim.expected()) } else { String::new() };
+    let mut lines = vec![format!("  {}: {name}{expected}", one.name())];
+    match one.finding.status {
+        Status::Reached => lines.push(format!("    {}", commands::outcome(args, named, name))),
+        Status::Inconclusive => lines.extend(how_far("not", &one.search)),
+        _ => {}
+    }
+    lines.join("\n")
+}
+
+fn how_far(what: &str, search: &OutcomeSearch) -> Vec<String> {
+    let cleared = search.cleared().into_iter().filter(|it| it.runs != Runs::None);
+    let mut lines =
+        Vec::from_iter(cleared.map(|it| format!("    {it}").replace("no violation", what)));
+    let is_unbounded = search.report.model.scenario().delays().is_none();
+    lines.extend(
+        is_unbounded.then(|| format!("    For an answer within a bound: {}", commands::bounded())),
+    );
+    lines
+}
+
+pub(super) fn json(report: &Report) -> Value {
+    let object = |one: &OutcomeVerdict| {
+        let mut object = json!({ "name": one.claim.name, "verdict": one.name(), "expected": one.claim.expected() });
+        add_search(&mut object, &one.search);
+        if let Some(run) = &one.finding.trace {
+            object["run"] = serde_json::to_value(TraceFile::of(run)).unwrap_or_default();
+            object["shortest"] = (!run.may_be_longer).into();
+        }
+        object
+    };
+    report.outcomes().iter().map(object).collect()
+}
+
+fn add_search(object: &mut Value, search: &OutcomeSearch) {
+    object["method"] = search.method().map(Method::name).into();
+    json::add_limits(object, &search.report, &search.report.judgements[0]);
+}
