@@ -13,6 +13,7 @@
 //! | `gossip` | when to gossip, and with which peer |
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
 //! | `counters`, `metrics` | counts of the core's events; all metrics for Prometheus |
+//! | `admin` | what an operator concludes from the status of all nodes |
 //! | `log` | the store: an append-only log |
 //! | `trees` | a store whose Merkle trees are in memory |
 //! | `leg` | the four legs of a request, each of which can have its own latency |
@@ -22,6 +23,8 @@
 
 #[doc(hidden)]
 pub mod addresses;
+#[doc(hidden)]
+pub mod admin;
 #[doc(hidden)]
 pub mod admission;
 #[doc(hidden)]

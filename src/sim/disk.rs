@@ -28,13 +28,14 @@ pub(super) struct Disk {
     /// If true, a crash undoes all writes since the last flush, even durable ones. This simulates
     /// restoring the disk from a backup.
     goes_back: bool,
-    /// Whether the disk counts as full. The replay of a trace sets this flag, and a crash clears
-    /// it.
+    /// Whether the disk counts as full. A crash clears this flag.
     pub(super) is_full: bool,
     /// The node's inputs and their effects, recorded for the next comparison with the proved model.
     /// `None` if this node is not compared with that model.
     pub(super) steps: Option<Box<Steps>>,
 }
+
+pub(super) type Backup = BTreeMap<RecordKey, Record>;
 
 /// Inputs of a node, each with its effects.
 #[derive(Clone, Debug, Default)]
@@ -63,6 +64,11 @@ impl Disk {
             (RecordKey::Object(key), Record::Object(object)) => Some((key, object)),
             _ => None,
         })
+    }
+
+    /// Returns a copy of all records.
+    pub(super) fn backup(&self) -> Backup {
+        self.visible.clone()
     }
 
     pub(super) fn take_changes(&mut self) -> Vec<Change> {

@@ -52,7 +52,7 @@ impl Driver for Machine<'_> {
     }
 
     fn send(&mut self, datagram: Datagram) {
-        self.world.carry(Place::Node(self.node), datagram);
+        self.world.carry(Place::Node(self.host().place), datagram);
     }
 
     /// Begins the commit, which takes simulated time. When the commit finishes,

@@ -27,6 +27,7 @@ use dynamo_shell::trees::WithTrees;
 use dynamo_shell::wire::codec::{Frame, Header, decode_all};
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use dynamo_shell::wire::seal::Role;
+use dynamo_shell::wire::status::{Digests, Status};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -41,7 +42,15 @@ const MAX_WAITING: usize = 4096;
 pub(super) struct Host {
     /// The simulated node. While the node is down, only the disk inside this value matters.
     pub(super) shell: Shell<WithTrees<Disk>>,
-    log: Option<SimulatedLog>,
+    pub(super) log: Option<SimulatedLog>,
+    /// The number of the node's address.
+    pub(super) place: u32,
+    /// Whether the operator has stopped the node. It then stays down when the faults end.
+    pub(super) is_stopped: bool,
+    /// Whether the disk is a restored backup that the node has not accepted as such.
+    pub(super) is_restored: bool,
+    /// How often the present process has taken its disk for a backup.
+    pub(super) old_disks: u64,
     pub(super) faults: u32,
     /// The number of times that the node has crashed. The simulator uses it to ignore events that
     /// were scheduled before a crash.
@@ -95,6 +104,12 @@ impl Host {
         self.faults == 0
     }
 
+    /// Returns the node's answer to a status request, if it gives one.
+    pub(super) fn status(&self, digests: Digests) -> Option<Status> {
+        let answers = self.is_up() && !self.node().is_verifying() && !self.shell.must_stop();
+        answers.then(|| self.shell.status_at_once(digests))
+    }
+
     /// Records that one of the faults that keep the node down has ended. Returns true if no such
     /// fault is left.
     pub(super) fn recovers(&mut self) -> bool {
@@ -111,9 +126,14 @@ impl World {
         let incarnation = Incarnation(self.give());
         let start = Start::Bootstrap { incarnation };
         let shell = self.start(node, 0, skew, Disk::default(), start);
+        self.residents.push(node);
         self.hosts.push(Host {
             shell,
             log: self.setup.machines.log.then(SimulatedLog::new),
+            place: node,
+            is_stopped: false,
+            is_restored: false,
+            old_disks: 0,
             faults: 0,
             process: 0,
             inbox: VecDeque::new(),
@@ -140,6 +160,7 @@ impl World {
         let shell = self.start(node, process, skew, disk, start);
         let host = &mut self.hosts[node as usize];
         (host.shell, host.woken, host.is_busy, host.is_flushing) = (shell, None, false, false);
+        host.old_disks = 0;
         self.verify(node, incarnation);
     }
 
@@ -156,7 +177,8 @@ impl World {
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
         let founders = self.config.ring().nodes().len() as u32;
         let about = About { lengths, queue_bytes, ..about(&self.config, id, founders) };
-        self.refiner.starts(id, &mut disk);
+        disk.is_full = self.operator.runbook.full.contains(&node);
+        self.refiner.starts(&self.config, id, &mut disk);
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
@@ -200,9 +222,10 @@ impl World {
 
     /// Delivers a datagram to a node. The datagram is lost if the node is down, is cut off from the
     /// sender, or has a full socket buffer.
-    pub(super) fn arrive_at(&mut self, node: u32, from: SocketAddr, datagram: Vec<u8>) {
+    pub(super) fn arrive_at(&mut self, place: u32, from: SocketAddr, datagram: Vec<u8>) {
+        let node = self.residents[place as usize];
         let (is_cut, lost) = match Place::of(from) {
-            Place::Node(sender) => (self.network.is_cut(sender, node), "packets-to-nowhere"),
+            Place::Node(sender) => (self.network.is_cut(sender, place), "packets-to-nowhere"),
             Place::Client(_) => (false, "requests-to-the-dead"),
         };
         let host = &mut self.hosts[node as usize];
@@ -263,6 +286,7 @@ impl World {
     /// Then begins the next iteration if the inbox is not empty.
     pub(super) fn committed(&mut self, node: u32) {
         self.follow_layout(node);
+        self.check_old_disk(node);
         self.look_at_disk(node, self.hosts[node as usize].reaps);
         let host = &mut self.hosts[node as usize];
         if let Some(log) = &mut host.log {
@@ -349,7 +373,7 @@ impl World {
 
     /// Passes the latest changes on a node's disk to the history checker. `reaps` is true if the
     /// removal of a tombstone caused these changes.
-    fn look_at_disk(&mut self, node: u32, reaps: bool) {
+    pub(super) fn look_at_disk(&mut self, node: u32, reaps: bool) {
         let changes = self.hosts[node as usize].disk_mut().take_changes();
         self.written += changes.len() as u64;
         let mut doubtful: Vec<u32> = Vec::new();

@@ -3,7 +3,7 @@
 //! same setup and seed give the same run, bit for bit, on every machine.
 //!
 //! A run has two phases. While clients send requests, faults happen. Then all faults end, and the
-//! replicas must converge. Every answer and every change of a disk is checked against the true
+//! cluster must be whole. Every answer and every change of a disk is checked against the true
 //! history at once.
 //!
 //! | module | purpose |
@@ -15,6 +15,8 @@
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
 //! | `operator` | joins, leaves, replacements, and changes of N, R and W |
+//! | `procedures` | the manual's procedures: dead nodes, addresses, backups, full disks, reaping |
+//! | `ending` | what must be true at the end of a run |
 //! | `judge` | compares answers and disks with the true history (crate `dynamo-judge`) |
 //! | `refinement` | compares the steps of nodes with the proved model (crate `dynamo-proofs`) |
 //! | `outcome`, `sum`, `sweep`, `shrink` | results of many runs; smaller setups that still fail |
@@ -31,6 +33,7 @@ mod clients;
 mod compat;
 mod disk;
 mod driver;
+mod ending;
 mod faults;
 mod host;
 mod judge;
@@ -44,6 +47,7 @@ mod operator;
 mod outcome;
 pub mod pbs;
 mod places;
+mod procedures;
 mod queue;
 mod refinement;
 #[doc(hidden)]
@@ -60,6 +64,7 @@ mod world;
 pub use judge::{Judgement, judgement};
 pub use load::Keys;
 pub use outcome::{AGES_MS, FaultKind, Outcome, Probe, Staleness, Tally, Violation};
+pub use procedures::Procedure;
 pub use refinement::{Deviation, Refine, Refinement};
 pub use setup::*;
 pub use shrink::shrink;

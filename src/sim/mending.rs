@@ -58,7 +58,7 @@ impl World {
         }
     }
 
-    /// Ends all faults permanently, and restarts the nodes that are down.
+    /// Ends all faults permanently, and restarts the nodes that have crashed.
     pub(super) fn mend(&mut self) {
         self.network.mend();
         if !self.setup.network.stays_lossy {
@@ -67,8 +67,8 @@ impl World {
         for node in 0..self.hosts.len() as u32 {
             let host = &mut self.hosts[node as usize];
             let was_up = host.is_up();
-            (host.faults, host.slowness) = (0, 0.0);
-            if !was_up {
+            (host.faults, host.slowness) = (host.is_stopped.into(), 0.0);
+            if !was_up && !host.is_stopped {
                 self.restart(node);
             }
         }
@@ -78,22 +78,28 @@ impl World {
     /// fetching lost data, and the owners of every key have equal copies.
     pub(super) fn agree(&self) -> bool {
         let is_whole = |host: &Host| !host.node().is_refilling();
+        let delivers = |node: u32| self.hands_off(node) && !self.hosts[node as usize].is_stopped;
         !self.are_waiting()
-            && !self.hints.iter().any(|(_, keeper, _)| self.hands_off(*keeper))
+            && !self.hints.iter().any(|(_, keeper, _)| delivers(*keeper))
             && self.is_settled()
             && self.members().all(is_whole)
             && self.differing().next().is_none()
             && self.strays() == 0
     }
 
-    fn members(&self) -> impl Iterator<Item = &Host> {
+    pub(super) fn member_numbers(&self) -> Vec<u32> {
+        self.members().map(|host| host.node().id().0 as u32).collect()
+    }
+
+    pub(super) fn members(&self) -> impl Iterator<Item = &Host> {
         self.hosts.iter().filter(|host| self.latest.has(host.node().id()))
     }
 
-    /// Whether the data of `node` can reach the owners. If tombstones are removed, a former member
-    /// keeps its data for good.
+    /// Whether the data of `node` can reach the owners. If tombstones were removed, a former member
+    /// or a restored backup keeps its data for good.
     fn hands_off(&self, node: u32) -> bool {
-        !self.config.settings().reap || self.latest.has(NodeId(node.into()))
+        !self.has_reaped
+            || (self.latest.has(NodeId(node.into())) && !self.hosts[node as usize].is_restored)
     }
 
     /// Counts the copies that members keep of keys that they do not own.
@@ -124,7 +130,7 @@ impl World {
     pub(super) fn ask_everybody(&mut self) {
         let value = Some(Value::from("the last one"));
         let put = Operation::Put { context: None, value };
-        let members: Vec<_> = self.members().map(|host| host.node().id().0 as u32).collect();
+        let members = self.member_numbers();
         for (node, operation) in
             members.into_iter().flat_map(|node| [(node, put.clone()), (node, Operation::Get)])
         {
@@ -151,10 +157,11 @@ impl World {
         let list = self.ring.preference_list(&name);
         let has_changed = self.latest.version() > 0 || self.latest.change().is_some();
         let holders: Vec<u32> = match has_changed {
-            true => (0..self.hosts.len() as u32).filter(|node| self.hands_off(*node)).collect(),
+            true => (0..self.hosts.len() as u32).collect(),
             false => list.primaries().iter().map(|node| node.0 as u32).collect(),
         };
-        let holders = holders.into_iter().map(|node| &self.hosts[node as usize]);
+        let holders = holders.into_iter().filter(|node| self.hands_off(*node));
+        let holders = holders.map(|node| &self.hosts[node as usize]);
         let copies = holders.filter_map(|host| host.node().store().object(&name));
         let hints = self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)));
         let hints = hints.filter(|(_, keeper, _)| self.hands_off(*keeper));

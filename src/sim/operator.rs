@@ -3,6 +3,7 @@
 use super::load::exponential;
 use super::network::pick;
 use super::places::Place;
+use super::procedures::Runbook;
 use super::queue::Time;
 use super::setup::Property;
 use super::simulation::Changes;
@@ -21,7 +22,8 @@ const LOOK_EVERY_MS: f64 = 100.0;
 const GROWTH_MS: f64 = 600_000.0;
 
 pub(super) struct Operator {
-    changes: Changes,
+    pub(super) changes: Changes,
+    pub(super) runbook: Runbook,
     /// When the operator committed the last change.
     last: Time,
     /// When the next change is due.
@@ -30,7 +32,8 @@ pub(super) struct Operator {
 
 impl Operator {
     pub(super) fn new(changes: Changes) -> Operator {
-        Operator { changes, last: Time::default(), next: Time::default() }
+        let (runbook, last, next) = Default::default();
+        Operator { changes, runbook, last, next }
     }
 }
 
@@ -63,7 +66,7 @@ impl World {
         }
     }
 
-    fn plan_change(&mut self) {
+    pub(super) fn plan_change(&mut self) {
         let mean = self.operator.changes.every_ms.unwrap_or_default() as f64;
         self.operator.last = self.now;
         self.operator.next = self.now.after_ms(exponential(mean, &mut self.random.changes));
@@ -71,17 +74,21 @@ impl World {
 
     /// Asks a random node, and acts on its view. That view can be outdated, so changes can compete.
     pub(super) fn operate(&mut self) {
-        if self.has_ended {
+        if self.has_ended && self.operator.runbook.is_done() {
             return;
         }
         self.queue.push(self.now.after_ms(LOOK_EVERY_MS), Happening::Operate);
+        self.wipe_refused_backups();
         let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;
         let host = &self.hosts[contact as usize];
         let answers = host.is_up() && !host.is_busy && !host.node().is_verifying();
         let Some(known) = host.node().membership().filter(|_| answers).cloned() else { return };
-        if known.change().is_some() {
+        if !self.operator.runbook.is_done() {
+            self.follow_runbook(contact);
+        } else if known.change().is_some() {
             self.declare_down(contact);
         } else if self.now >= self.operator.next
+            && !self.opens_runbook()
             && let Some((counter, step)) = self.draw_step(&known)
             && self.commit(contact, &[step]).is_ok()
         {
@@ -102,13 +109,18 @@ impl World {
         }
     }
 
-    /// Draws a change, with the name of its counter. Returns `None` if the draw is impossible.
-    fn draw_step(&mut self, known: &Membership) -> Option<(&'static str, Step)> {
+    /// Returns the running nodes that can join.
+    pub(super) fn spares(&self) -> Vec<u32> {
         let is_spare = |node: &u32| {
             let (host, node) = (&self.hosts[*node as usize], self.hosts[*node as usize].node());
             host.is_up() && !node.is_member() && !node.is_settling() && node.hints() == 0
         };
-        let spares: Vec<_> = (0..self.setup.nodes).filter(is_spare).collect();
+        (0..self.setup.nodes).filter(is_spare).collect()
+    }
+
+    /// Draws a change, with the name of its counter. Returns `None` if the draw is impossible.
+    pub(super) fn draw_step(&mut self, known: &Membership) -> Option<(&'static str, Step)> {
+        let spares = self.spares();
         let mut draw = |count: usize| pick(&mut self.random.changes, count.max(1));
         let (members, all) = (known.current().members(), &self.operator.changes.replications);
         let (old, new) = (members[draw(members.len())].id, spares.get(draw(spares.len())));
@@ -121,7 +133,8 @@ impl World {
     }
 
     pub(super) fn joiner(&self, node: u32) -> Member {
-        Member { address: Place::Node(node).address().to_string(), ..self.setup.member(node) }
+        let address = Place::Node(self.hosts[node as usize].place).address().to_string();
+        Member { address, ..self.setup.member(node) }
     }
 
     /// Stages `steps` at the node `contact` and commits them, in one iteration of that node.
@@ -153,6 +166,8 @@ impl World {
         }
         if known.version() > self.latest.version() {
             self.counters.count("changes-ended");
+            let members = self.latest.current().members().iter();
+            self.operator.runbook.veterans.extend(members.map(|it| it.id.0 as u32));
         }
         self.latest = Arc::clone(known);
     }
@@ -164,19 +179,21 @@ impl World {
     }
 
     pub(super) fn unsettled(&self) -> impl Iterator<Item = String> + '_ {
-        self.hosts.iter().map(|host| host.node()).filter_map(|node| {
-            let known = node.membership()?;
-            let knows = match self.latest.has(node.id()) {
-                true => {
-                    known.version() == self.latest.version()
-                        && known.current() == self.latest.current()
-                        && known.change().is_none()
-                        && !node.is_unconfirmed()
-                }
-                false => !node.is_member(),
-            };
-            (!knows || node.is_settling()).then(|| format!("{} is in {known}", node.id()))
-        })
+        self.hosts.iter().filter(|host| !host.is_stopped).map(|host| host.node()).filter_map(
+            |node| {
+                let known = node.membership()?;
+                let knows = match self.latest.has(node.id()) {
+                    true => {
+                        known.version() == self.latest.version()
+                            && known.current() == self.latest.current()
+                            && known.change().is_none()
+                            && !node.is_unconfirmed()
+                    }
+                    false => !node.is_member(),
+                };
+                (!knows || node.is_settling()).then(|| format!("{} is in {known}", node.id()))
+            },
+        )
     }
 }
 

@@ -82,7 +82,8 @@ impl World {
     }
 
     pub(super) fn send_to_node(&mut self, client: u32, node: u32, frame: &Frame) {
-        let (now, to) = (self.now.since_start(), Place::Node(node).address());
+        let place = self.hosts[node as usize].place;
+        let (now, to) = (self.now.since_start(), Place::Node(place).address());
         self.line(client).endpoint.queue(to, frame, now);
         self.send_from(client);
     }

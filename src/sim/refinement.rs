@@ -68,29 +68,28 @@ pub struct Deviation {
 
 /// Compares the node steps of one run with the proved model.
 pub(super) struct Refiner {
-    config: Arc<Config>,
     seed: u64,
     steps: u64,
     max_steps: u64,
-    shadows: BTreeMap<NodeId, (Node<WithTrees<Disk>>, Watcher)>,
+    shadows: BTreeMap<NodeId, (Node<WithTrees<Disk>>, Watcher, Arc<Config>)>,
     pub(super) tally: Tally<Deviation>,
 }
 
 impl Refiner {
-    pub(super) fn new(config: Arc<Config>, seed: u64, max_steps: u64) -> Refiner {
+    pub(super) fn new(seed: u64, max_steps: u64) -> Refiner {
         let (steps, shadows, tally) = Default::default();
-        Refiner { config, seed, steps, max_steps, shadows, tally }
+        Refiner { seed, steps, max_steps, shadows, tally }
     }
 
     /// Prepares to compare a node with the proved model. Call this before the node starts on
     /// `disk`. It creates a second copy of the node, and makes the disk record the node's inputs
     /// for that copy.
-    pub(super) fn starts(&mut self, id: NodeId, disk: &mut Disk) {
+    pub(super) fn starts(&mut self, config: &Arc<Config>, id: NodeId, disk: &mut Disk) {
         disk.steps = None;
         if self.steps < self.max_steps {
-            let shadow = Node::new(self.config.clone(), id, WithTrees::new(disk.clone()));
+            let shadow = Node::new(config.clone(), id, WithTrees::new(disk.clone()));
             let watcher = self.shadows.remove(&id).map(|it| it.1).unwrap_or_default();
-            self.shadows.insert(id, (shadow, watcher));
+            self.shadows.insert(id, (shadow, watcher, config.clone()));
             disk.steps = Some(Box::default());
         }
     }
@@ -99,7 +98,8 @@ impl Refiner {
     /// recorded these steps.
     pub(super) fn check(&mut self, id: NodeId, disk: &mut Disk, now: Time) {
         let Some(noted) = disk.steps.take() else { return };
-        let Some((shadow, watcher)) = self.shadows.get_mut(&id) else { return };
+        let Some((shadow, watcher, config)) = self.shadows.get_mut(&id) else { return };
+        shadow.store_mut().is_full = disk.is_full;
         for (input, effects) in noted.0 {
             if self.steps == self.max_steps {
                 return;
@@ -116,7 +116,7 @@ impl Refiner {
                 writes: &Vec::from_iter(writes),
                 buffered: &Vec::from_iter(store.buffered().cloned()),
             };
-            let verdict = watcher.after(&self.config, shadow, &observed);
+            let verdict = watcher.after(config, shadow, &observed);
             let (seed, step, at_ms) = (self.seed, self.steps, now.ms() as u64);
             self.tally.count(verdict, |what| Deviation {
                 seed,

@@ -3,9 +3,10 @@
 
 use super::check::within;
 use super::outcome::Outcome;
+use super::procedures::Procedure;
 use super::setup::{MAX_MS, Setup};
 use super::world::Prepared;
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::level::{Count, Level};
 use dynamo_protocol::policy::Policy;
@@ -46,6 +47,9 @@ pub struct Changes {
     pub down_after_ms: Option<u64>,
     /// Consistency levels, such as `"all"`. Half of the requests ask for one of them.
     pub levels: Vec<String>,
+    /// The procedures of the manual that take the place of three changes in four.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub procedures: Vec<Procedure>,
 }
 
 impl From<Setup> for Simulation {
@@ -119,6 +123,8 @@ impl Changes {
         within("changes.founders", self.founders.unwrap_or(1), 1, setup.nodes - self.spares)?;
         within("changes.every-ms", self.every_ms.unwrap_or(1), 1, MAX_MS)?;
         within("changes.down-after-ms", self.down_after_ms.unwrap_or(0), 0, MAX_MS)?;
+        let has_pace = self.procedures.is_empty() || self.every_ms.is_some();
+        ensure!(has_pace, "changes.procedures would never begin; set changes.every-ms");
         self.replications.iter().try_for_each(|replication| {
             within("n in changes.replications", replication.n.into(), 1, setup.nodes)?;
             replication.check().context("changes.replications")

@@ -27,14 +27,10 @@ use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::wire::codec::Datagram;
-use dynamo_shell::wire::transfers::MAX_AGE;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
-
-/// Interval between convergence checks after the last fault ends, in milliseconds.
-const LOOK_EVERY_MS: f64 = 250.0;
 
 /// The id of the random number stream from which the faults are drawn.
 const FAULTS: u64 = 3;
@@ -67,6 +63,10 @@ pub(super) struct World {
     pub(super) now: Time,
     pub(super) queue: Queue<Happening>,
     pub(super) hosts: Vec<Host>,
+    /// The node at each address. Links and partitions belong to addresses.
+    pub(super) residents: Vec<u32>,
+    /// Whether any node has run with `reap = "on"`.
+    pub(super) has_reaped: bool,
     pub(super) network: Network,
     pub(super) bandwidth: Option<Bandwidth>,
     pub(super) clients: Vec<Client>,
@@ -261,6 +261,8 @@ impl World {
             now: Time::default(),
             queue: Queue::default(),
             hosts: Vec::new(),
+            residents: Vec::new(),
+            has_reaped: config.settings().reap,
             network: network.clone(),
             bandwidth: setup.network.mbit.map(|mbit| Bandwidth::new(mbit, setup.nodes)),
             clients: (0..asks.clients).map(|_| Client::default()).collect(),
@@ -268,7 +270,7 @@ impl World {
             idle: Vec::new(),
             load: load.clone(),
             judge: Judge::new(asks.keys, is_register),
-            refiner: Refiner::new(config.clone(), seed, steps),
+            refiner: Refiner::new(seed, steps),
             random,
             client_link: client_link.clone(),
             processing: processing.clone(),
@@ -325,36 +327,9 @@ impl World {
         self.has_ended = true;
         self.outcome.load_ns = self.now.0 - begin.0;
         self.mend();
-        let latest = self.now.after_ms(self.setup.settle_ms as f64);
-        let mended = self.now;
-        while !self.agree() {
-            if self.now >= latest {
-                let what = self.disagreement();
-                self.judge.wrong(Property::Converges, self.now, what);
-                return self.finish();
-            }
-            let next = self.now.after_ms(LOOK_EVERY_MS).min(latest);
-            while self.step(next) {}
-            self.now = next;
+        if let Err(what) = self.end() {
+            self.judge.wrong(Property::Converges, self.now, what);
         }
-        self.outcome.settled_ms.record(self.now.ms() - mended.ms());
-        self.count_actors();
-        if self.setup.network.stays_lossy {
-            // Make the network reliable, so that large transfers can finish. Lost datagrams have
-            // slowed them down.
-            self.network.become_reliable();
-            let calm = self.now.after_ms(MAX_AGE.as_millis() as f64);
-            while self.step(calm) {}
-        }
-        if self.latest.version() > 0 {
-            // A request that was dropped during the last change can still time out, and then makes
-            // its receiver a suspect. A forwarded put waits longest: 2.5 timeouts.
-            let calm = self.now.after_ms(3.0 * self.setup.timers.request_timeout_ms as f64);
-            while self.step(calm) {}
-        }
-        while !self.are_in_touch() && self.step(latest) {}
-        self.ask_everybody();
-        self.erase_outsiders();
         self.finish()
     }
 
@@ -364,6 +339,9 @@ impl World {
         self.hosts.iter().for_each(|host| self.counters.add_all(host.shell.counters()));
         for (name, value) in self.counters.iter() {
             self.outcome.add(name, value);
+        }
+        for procedure in &self.operator.changes.procedures {
+            self.outcome.add(procedure.name(), 0);
         }
         self.outcome.violations = self.judge.wrongs;
         (self.outcome, self.refiner.tally)
@@ -389,7 +367,7 @@ impl World {
             Happening::Begin { client } => self.begin(client),
             Happening::Arrive => self.arrive(),
             Happening::Datagram { from, datagram, .. } => match Place::of(datagram.to) {
-                Place::Node(node) => self.arrive_at(node, from, datagram.bytes),
+                Place::Node(place) => self.arrive_at(place, from, datagram.bytes),
                 Place::Client(client) => self.arrive_at_client(client, from, &datagram.bytes),
             },
             Happening::Worked { node, count, .. } => self.work(node, count),

@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 /// serve this purpose: they are only for display, and a driver may reset them.
 #[derive(Debug, Default)]
 pub(super) struct Observed {
-    old_disk: bool,
+    old_disks: u64,
     reaped: u64,
     pub(super) imported: u64,
     /// Whether a message from a different cluster has arrived.
@@ -29,7 +29,13 @@ impl Shell {
     /// the backup could bring deleted values back.
     #[doc(hidden)]
     pub fn must_stop(&self) -> bool {
-        self.observed.old_disk && self.config.settings().reap
+        self.observed.old_disks > 0 && self.config.settings().reap
+    }
+
+    /// How often the core has taken its disk for a backup since the start.
+    #[doc(hidden)]
+    pub fn old_disks(&self) -> u64 {
+        self.observed.old_disks
     }
 
     /// How many tombstones the core has removed since the start.
@@ -94,7 +100,7 @@ impl Shell {
         tracing::debug!("{}", debugged(&note, self.node.membership()));
         match note {
             Note::OldDisk => {
-                self.observed.old_disk = true;
+                self.observed.old_disks += 1;
                 self.tell_old_disk();
             }
             Note::Reaped => self.observed.reaped += 1,

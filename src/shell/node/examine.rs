@@ -57,6 +57,12 @@ impl Examinations {
 struct Examination {
     address: SocketAddr,
     nonce: u64,
+    census: Census,
+}
+
+/// The progress of counting and hashing a node's records.
+#[derive(Debug)]
+struct Census {
     digests: Digests,
     /// The hints counted so far, for each node that they are meant for.
     hints: BTreeMap<NodeId, u64>,
@@ -66,7 +72,38 @@ struct Examination {
     objects: Objects,
 }
 
+impl Census {
+    fn new(node: &Node, digests: Digests) -> Census {
+        let first = RecordKey::Hint { home: NodeId(0), key: Key::default() };
+        let hints = node.store().get(&first).map(|_| (NodeId(0), 1)).into_iter().collect();
+        let after = (digests != Digests::Layout).then_some(first);
+        Census { digests, hints, after, objects: Objects::default() }
+    }
+
+    /// Reads the next batch of records. Returns true when all are done.
+    fn advance(&mut self, node: &Node) -> bool {
+        if let Some(after) = self.after.take() {
+            let names = node.store().names_after(&after, HINTS_A_TURN);
+            self.after = names.last().filter(|_| names.len() == HINTS_A_TURN).cloned();
+            for name in names {
+                match name {
+                    RecordKey::Hint { home, .. } => *self.hints.entry(home).or_default() += 1,
+                    _ => self.after = None,
+                }
+            }
+        }
+        self.after.is_none() && (self.digests != Digests::Objects || self.objects.look(node))
+    }
+}
+
 impl Shell {
+    /// Returns the answer to a status request in one step, however many records that reads.
+    pub fn status_at_once(&self, digests: Digests) -> Status {
+        let mut census = Census::new(&self.node, digests);
+        while !census.advance(&self.node) {}
+        self.status(&census)
+    }
+
     /// Returns the node's metrics. None of them requires counting records.
     pub fn metrics(&self) -> Metrics {
         let (node, flag) = (&self.node, f64::from);
@@ -117,11 +154,7 @@ impl Shell {
         if *begun > most {
             return self.endpoint.counters.count("refused-examination");
         }
-        let first = RecordKey::Hint { home: NodeId(0), key: Key::default() };
-        let hints = self.node.store().get(&first).map(|_| (NodeId(0), 1)).into_iter().collect();
-        let after = (digests != Digests::Layout).then_some(first);
-        let objects = Objects::default();
-        self.go_on(Examination { address, nonce, digests, hints, after, objects });
+        self.go_on(Examination { address, nonce, census: Census::new(&self.node, digests) });
     }
 
     pub(super) fn examine_on(&mut self) {
@@ -132,28 +165,16 @@ impl Shell {
     }
 
     fn go_on(&mut self, mut asked: Examination) {
-        let store = self.node.store();
-        if let Some(after) = asked.after.take() {
-            let names = store.names_after(&after, HINTS_A_TURN);
-            asked.after = names.last().filter(|_| names.len() == HINTS_A_TURN).cloned();
-            for name in names {
-                match name {
-                    RecordKey::Hint { home, .. } => *asked.hints.entry(home).or_default() += 1,
-                    _ => asked.after = None,
-                }
-            }
-        }
-        let reads = asked.digests == Digests::Objects;
-        if asked.after.is_some() || (reads && !asked.objects.look(&self.node)) {
-            let slot = self.examinations.slot(asked.digests);
+        if !asked.census.advance(&self.node) {
+            let slot = self.examinations.slot(asked.census.digests);
             *slot = Some(asked);
             return;
         }
-        let status = Box::new(self.status(&asked));
+        let status = Box::new(self.status(&asked.census));
         self.send_to(asked.address, &Frame::Examined { nonce: asked.nonce, status });
     }
 
-    fn status(&self, asked: &Examination) -> Status {
+    fn status(&self, asked: &Census) -> Status {
         let (node, reads) = (&self.node, asked.digests == Digests::Objects);
         let refill = match node.store().get(&RecordKey::Refill) {
             Some(Record::Refill(refill)) => Some(refill),
@@ -206,7 +227,7 @@ impl Shell {
 
     /// Returns a hash for each range that the node owns. Empty ranges get a hash too. Otherwise a
     /// node that has lost a whole range would seem to agree with the other owners.
-    fn hashes(&self, asked: &Examination) -> BTreeMap<RangeId, Hash> {
+    fn hashes(&self, asked: &Census) -> BTreeMap<RangeId, Hash> {
         let node = &self.node;
         let found: Vec<(RangeId, Hash)> = match asked.digests {
             Digests::Roots if self.has_trees() => merkle::roots(node.store()).collect(),

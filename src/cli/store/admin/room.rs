@@ -1,12 +1,12 @@
-//! Full disks in a layout change. A full node fetches no data and takes no hints, so the change waits for it.
+//! Asks the members whether full disks hold up a layout change.
 
 use super::Admin;
-use crate::store::motion::traffic;
 use anyhow::{Result, bail};
 use dynamo_node::wire::status::{Digests, Members};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::ring::{Layout, Ring};
-use std::collections::BTreeSet;
+use dynamo_protocol::ring::Layout;
+use dynamo_shell::admin::room::{Statuses, full_in_change, full_in_plan};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long to wait for one member, so that a dead one delays the command only a little.
@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 impl Admin {
     /// Refuses a change in which a member with a full disk must fetch data, or take hints.
     pub(super) fn check_room(&self, before: &Layout, after: &Layout) -> Result<()> {
-        match advice(&self.full_members(before, after)?) {
+        match advice(&self.names([before, after], |all| full_in_plan(before, after, all))?) {
             Some(advice) => bail!("the change could not end, because {advice}"),
             None => Ok(()),
         }
@@ -23,47 +23,31 @@ impl Admin {
 
     /// The names of the members whose full disks can hold up the change that is under way.
     pub(super) fn full_in_change(&self, members: &Members) -> Result<Vec<String>> {
-        members.membership.change().map_or(Ok(Vec::new()), |it| {
-            self.full_members(members.membership.current(), &it.layout)
-        })
+        let known = &members.membership;
+        let Some(change) = known.change() else { return Ok(Vec::new()) };
+        self.names([known.current(), &change.layout], |all| full_in_change(known, all))
     }
 
-    fn full_members(&self, before: &Layout, after: &Layout) -> Result<Vec<String>> {
-        let is_resize = before.replication() != after.replication();
-        let (old, new) = (Ring::new(before), Ring::new(after));
-        let mut takers =
-            BTreeSet::from_iter(traffic(&old, &new, is_resize).fetches.keys().map(|(_, to)| *to));
-        let handoffs = awaited_handoffs(&old, &new);
-        let asked = &takers | &handoffs.iter().map(|(_, owner)| *owner).collect();
-        let mut full = Vec::new();
-        for member in after.members().iter().filter(|it| asked.contains(&it.id)) {
-            let Ok(address) = crate::store::connect::address(&member.address) else { continue };
+    /// Asks the members of both `layouts`, and returns the names of those that `select` picks.
+    fn names(
+        &self,
+        layouts: [&Layout; 2],
+        select: impl Fn(&Statuses) -> Vec<NodeId>,
+    ) -> Result<Vec<String>> {
+        let members = layouts.into_iter().flat_map(Layout::members);
+        let members = BTreeMap::from_iter(members.map(|it| (it.id, it)));
+        let moved = self.asked(Digests::Layout)?.0.moved(self.node);
+        let mut all = Statuses::new();
+        for (id, member) in &members {
+            let listed = crate::store::connect::address(&member.address).ok();
+            let Some(address) = moved.get(id).copied().or(listed) else { continue };
             let status =
                 self.sealing.examine(address, Digests::Nothing, self.timeout.min(PATIENCE))?;
-            let Some(status) = status else { continue };
-            let owners = status.members.iter().flat_map(|its| its.hints.keys().copied());
-            takers.extend(owners.filter(|owner| handoffs.contains(&(member.id, *owner))));
-            full.extend(status.is_disk_full().then_some(member));
+            let status = status.filter(|it| it.members.as_ref().is_some_and(|it| it.me.id == *id));
+            all.extend(status.map(|status| (*id, status)));
         }
-        Ok(full
-            .into_iter()
-            .filter(|it| takers.contains(&it.id))
-            .map(|it| it.name.clone())
-            .collect())
+        Ok(select(&all).iter().map(|id| members[id].name.clone()).collect())
     }
-}
-
-/// Returns the pairs of a node that gains a range, and an owner that keeps it. The change waits for
-/// hints from the first to the second.
-fn awaited_handoffs(old: &Ring, new: &Ring) -> BTreeSet<(NodeId, NodeId)> {
-    let mut pairs = BTreeSet::new();
-    for position in old.starts().chain(new.starts()) {
-        let [before, after] = [old, new].map(|ring| ring.preference_list_at(position).primaries());
-        let (stay, gain): (Vec<NodeId>, Vec<NodeId>) =
-            after.iter().partition(|it| before.contains(it));
-        pairs.extend(gain.iter().flat_map(|keeper| stay.iter().map(|owner| (*keeper, *owner))));
-    }
-    pairs
 }
 
 pub(super) fn advice(full: &[String]) -> Option<String> {

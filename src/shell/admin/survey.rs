@@ -4,7 +4,7 @@
 //! polls the nodes in several rounds. A range counts as equal once its owners report equal hashes
 //! in any one round. Each owner then holds every write that any owner held when the survey began.
 
-use dynamo_node::wire::status::{Members, Status, disagreements};
+use crate::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{RangeId, Ring};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,19 +16,19 @@ const NO_MEMBER: &str = "no member";
 const READY: &str = "ready";
 
 /// The answer of each node that was asked; `None` if it is silent.
-pub(super) type Round = Vec<(SocketAddr, Option<Status>)>;
+pub type Round = Vec<(SocketAddr, Option<Status>)>;
 
 #[derive(Default)]
-pub(super) struct Survey {
+pub struct Survey {
     /// The nodes' answers in the most recent round of polling.
-    pub(super) nodes: Round,
+    pub nodes: Round,
     /// The ranges whose replicas have differed in every round of polling so far. The list starts
     /// again after a round in which a node was unhealthy or missing.
     differ: Vec<RangeId>,
 }
 
 impl Survey {
-    pub(super) fn add(&mut self, round: Round) {
+    pub fn add(&mut self, round: Round) {
         // Combine this polling round with the previous one only if both included all members, and
         // all were healthy. Otherwise equal hashes prove nothing, because a missing owner may lack
         // writes.
@@ -42,34 +42,34 @@ impl Survey {
     }
 
     /// Whether every member answered in the latest round and is healthy. Replicas may still differ.
-    pub(super) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.members().next().is_some() && self.faults().is_empty() && self.unheard().is_empty()
     }
 
-    pub(super) fn is_whole(&self) -> bool {
+    pub fn is_whole(&self) -> bool {
         self.is_complete() && self.differ.is_empty()
     }
 
-    pub(super) fn all_answer(&self) -> bool {
+    pub fn all_answer(&self) -> bool {
         self.nodes.iter().all(|(_, status)| status.is_some())
     }
 
     /// Returns the number of ranges whose replicas differ. Returns `None` if no difference was
     /// found, but a node is still rebuilding its Merkle trees and cannot be compared yet.
-    pub(super) fn ranges_that_differ(&self) -> Option<usize> {
+    pub fn ranges_that_differ(&self) -> Option<usize> {
         let is_open = self.differ.is_empty() && self.members().any(is_indexing);
         (!is_open).then_some(self.differ.len())
     }
 
     /// Lists the reasons why the cluster is not fully healthy, based on the nodes that were asked.
-    pub(super) fn reasons(&self) -> Vec<String> {
+    pub fn reasons(&self) -> Vec<String> {
         let count = self.differ.len();
         let differ = (count > 0).then(|| format!("the replicas of {count} ranges differ"));
         self.faults().into_iter().chain(differ).collect()
     }
 
     /// The names of the members that were not asked, or have not answered.
-    pub(super) fn unheard(&self) -> BTreeSet<&str> {
+    pub fn unheard(&self) -> BTreeSet<&str> {
         let heard: BTreeSet<NodeId> = self.views().map(|its| its.me.id).collect();
         let known = self.views().flat_map(|its| its.membership.members());
         known.filter(|member| !heard.contains(&member.id)).map(|member| &*member.name).collect()
@@ -145,7 +145,7 @@ fn lacks_hashes(status: &Status) -> bool {
     status.ranges.is_empty() && status.members.as_deref().is_none_or(shares)
 }
 
-pub(super) fn state(status: &Status) -> &'static str {
+pub fn state(status: &Status) -> &'static str {
     match &status.members {
         Some(its) if !its.membership.has(its.me.id) => NO_MEMBER,
         _ if status.is_cut_off() => "cut off",
@@ -156,7 +156,7 @@ pub(super) fn state(status: &Status) -> &'static str {
     }
 }
 
-pub(super) fn suspects(status: &Status) -> Vec<String> {
+pub fn suspects(status: &Status) -> Vec<String> {
     let name = |node: &NodeId| match &status.members {
         Some(members) => members.name_of(*node),
         None => node.to_string(),
@@ -167,7 +167,7 @@ pub(super) fn suspects(status: &Status) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use dynamo_node::wire::status::DISK_FULL;
+    use crate::wire::status::DISK_FULL;
     use dynamo_protocol::merkle::Hash;
 
     /// Builds the answers of two nodes that share two ranges. The first node reports hash 0 for

@@ -1,7 +1,5 @@
 //! `dynamo status`: shows the state of nodes, and whether the cluster is fully healthy (*whole*).
 
-mod survey;
-
 use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
 use super::{say, tell};
 use crate::hex;
@@ -12,6 +10,7 @@ use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::membership::Membership;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
+use dynamo_shell::admin::survey::{Round, Survey, state, suspects};
 use dynamo_shell::counters::Counters;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -19,7 +18,6 @@ use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
-use survey::{Round, Survey, state, suspects};
 
 /// The exit code if every node answers, but the cluster is not fully healthy.
 const NOT_WHOLE: u8 = 2;

@@ -1,0 +1,41 @@
+//! Full disks in a layout change. A full node fetches no data and takes no hints, so the change
+//! waits for it.
+
+use crate::wire::status::Status;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::Membership;
+use dynamo_protocol::ring::{Layout, Ring};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The status of each member that answers.
+pub type Statuses = BTreeMap<NodeId, Status>;
+
+/// Returns the full members that a change from `before` to `after` would wait for.
+pub fn full_in_plan(before: &Layout, after: &Layout, all: &Statuses) -> Vec<NodeId> {
+    let is_resize = before.replication() != after.replication();
+    let (old, new) = (Ring::new(before), Ring::new(after));
+    let keeps_hints = |keeper: &NodeId, owner: &NodeId| {
+        let its = all.get(keeper).and_then(|status| status.members.as_ref());
+        its.is_some_and(|its| its.hints.contains_key(owner))
+    };
+    let mut takers = BTreeSet::new();
+    for position in old.starts().chain(new.starts()) {
+        let [had, has] = [&old, &new].map(|ring| ring.preference_list_at(position).primaries());
+        let (stay, gain): (Vec<NodeId>, Vec<NodeId>) = has.iter().partition(|it| had.contains(it));
+        let takes = |owner: &NodeId| {
+            (is_resize && had.len() > 1) || gain.iter().any(|keeper| keeps_hints(keeper, owner))
+        };
+        takers.extend(stay.into_iter().filter(takes));
+        takers.extend(gain);
+    }
+    full(all).filter(|node| takers.contains(node)).collect()
+}
+
+/// Returns the full members that can hold up the change that is under way.
+pub fn full_in_change(known: &Membership, all: &Statuses) -> Vec<NodeId> {
+    known.change().map_or(Vec::new(), |it| full_in_plan(known.current(), &it.layout, all))
+}
+
+fn full(all: &Statuses) -> impl Iterator<Item = NodeId> {
+    all.iter().filter(|(_, status)| status.is_disk_full()).map(|(node, _)| *node)
+}

@@ -1,0 +1,100 @@
+//! What an operator does to machines and their disks.
+
+use crate::disk::Backup;
+use crate::setup::Property;
+use crate::world::World;
+use dynamo_protocol::config::Config;
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::store::{Durability, Store as _};
+use std::sync::Arc;
+
+impl World {
+    /// Stops a node until [`World::boot`]. Its buffered writes reach the disk first.
+    pub(crate) fn stop(&mut self, node: u32) {
+        if !std::mem::replace(&mut self.hosts[node as usize].is_stopped, true) {
+            self.flush(node);
+            self.crash(node, false);
+        }
+    }
+
+    /// Starts a stopped node, unless a fault keeps it down.
+    pub(crate) fn boot(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        if std::mem::take(&mut host.is_stopped) && host.recovers() {
+            self.restart(node);
+        }
+    }
+
+    pub(super) fn swap_addresses(&mut self, one: u32, other: u32) {
+        let [first, second] = [one, other].map(|node| self.hosts[node as usize].place);
+        (self.hosts[one as usize].place, self.hosts[other as usize].place) = (second, first);
+        self.residents.swap(first as usize, second as usize);
+    }
+
+    /// Empties the disk of a stopped node.
+    pub(super) fn erase(&mut self, node: u32) {
+        self.crash(node, true);
+        let host = &mut self.hosts[node as usize];
+        (host.faults, host.is_restored) = (host.faults - 1, false);
+    }
+
+    /// Replaces the disk of a stopped node.
+    pub(super) fn restore(&mut self, node: u32, backup: Backup) {
+        self.erase(node);
+        let host = &mut self.hosts[node as usize];
+        host.is_restored = true;
+        for (name, record) in backup {
+            host.disk_mut().put(name, record, Durability::Durable);
+        }
+        if let Some(log) = &mut host.log {
+            log.commit(host.shell.node().store(), true);
+        }
+        host.disk_mut().commit();
+        self.look_at_disk(node, false);
+    }
+
+    /// Reports a node that has just taken a healthy disk for a backup.
+    pub(crate) fn check_old_disk(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        if std::mem::replace(&mut host.old_disks, host.shell.old_disks()) == host.old_disks {
+            return;
+        }
+        if !host.is_restored {
+            let what = format!("n{node} takes its healthy disk for a backup");
+            self.judge.wrong(Property::NoFalseFailure, self.now, what);
+        }
+        host.is_restored &= host.shell.must_stop();
+    }
+
+    /// Follows the advice of a node that refuses its backup because tombstones are removed.
+    pub(crate) fn wipe_refused_backups(&mut self) {
+        for node in 0..self.setup.nodes {
+            let host = &self.hosts[node as usize];
+            if host.is_restored && host.is_up() && host.shell.must_stop() {
+                self.stop(node);
+                self.erase(node);
+                self.boot(node);
+            }
+        }
+    }
+
+    pub(super) fn set_full(&mut self, node: u32, is_full: bool) {
+        self.hosts[node as usize].disk_mut().is_full = is_full;
+        match is_full {
+            true => self.operator.runbook.full.insert(node),
+            false => self.operator.runbook.full.remove(&node),
+        };
+    }
+
+    /// Changes `reap` for all later starts.
+    pub(super) fn switch_reaping(&mut self) {
+        let settings = Settings { reap: !self.config.settings().reap, ..*self.config.settings() };
+        let layout = self.config.founding().expect("a setup has members").current().clone();
+        // The setting does not go with all others. The nodes then restart as they are.
+        if let Ok(config) = Config::founded_as(self.setup.cluster.name.as_deref(), settings, layout)
+        {
+            self.config = Arc::new(config.with_policy(*self.config.policy()));
+            self.has_reaped = true;
+        }
+    }
+}

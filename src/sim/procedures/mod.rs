@@ -1,0 +1,147 @@
+//! The procedures of the operator's manual, each as a list of tasks (`tasks.rs`).
+//!
+//! As the manual demands, a procedure begins when the cluster is whole, and gives up at most one
+//! disk. The random faults go on meanwhile. The operator finishes a procedure even after the
+//! clients have stopped.
+
+mod machines;
+mod tasks;
+
+pub(super) use tasks::Runbook;
+
+use super::network::pick;
+use super::world::World;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::Step;
+use dynamo_protocol::named;
+use dynamo_protocol::ring::Member;
+use std::sync::Arc;
+use tasks::Task;
+
+named! {
+    /// A procedure of the operator's manual.
+    #[non_exhaustive]
+    pub enum Procedure: "procedure" {
+        /// A member dies, and a spare replaces it.
+        ReplaceDead = "replace-dead",
+        /// A member dies, and a spare replaces it at the same address.
+        ReuseAddress = "reuse-address",
+        /// Two members swap their addresses.
+        SwapAddresses = "swap-addresses",
+        /// A node that was replaced while it was dead starts on its old disk.
+        BootRemoved = "boot-removed",
+        /// A former member joins again, on an empty disk if it keeps hints.
+        JoinAgain = "join-again",
+        /// A member starts on an empty disk.
+        WipeDisk = "wipe-disk",
+        /// A member starts on a backup of its disk, which may have an old layout.
+        RestoreBackup = "restore-backup",
+        /// A member's disk fills up before a change. The operator frees it when `dynamo admin`
+        /// names it, or after the change.
+        FillDisk = "fill-disk",
+        /// All nodes restart, one after the other, with the other value of `reap`.
+        SwitchReaping = "switch-reaping",
+    }
+}
+
+impl World {
+    /// Decides whether a procedure takes the place of the next change.
+    pub(super) fn opens_runbook(&mut self) -> bool {
+        let opens =
+            !self.operator.changes.procedures.is_empty() && pick(&mut self.random.changes, 4) > 0;
+        if opens {
+            self.operator.runbook.tasks.extend([Task::AwaitWhole, Task::Choose]);
+        }
+        opens
+    }
+
+    /// Draws a procedure and begins it. Returns `None` if it is impossible now.
+    fn begin_procedure(&mut self) -> Option<()> {
+        let procedure = self.draw(&self.operator.changes.procedures.clone())?;
+        let tasks = self.tasks_of(procedure)?;
+        self.counters.count(procedure.name());
+        self.operator.runbook.tasks.extend(tasks.into_iter().chain([Task::AwaitWhole]));
+        Some(())
+    }
+
+    fn tasks_of(&mut self, procedure: Procedure) -> Option<Vec<Task>> {
+        use Task::{AwaitWhole, BackUp, Boot, Erase, Fill, Free, Pause, Restore, Stop, Swap};
+        let members = self.member_numbers();
+        let node = self.draw(&members)?;
+        let version = self.latest.version();
+        let change = |steps| Task::Change { version, steps };
+        let may_lose_disk = self.ring.replication(self.config.settings()).w > 1;
+        Some(match procedure {
+            Procedure::ReplaceDead | Procedure::ReuseAddress => {
+                let spare = self.draw(&self.spares());
+                let spare = spare.filter(|_| may_lose_disk && members.len() > 2)?;
+                let (mut tasks, mut new) = (vec![Stop(node), Pause], self.joiner(spare));
+                if procedure == Procedure::ReuseAddress {
+                    new = Member { address: self.joiner(node).address, ..new };
+                    tasks.extend([Stop(spare), Swap(node, spare), Boot(spare), Pause]);
+                }
+                tasks.push(change(vec![Step::Replace { old: id(node), new }]));
+                tasks
+            }
+            Procedure::SwapAddresses => {
+                let other = self.draw(&members).filter(|it| *it != node && members.len() > 2)?;
+                let moves = |(a, b)| Step::Address { node: id(a), address: self.joiner(b).address };
+                let both = change([(node, other), (other, node)].map(moves).into());
+                vec![Stop(node), Stop(other), Swap(node, other), Boot(node), Boot(other), both]
+            }
+            Procedure::BootRemoved => {
+                let dead = (0..self.setup.nodes).filter(|it| self.hosts[*it as usize].is_stopped);
+                vec![Boot(self.draw(&Vec::from_iter(dead))?)]
+            }
+            Procedure::JoinAgain => {
+                let former =
+                    self.operator.runbook.veterans.iter().filter(|it| !members.contains(it));
+                let node = self.draw(&Vec::from_iter(former.copied()))?;
+                let join = change(vec![Step::Join(self.joiner(node))]);
+                match self.spares().contains(&node) {
+                    true => vec![join],
+                    false => vec![Stop(node), Erase(node), Boot(node), join],
+                }
+            }
+            Procedure::WipeDisk | Procedure::RestoreBackup if !may_lose_disk => return None,
+            Procedure::WipeDisk => vec![Stop(node), Erase(node), Pause, Boot(node)],
+            // The manual forbids a backup from before a removed tombstone once `reap` is off.
+            Procedure::RestoreBackup if self.has_reaped && !self.config.settings().reap => {
+                return None;
+            }
+            Procedure::RestoreBackup => {
+                let meanwhile = change(Vec::from_iter(self.any_step()));
+                vec![
+                    BackUp(node),
+                    Pause,
+                    meanwhile,
+                    AwaitWhole,
+                    Stop(node),
+                    Restore(node),
+                    Boot(node),
+                ]
+            }
+            Procedure::FillDisk => {
+                vec![Fill(node), Pause, change(vec![self.any_step()?]), Free(node)]
+            }
+            Procedure::SwitchReaping => {
+                let running =
+                    (0..self.setup.nodes).filter(|it| !self.hosts[*it as usize].is_stopped);
+                let restarts = running.flat_map(|node| [Stop(node), Boot(node)]);
+                [Task::SwitchReaping].into_iter().chain(restarts).collect()
+            }
+        })
+    }
+
+    fn any_step(&mut self) -> Option<Step> {
+        self.draw_step(&Arc::clone(&self.latest)).map(|(_, step)| step)
+    }
+
+    fn draw<T: Copy>(&mut self, all: &[T]) -> Option<T> {
+        all.get(pick(&mut self.random.changes, all.len())).copied()
+    }
+}
+
+fn id(node: u32) -> NodeId {
+    NodeId(node.into())
+}
