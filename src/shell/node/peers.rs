@@ -30,8 +30,11 @@ impl Shell {
 
     /// Pings a suspected node, and sets the timer for the next ping. The core sends requests to
     /// that node again only after it answers. If the core retried with client requests instead,
-    /// they would time out while the node is still down.
+    /// they would time out while the node is still down. A node that has left need not answer.
     pub(super) fn ask_suspect(&mut self, node: NodeId) {
+        if self.node.membership().is_some_and(|known| !known.has(node)) {
+            return self.end_suspicion(node);
+        }
         let nonce = self.random.next_u64();
         self.retries.insert(node, nonce);
         self.send(node, &Frame::Ping { nonce });
@@ -47,10 +50,14 @@ impl Shell {
         // Stop suspecting the node only if it answers a retry ping, not a heartbeat. A node that
         // answers heartbeats may still be too slow, or its disk too full, to serve requests.
         if nonce != self.detector.nonce {
-            self.retries.remove(&node);
-            self.timers.cancel(Timer::Retry(node));
-            self.step(Input::Timer(Timer::Retry(node)));
+            self.end_suspicion(node);
         }
+    }
+
+    fn end_suspicion(&mut self, node: NodeId) {
+        self.retries.remove(&node);
+        self.timers.cancel(Timer::Retry(node));
+        self.step(Input::Timer(Timer::Retry(node)));
     }
 }
 
