@@ -172,7 +172,7 @@ impl Caller {
 
     /// Lets only `node` coordinate the puts that are queued for `address` from now on.
     pub(crate) fn address_puts(&mut self, address: SocketAddr, node: NodeId) {
-        self.endpoint.address_puts(address, node, self.started.elapsed());
+        self.endpoint.address_puts(address, node);
     }
 
     pub(crate) fn has_transfer_with(&self, node: SocketAddr) -> bool {

@@ -24,6 +24,9 @@
 //! while the node has no neighbour or its layout is unconfirmed, and the node also asks the
 //! neighbours that a new layout brings. A node that restarts without neighbours is in doubt at once.
 //!
+//! A node with a new disk continues above the counters of its neighbours only. So a node that
+//! becomes a neighbour again resets the counter that it has stored, which may be of a lost disk.
+//!
 //! The check cannot detect a backup that was made after the counters were last raised. So the node
 //! raises them when the content of its disk changes.
 
@@ -31,6 +34,7 @@ use super::Node;
 use super::base::{Base, Flag, Rings};
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
+use crate::membership::View;
 use crate::message::{AnyLayout, Message, SameLayout};
 use crate::ring::Ring;
 use crate::store::{Durability, Record, RecordKey};
@@ -219,7 +223,7 @@ impl Node {
             return self.base.ignore(Ignored::Stale);
         };
         let mut heard = core::mem::take(&mut check.heard);
-        heard.retain(|peer| number(&self.base, &RecordKey::MarkOf(*peer)) == 0);
+        heard.retain(|peer| self.base.store.get(&RecordKey::MarkOf(*peer)).is_none());
         check.silent.retain(|peer| !heard.contains(peer));
         if check.waits {
             (check.waits, check.doubts) = (false, true);
@@ -248,9 +252,14 @@ pub(super) fn layout_changed(
     before: &Rings,
     skips: bool,
 ) {
-    let Some(check) = check else { return };
     let now = witnesses(&base.rings, base.id);
     let added = &now - &witnesses(before, base.id);
+    for name in added.iter().map(|peer| RecordKey::MarkOf(*peer)) {
+        if number(base, &name) > 0 {
+            base.store.put(name, Record::Mark(0), Durability::Durable);
+        }
+    }
+    let Some(check) = check else { return };
     // A node that joins again, on a new disk, continues above the counters of its old disk.
     let joins = !skips && !before.contains(base.id);
     if joins || !check.doubts || base.is(Flag::Unconfirmed) {
@@ -343,8 +352,11 @@ fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
 
 /// Answers a rollback check: sends `from` the highest rollback counter that this node has received
 /// from it. `from` uses the answer to detect that its disk is an old backup.
-pub(super) fn answer(base: &mut Base, from: NodeId, life: Incarnation) {
-    let mark = number(base, &RecordKey::MarkOf(from));
+pub(super) fn answer(base: &mut Base, (from, view): (NodeId, View), life: Incarnation) {
+    // The layout that makes `from` a neighbour has not arrived yet, and will reset the counter.
+    let is_void =
+        base.rings.view.is_before(&view) && !witnesses(&base.rings, base.id).contains(&from);
+    let mark = if is_void { 0 } else { number(base, &RecordKey::MarkOf(from)) };
     base.send(from, AnyLayout::KnownMark { life, mark });
 }
 

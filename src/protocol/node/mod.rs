@@ -391,7 +391,7 @@ impl Node {
                 self.gossip((from, view), digest, done, asks)
             }
             AnyLayout::News(membership) => self.news(from, &membership),
-            AnyLayout::AskMark { life } => marks::answer(base, from, life),
+            AnyLayout::AskMark { life } => marks::answer(base, (from, view), life),
             AnyLayout::KnownMark { life, mark } => self.known_mark(from, life, mark),
             AnyLayout::Marked { mark } => marks::learn(base, from, mark),
         }

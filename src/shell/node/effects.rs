@@ -87,7 +87,7 @@ impl Shell {
             self.endpoint.counters.count("unsendable");
         }
         for address in addresses.iter() {
-            self.endpoint.queue(*address, frame, self.now.at);
+            self.endpoint.queue_for((*address, Some(to)), frame, self.now.at);
         }
     }
 

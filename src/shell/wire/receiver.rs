@@ -320,10 +320,15 @@ impl<T: Moment> Receiver<T> {
     /// while others go on. For example, a receiver that restarts loses the pieces that it has
     /// received. That transfer can never finish, but new ones can.
     fn next_end(&self) -> Option<(T, u64)> {
-        let (&message, oldest) = self.transfers.first_key_value()?;
-        let ends = oldest.ends.min(oldest.queued.max(self.progressed) + MAX_AGE);
+        // Ids show the age only among those with the same upper bits (`endpoint/addressee.rs`).
+        let next_oldest = |(id, _): &(&u64, _)| {
+            self.transfers.range((*id | u64::from(u32::MAX >> 1)).checked_add(1)?..).next()
+        };
+        let oldest = std::iter::successors(self.transfers.first_key_value(), next_oldest);
+        let ends =
+            oldest.map(|(id, it)| (it.ends.min(it.queued.max(self.progressed) + MAX_AGE), *id));
         let stalls = self.open.iter().map(|(message, at)| (*at + MAX_AGE, *message));
-        stalls.chain([(ends, message)]).min()
+        stalls.chain(ends).min()
     }
 
     /// Abandons the transfers that are stalled or too old.

@@ -54,7 +54,7 @@ impl<T: Moment> Transfers<T> {
         Transfers { room, lifetime: MAX_LIFETIME, receivers, turns, held, bytes: 0, tally }
     }
 
-    /// Queues a frame, given with its id. The id must be higher than all earlier ones. Sending
+    /// Queues a frame, given with its id. Ids must increase for each addressee. Sending
     /// starts `latency` after the next [`Transfers::release`]. Returns false if the queue is full.
     #[must_use]
     pub fn queue(

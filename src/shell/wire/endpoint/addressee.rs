@@ -1,9 +1,13 @@
-//! Addresses a client's puts to one node.
+//! Addresses a client's puts, and a node's messages, to one node.
 //!
 //! Behind a load balancer, one address leads to several nodes. A put can leave the client more than
 //! once: as a late request, as unacknowledged pieces, or after a new handshake. A node recognises
 //! only the duplicates of puts that it has seen itself. So the id of each frame names the node that
 //! may coordinate the put. Every other node answers "maybe applied".
+//!
+//! An address can also pass from one node to another. The new node drops the messages for the old
+//! one. Otherwise it would store a rollback counter that was not meant for it, and later make the
+//! sender's disk look like a backup.
 //!
 //! ```text
 //! 63    60             31        0
@@ -14,7 +18,7 @@
 //! 426f05fb ignore the tag.
 
 use super::Endpoint;
-use crate::wire::codec::{Frame, OUTLINES, SHARES};
+use crate::wire::codec::{Frame, OUTLINES, Refused, SHARES};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{Answer, Operation};
@@ -28,40 +32,43 @@ const COUNTER: u64 = u32::MAX as u64;
 /// The largest prime of 29 bits. Two nodes share a tag only if their ids differ by a multiple of it.
 const TAGS: u64 = (1 << 29) - 3;
 
+/// An address, and the node that is meant there. `None` means any receiver.
+pub(crate) type Destination = (SocketAddr, Option<NodeId>);
+
 /// Returns the id of the frame number `counter`.
 pub(super) fn frame_id(addressee: Option<&NodeId>, counter: u64) -> u64 {
     addressee.map_or(counter, |node| ADDRESSED | (node.0 % TAGS) << 32 | counter & COUNTER)
 }
 
 impl Endpoint {
-    /// Lets only `node` coordinate the puts that are queued for `address` from now on. This is for
-    /// clients only, because it releases the queued frames.
+    /// Lets only `node` coordinate the puts that are queued for `address` from now on.
     #[doc(hidden)]
-    pub fn address_puts(&mut self, address: SocketAddr, node: NodeId, now: Duration) {
-        if self.addressees.get(&address) != Some(&node) {
-            // A small frame gets its id when it is released, and must keep its addressee.
-            self.release(now);
-            self.addressees.insert(address, node);
-        }
+    pub fn address_puts(&mut self, address: SocketAddr, node: NodeId) {
+        self.addressees.insert(address, node);
+    }
+
+    /// Queues a frame for the next [`Endpoint::release`]. If the frame is dropped instead, returns
+    /// the reason.
+    pub fn queue(&mut self, to: SocketAddr, frame: &Frame, now: Duration) -> Option<Refused> {
+        self.queue_for((to, self.addressees.get(&to).copied()), frame, now)
     }
 
     pub(super) fn is_for_other_node(&self, id: u64) -> bool {
         id & ADDRESSED == ADDRESSED && frame_id(self.node.as_ref(), id) != id
     }
 
-    /// Removes the puts from `frames`, and answers them. A refusal would be wrong, because the
-    /// addressee may have applied them.
-    pub(super) fn turn_puts_away(
-        &mut self,
-        from: SocketAddr,
-        frames: &mut Vec<Frame>,
-        now: Duration,
-    ) {
+    /// Removes the puts and the messages of peers from `frames`, and answers the puts. A refusal
+    /// would be wrong, because the addressee may have applied them.
+    pub(super) fn turn_away(&mut self, from: SocketAddr, frames: &mut Vec<Frame>, now: Duration) {
         frames.retain(|frame| match frame {
             Frame::Request(put) if put.operation != Operation::Get => {
                 let (view, answer) = (View::default(), Answer::TimedOut);
                 self.counters.count("puts-for-other-nodes");
                 self.queue(from, &Frame::Reply { id: put.id, view, answer }, now);
+                false
+            }
+            Frame::Peer { .. } | Frame::Outline(_) | Frame::AskWhole { .. } => {
+                self.counters.count("messages-for-other-nodes");
                 false
             }
             _ => true,

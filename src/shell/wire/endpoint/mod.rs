@@ -19,7 +19,7 @@ use super::transfers::{self, Room, Transfers};
 use super::uploads::Upload;
 use crate::counters::Counters;
 use crate::leg::Leg;
-use addressee::frame_id;
+use addressee::{Destination, frame_id};
 use dynamo_protocol::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -103,11 +103,11 @@ pub struct Endpoint {
     pub(crate) uploads: Option<Vec<Upload>>,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
-    /// The id of the next frame. Ids only increase.
+    /// The number of the next frame, from which its id is made.
     next_message: u64,
     /// Small frames, of at most one datagram each. They wait until the node has committed its
     /// writes to disk.
-    queued: Vec<(SocketAddr, Packed)>,
+    queued: Vec<(Destination, Packed)>,
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
     /// frames can be added. Only receivers that support several frames per datagram have an entry.
     open: BTreeMap<(SocketAddr, Leg), usize>,
@@ -226,7 +226,7 @@ impl Endpoint {
         self.learn(from, header.message);
         let mut frames = self.assemble(from, (header, piece), role, now)?;
         if self.is_for_other_node(header.message) {
-            self.turn_puts_away(from, &mut frames, now);
+            self.turn_away(from, &mut frames, now);
         }
         Ok(frames)
     }
@@ -271,14 +271,18 @@ impl Endpoint {
         self.sharing.insert(address, message & OUTLINES != 0);
     }
 
-    /// Queues a frame for the next [`Endpoint::release`]. If the frame is dropped instead, returns
-    /// the reason.
-    pub fn queue(&mut self, to: SocketAddr, frame: &Frame, now: Duration) -> Option<Refused> {
+    /// Like [`Endpoint::queue`], with an addressee.
+    pub(crate) fn queue_for(
+        &mut self,
+        to: Destination,
+        frame: &Frame,
+        now: Duration,
+    ) -> Option<Refused> {
         let packed = match codec::pack(frame) {
             Ok(packed) => packed,
             Err(why) => {
                 self.counters.count("unsendable");
-                tracing::warn!(%to, "a message is not sent: it is too large for a frame");
+                tracing::warn!(to = %to.0, "a message is not sent: it is too large for a frame");
                 return Some(why);
             }
         };
@@ -293,7 +297,7 @@ impl Endpoint {
     /// transfer, or if the link is overloaded.
     fn queue_large(
         &mut self,
-        to: SocketAddr,
+        (to, node): Destination,
         packed: Packed,
         traffic: Traffic,
         now: Duration,
@@ -313,7 +317,7 @@ impl Endpoint {
             Traffic::Repair(_) => !receiver.is_saturated(now),
         });
         self.next_message += 1;
-        let frame = (frame_id(self.addressees.get(&to), self.next_message), packed);
+        let frame = (frame_id(node.as_ref(), self.next_message), packed);
         if has_room && transfers.queue_as(traffic, to, frame, Duration::ZERO, now) {
             return None;
         }
@@ -321,11 +325,14 @@ impl Endpoint {
         Some(Refused::QueueFull)
     }
 
-    fn queue_small(&mut self, to: SocketAddr, packed: Packed) {
+    fn queue_small(&mut self, (to, node): Destination, packed: Packed) {
         let way = (to, packed.leg());
         if let Some(place) = self.open.get(&way)
-            && self.queued[*place].1.share(&packed)
+            && let ((_, addressee), datagram) = &mut self.queued[*place]
+            && addressee.zip(node).is_none_or(|(one, other)| one == other)
+            && datagram.share(&packed)
         {
+            *addressee = addressee.or(node);
             return;
         }
         // Let later frames share this datagram if the receiver can read shared datagrams. With
@@ -335,7 +342,7 @@ impl Endpoint {
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
-        self.queued.push((to, packed));
+        self.queued.push(((to, node), packed));
     }
 
     /// Whether to refuse a client's request because the send queues are too full. For a put, this
@@ -374,9 +381,9 @@ impl Endpoint {
     /// Allows the queued frames to be sent. A node must commit its writes before it calls this.
     pub fn release(&mut self, now: Duration) {
         self.open.clear();
-        for (to, packed) in self.queued.drain(..) {
+        for ((to, node), packed) in self.queued.drain(..) {
             self.next_message += 1;
-            let (leg, id) = (packed.leg(), frame_id(self.addressees.get(&to), self.next_message));
+            let (leg, id) = (packed.leg(), frame_id(node.as_ref(), self.next_message));
             self.ready.push_back(Datagram { to, leg, bytes: packed.into_datagram(id) });
         }
         self.to_peers.release(now);
