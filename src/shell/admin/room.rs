@@ -14,26 +14,30 @@ pub type Statuses = BTreeMap<NodeId, Status>;
 pub fn full_in_plan(before: &Layout, after: &Layout, all: &Statuses) -> Vec<NodeId> {
     let is_resize = before.replication() != after.replication();
     let (old, new) = (Ring::new(before), Ring::new(after));
-    let keeps_hints = |keeper: &NodeId, owner: &NodeId| {
-        let its = all.get(keeper).and_then(|status| status.members.as_ref());
-        its.is_some_and(|its| its.hints.contains_key(owner))
-    };
+    let hints = |keeper: &NodeId| Some(&all.get(keeper)?.members.as_ref()?.hints);
+    let keeps_hints =
+        |keeper: &_, owner: &_| hints(keeper).is_some_and(|it| it.contains_key(owner));
+    // A leaving node hands off all its hints, some of them to every owner of the key.
+    let leaver_has_hints = all.iter().any(|(node, its)| !after.has(*node) && its.hints > 0);
     let mut takers = BTreeSet::new();
     for position in old.starts().chain(new.starts()) {
         let [had, has] = [&old, &new].map(|ring| ring.preference_list_at(position).primaries());
         let (stay, gain): (Vec<NodeId>, Vec<NodeId>) = has.iter().partition(|it| had.contains(it));
         let takes = |owner: &NodeId| {
-            (is_resize && had.len() > 1) || gain.iter().any(|keeper| keeps_hints(keeper, owner))
+            (is_resize && had.len() > 1)
+                || leaver_has_hints
+                || gain.iter().any(|keeper| keeps_hints(keeper, owner))
         };
         takers.extend(stay.into_iter().filter(takes));
         takers.extend(gain);
     }
-    full(all).filter(|node| takers.contains(node)).collect()
+    full(all).filter(|node| takers.contains(node) || all[node].refilling).collect()
 }
 
-/// Returns the full members that can hold up the change that is under way.
+/// Returns the full members that can hold up the change that is under way. That is each one
+/// that is not declared down, because any put can leave a hint for it.
 pub fn full_in_change(known: &Membership, all: &Statuses) -> Vec<NodeId> {
-    known.change().map_or(Vec::new(), |it| full_in_plan(known.current(), &it.layout, all))
+    full(all).filter(|node| known.is_contested() || !known.down().contains(node)).collect()
 }
 
 fn full(all: &Statuses) -> impl Iterator<Item = NodeId> {

@@ -135,6 +135,10 @@ impl Admin {
                 }
             }
             if Instant::now() > deadline {
+                let full = self.members().and_then(|members| self.full_in_change(&members));
+                if let Some(advice) = super::room::advice(&full.unwrap_or_default()) {
+                    bail!("the change goes on, but is not at its end yet: {told}; {advice}");
+                }
                 bail!(
                     "the change goes on, but is not at its end yet: {told}; `dynamo admin ping` shows \
                      who answers, and if a node stays down, say so with `dynamo admin down NAME`"
