@@ -5,10 +5,10 @@ use crate::names::{debugged, named};
 use crate::wire::codec::Frame;
 use crate::wire::name_of;
 use dynamo_protocol::door::Input;
-use dynamo_protocol::membership::{Command, CommandError, Membership, plan};
+use dynamo_protocol::membership::{Command, CommandError, Membership, Step, plan};
 use dynamo_protocol::node::Node;
-use dynamo_protocol::ring::LayoutError;
-use std::collections::{BTreeMap, VecDeque};
+use dynamo_protocol::ring::{LayoutError, Member};
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -55,27 +55,33 @@ impl Shell {
     }
 }
 
-/// Checks that `node` can execute `command`. The core must accept the command, and each member of
-/// the planned layout must have a valid, unique address.
+/// Checks that `node` can execute `command`. The core must accept the command, and a member's
+/// new address must be valid and unique. An old address may be unspecified, if the member's host name
+/// did not resolve when the cluster was founded.
 fn check(node: &Node, command: &Command) -> Result<(), String> {
     node.check_command(command).map_err(|error| refusal(&error, node.membership()))?;
-    let (Command::Stage(step), Some(membership)) = (command, node.membership()) else {
-        return Ok(());
+    let (step, membership) = match (command, node.membership()) {
+        (Command::Stage(step), Some(membership)) => (Some(step), membership),
+        (Command::Commit(_), Some(membership)) => (None, membership),
+        _ => return Ok(()),
     };
-    let steps = node.staged();
-    let layout = plan(membership.current(), steps.iter().chain([step]));
-    let mut names: BTreeMap<SocketAddr, &str> = BTreeMap::new();
+    let layout = plan(membership.current(), node.staged().iter().chain(step));
     let layout = layout.map_err(|error| refusal(&error.into(), Some(membership)))?;
-    for member in layout.members() {
-        let (name, address) = (&member.name, &member.address);
+    // Two members that swap their addresses share one until the second step is staged.
+    let may_share = matches!(step, Some(Step::Address { .. }));
+    let old = membership.current().members();
+    let is_new =
+        |it: &&Member| !old.iter().any(|old| (old.id, &old.address) == (it.id, &it.address));
+    for Member { id, name, address, .. } in layout.members().iter().filter(is_new) {
         let Ok(parsed) = address.parse::<SocketAddr>() else {
             return Err(format!("{name} cannot be reached at {address:?}; write IP:PORT"));
         };
         if parsed.port() == 0 || parsed.ip().is_unspecified() {
             return Err(format!("{name} cannot be reached at {address}; name address and port"));
         }
-        if let Some(other) = names.insert(parsed, name) {
-            return Err(format!("{other} and {name} would both have the address {address}"));
+        let shares = |it: &&Member| it.id != *id && it.address.parse() == Ok(parsed);
+        if let Some(other) = layout.members().iter().find(shares).filter(|_| !may_share) {
+            return Err(format!("{} and {name} would both have the address {address}", other.name));
         }
     }
     Ok(())
