@@ -45,8 +45,6 @@ pub(crate) struct AddressBook {
     resolved: BTreeMap<NodeId, Resolved>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
-    /// The addresses of the members that left last. They may still hand off large objects.
-    former: Vec<SocketAddr>,
     /// Digest of the membership that `members` was built from.
     digest: Option<LayoutHash>,
 }
@@ -63,16 +61,7 @@ struct Resolved {
 impl AddressBook {
     pub(crate) fn new(me: NodeId, seeds: BTreeMap<NodeId, SocketAddr>) -> AddressBook {
         let (members, listed, resolved, strangers) = Default::default();
-        AddressBook {
-            me,
-            seeds,
-            members,
-            listed,
-            resolved,
-            strangers,
-            former: Vec::new(),
-            digest: None,
-        }
+        AddressBook { me, seeds, members, listed, resolved, strangers, digest: None }
     }
 
     /// Replaces the members' addresses if `membership` has changed. Returns true if it has.
@@ -80,9 +69,6 @@ impl AddressBook {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
         }
-        let left = self.members.iter().filter(|(node, _)| !membership.has(**node));
-        self.former.splice(..0, left.flat_map(|(_, addresses)| addresses).copied());
-        self.former.truncate(MAX_STRANGERS);
         self.listed = addresses(membership);
         for (node, known) in &mut self.listed {
             if known.is_empty() {
@@ -169,16 +155,9 @@ impl AddressBook {
         &all.copied().collect::<BTreeSet<_>>() - &self.of(self.me)
     }
 
-    /// Returns the addresses of current, initial and former members. Other addresses may not send
-    /// large frames.
+    /// Returns the addresses of current and initial members, which may send large frames.
     pub(crate) fn trusted(&self) -> BTreeSet<SocketAddr> {
-        self.members
-            .values()
-            .flatten()
-            .chain(self.seeds.values())
-            .chain(&self.former)
-            .copied()
-            .collect()
+        self.members.values().flatten().chain(self.seeds.values()).copied().collect()
     }
 
     /// Returns the address and id of every current or initial member.

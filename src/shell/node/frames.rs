@@ -68,6 +68,10 @@ impl Shell {
                 if !self.book.believes(from, address, &message) {
                     return self.refuse_address(from, address);
                 }
+                // A former member gossips before it hands off its objects, which may be large.
+                if view.version > 0 && !self.trusts(address) {
+                    self.endpoint.admit_guest(address);
+                }
                 if !self.watch_rival(from, view, &message) {
                     return;
                 }
@@ -114,7 +118,7 @@ impl Shell {
                 self.send_to(address, &Frame::Scanned { nonce, page: self.page(&scan) });
             }
             Frame::Import { nonce, view, objects } => {
-                self.endpoint.admit_importer(address);
+                self.endpoint.admit_guest(address);
                 let result = self.import(view, objects);
                 self.send_to(address, &Frame::Obeyed { nonce, result });
             }

@@ -77,8 +77,8 @@ impl Rooms {
 /// maximum number of such addresses. At the limit, all are forgotten and then learned again.
 const MAX_SHARING: usize = 4096;
 
-/// The maximum number of addresses that may import at the same time. The oldest is dropped first.
-const MAX_IMPORTERS: usize = 16;
+/// The maximum number of non-members that may send large frames. The oldest is dropped first.
+const MAX_GUESTS: usize = 16;
 
 /// Turns frames into datagrams and back. All times are measured from the driver's start.
 #[derive(Debug)]
@@ -90,9 +90,9 @@ pub struct Endpoint {
     pub(crate) node: Option<NodeId>,
     /// On a client, the node that may coordinate the puts to each address.
     addressees: BTreeMap<SocketAddr, NodeId>,
-    /// The addresses of clients that have recently imported data. Their frames may be as large as
+    /// The addresses of importing clients and of former members. Their frames may be as large as
     /// those of members.
-    importers: VecDeque<SocketAddr>,
+    guests: VecDeque<SocketAddr>,
     /// The encryption state. If set, all datagrams in both directions must be encrypted.
     pub seal: Option<Box<Seal>>,
     pub counters: Counters,
@@ -134,7 +134,7 @@ impl Endpoint {
             trusted: None,
             node: None,
             addressees: BTreeMap::new(),
-            importers: VecDeque::new(),
+            guests: VecDeque::new(),
             seal: None,
             counters: Counters::default(),
             from_peers: Fragments::new(PEER_LIMITS),
@@ -158,10 +158,10 @@ impl Endpoint {
         self.trusted.as_ref().is_none_or(|trusted| trusted.contains(&address))
     }
 
-    pub(crate) fn admit_importer(&mut self, address: SocketAddr) {
-        self.importers.retain(|other| *other != address);
-        self.importers.push_front(address);
-        self.importers.truncate(MAX_IMPORTERS);
+    pub(crate) fn admit_guest(&mut self, address: SocketAddr) {
+        self.guests.retain(|other| *other != address);
+        self.guests.push_front(address);
+        self.guests.truncate(MAX_GUESTS);
     }
 
     /// Processes a received datagram, and returns the frames that it completes. A refused datagram
@@ -242,7 +242,7 @@ impl Endpoint {
         if header.count == 1 {
             return codec::decode_all(piece);
         }
-        let is_peer = self.trusts(from) || self.importers.contains(&from);
+        let is_peer = self.trusts(from) || self.guests.contains(&from);
         // With encryption, the sender's authenticated role decides which reassembly buffer gets the
         // piece. Otherwise a client could inject a piece into a member's frame.
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
