@@ -46,6 +46,8 @@ impl Shell {
                 Err(why) => tracing::info!("{} refuses {told}: {why}", self.me.name),
             }
             if result.is_ok() {
+                // An unconfirmed node accepts no command but `admin up` with its own name.
+                self.observed.vouched |= self.node.is_unconfirmed();
                 self.step(Input::Operator(command));
             }
             self.answers.keep(nonce, result.clone());

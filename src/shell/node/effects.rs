@@ -17,6 +17,8 @@ pub(super) struct Observed {
     old_disks: u64,
     reaped: u64,
     pub(super) imported: u64,
+    /// Whether an operator has confirmed this node's layout.
+    pub(super) vouched: bool,
     /// Whether a message from a different cluster has arrived.
     pub(super) other_cluster: bool,
     /// Whether a message has claimed to be from a member but came from the wrong address.

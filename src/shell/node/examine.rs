@@ -6,7 +6,7 @@ use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
     CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members,
-    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED,
+    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -199,6 +199,7 @@ impl Shell {
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
             (INDEXING, node.is_sweeping()),
             (UNCONFIRMED, node.is_unconfirmed()),
+            (VOUCHED, self.observed.vouched && refill.is_some()),
             (REFILLS_ALL, refill.is_some_and(|it| it.missing == Missing::All)),
         ];
         Status {

@@ -58,6 +58,12 @@ impl Status {
             || (self.refilling && self.members.as_deref().is_some_and(is_settled))
     }
 
+    /// Whether the node refills on a layout that an operator has confirmed with `dynamo admin up`.
+    #[doc(hidden)]
+    pub fn is_vouched(&self) -> bool {
+        self.counters.contains_key(VOUCHED)
+    }
+
     /// Whether the node is rebuilding its Merkle trees.
     pub fn is_indexing(&self) -> bool {
         self.counters.contains_key(INDEXING)
@@ -94,6 +100,9 @@ pub(crate) const UNCONFIRMED: &str = "unconfirmed";
 
 /// The name of a counter that appears in a node's status while it fetches all its keys again.
 pub(crate) const REFILLS_ALL: &str = "refills-all";
+
+/// The name of the counter behind [`Status::is_vouched`].
+pub(crate) const VOUCHED: &str = "vouched";
 
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
 /// [`Digests::Layout`]. The id distinguishes a cluster from an earlier one with the same

@@ -110,27 +110,36 @@ impl Admin {
     }
 
     /// Refuses to declare `down` down while another member refills a lost disk. The refill would end
-    /// without the copies of `down`, which may be the last ones.
+    /// without the copies of `down`, which may be the last ones. The exception is a restore of all
+    /// other members: with `admin up`, the operator has already said that no member can come back.
     fn check_no_refill(&self, members: &Members, down: &Member) -> Result<()> {
         let (known, name) = (&members.membership, &down.name);
         let others = known.current().members().iter();
+        let (mut refilling, mut all_refill, mut is_vouched) = (None, true, false);
         for other in others.filter(|it| it.id != down.id && !known.down().contains(&it.id)) {
-            if self.examine_member(other)?.is_some_and(|status| status.refills_all()) {
-                bail!(
-                    "unsafe: {} refills its disk, and {name} may have the last copy of acknowledged \
-                     writes; bring {name} back, or add --force to go on without those writes",
-                    other.name
-                );
-            }
+            let status = self.examine_member(other)?.unwrap_or_default();
+            refilling = refilling.or(status.refills_all().then_some(&other.name));
+            all_refill &= status.refills_all();
+            is_vouched |= status.is_vouched();
         }
-        Ok(())
+        match refilling.filter(|_| !(all_refill && is_vouched)) {
+            Some(other) => bail!(
+                "unsafe: {other} refills its disk, and {name} may have the last copy of acknowledged \
+                 writes; bring {name} back, or add --force to go on without those writes"
+            ),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn up(&self, name: &str) -> Result<ExitCode> {
         let (status, members) = self.asked(Digests::Nothing)?;
         self.tell(&Command::Up(member_called(&members, name)?.id))?;
         if status.is_unconfirmed() {
-            return self.done(&format!("{name} serves on the layout that it has"), "up");
+            let text = format!(
+                "{name} serves on the layout that it has; its copies count for gets once each missing \
+                 member is back, on an empty disk if need be, or is replaced"
+            );
+            return self.done(&text, "up");
         }
         self.done(&format!("the change waits for {name} again"), "up")
     }

@@ -28,7 +28,7 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
     if confirmation::is_guess(base, command) {
         return Ok(None);
     }
-    if base.has_lost_its_disk() || base.is(Flag::Unconfirmed) {
+    if (base.has_lost_its_disk() && !waits_for_the_dead(base)) || base.is(Flag::Unconfirmed) {
         return Err(CommandError::LostDisk);
     }
     match command {
@@ -62,6 +62,15 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
             Some(_) => Ok(Some(membership.withdraw())),
         },
     }
+}
+
+/// Whether this node's refill waits only for a minority of suspects. The other neighbours have sent
+/// their copies in this node's layout. If they refill too, as after a restore, only a command to one
+/// of these nodes can end the wait.
+fn waits_for_the_dead(base: &Base) -> bool {
+    let neighbours = &base.rings.neighbours;
+    let missing = Vec::from_iter(neighbours.iter().filter(|peer| base.must_fetch_from(**peer)));
+    2 * missing.len() <= neighbours.len() && missing.iter().all(|it| base.suspects.contains(it))
 }
 
 /// Applies the plan's `steps` to the current layout, and returns a membership that proposes the
