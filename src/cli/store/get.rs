@@ -63,9 +63,9 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     contexts.forget();
     let mut client = args.connect.client()?;
     client.set_read_level(&args.level);
-    let read = match client.get(&key) {
+    let read = match args.connect.get(&mut client, &key) {
         Ok(read) => read,
-        Err(error) => return fail(&error.into(), args.connect.json),
+        Err(error) => return fail(&error, args.connect.json),
     };
     let is_readable = args.connect.json || args.into.is_some() || std::io::stdout().is_terminal();
     if let Read::Found { siblings, .. } = &read
@@ -81,7 +81,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
         let origin = contexts.are_kept().then(|| args.connect.origin(Origin::is_known));
         match contexts.store_with(context, origin.unwrap_or_default()) {
             Err(error) if contexts.are_of_callers() => {
-                tell(format_args!("{error:#}. The next put replaces nothing"));
+                tell(format_args!("{error:#}. The next put is blind"));
             }
             stored => stored?,
         }

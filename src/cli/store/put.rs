@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail};
 use dynamo_node::client::{self, Client, PutError};
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
-use dynamo_protocol::message::Replicas;
+use dynamo_protocol::message::{Refusal, Replicas};
 use dynamo_protocol::versions;
 use serde_json::json;
 use std::ffi::OsString;
@@ -55,7 +55,8 @@ pub(crate) struct PutArgs {
 ///
 /// A delete removes the values that were read before it, and no others. That read is done by
 /// --replace, or by an earlier `dynamo get` in this shell or script. Without a read the delete is
-/// blind: it removes nothing, prints a warning, and exits with 0.
+/// blind: it removes nothing, prints a warning, and exits with 0. With `vector-clock` or
+/// `last-writer-wins`, any delete can remove a value that was not read.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stored, 1 refused, or the outcome is unknown, 64 bad usage or input.
@@ -101,30 +102,28 @@ fn write(
     client.set_write_level(level);
     client.set_read_level(level.of_replace());
     let context = if replace {
-        read_context(&mut client, &name)
+        read_context(connect, &mut client, &name)
             .map(|(context, _)| Some(context))
             .context("--replace cannot read the key")
     } else if is_foreign {
-        check_blind_write(&mut client, &name).map(|()| None)
+        check_blind_write(connect, &mut client, &name).map(|()| None)
     } else {
         Ok(loaded.as_ref().map(|loaded| loaded.context.clone()))
     };
     let context = match context {
         Ok(context) => context,
-        Err(why) => {
-            let why = format!("not applied: {why:#}");
-            match connect.json {
-                true => say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?,
-                false => tell(why),
-            }
-            return Ok(ExitCode::FAILURE);
-        }
+        Err(why) => return not_applied(connect, &format!("{why:#}")),
     };
     let (blind, is_delete) = (context.is_none(), value.is_none());
     let written = match value {
         Some(value) => client.put(&name, value, context),
         None => client.delete(&name, context),
     };
+    if let Err(PutError::Refused(Refusal::Busy)) = written
+        && let Some(why) = connect.why_busy(client.node())
+    {
+        return not_applied(connect, &why);
+    }
     match (&written, &loaded) {
         (Ok(_), Some(used)) => contexts.clear(used),
         // After `--replace`, delete any context that an earlier get saved, because the values that
@@ -136,7 +135,15 @@ fn write(
     if connect.json {
         say(format_args!("{}\n", as_json(&written, blind)))?;
     } else {
-        print(&written, connect.verbose, blind, is_delete);
+        let has_dots = || connect.layout_at(client.node())?.has_dots();
+        match &written {
+            Ok(replicas) => {
+                let at = replicas::worth_telling(replicas, connect.verbose);
+                let stored = at.map_or("stored".into(), |at| format!("stored at {at}"));
+                tell(if blind { blind_text(&stored, has_dots(), is_delete) } else { stored });
+            }
+            Err(error) => tell(error),
+        }
     }
     if written.is_ok()
         && let Some(warning) = level.warning(&name, || connect.layout_at(client.node()))
@@ -144,6 +151,15 @@ fn write(
         tell(warning);
     }
     Ok(if written.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
+    let why = format!("not applied: {why}");
+    match connect.json {
+        true => say(format_args!("{}\n", json!({ "result": "not-applied", "why": why })))?,
+        false => tell(why),
+    }
+    Ok(ExitCode::FAILURE)
 }
 
 /// Whether the nodes' answers show that a saved context comes from a different cluster. If so,
@@ -161,8 +177,8 @@ fn is_of_another_cluster(connect: &ConnectArgs, loaded: &Loaded, key: &str) -> b
 
 /// Fails if a blind write could replace a current value. Only dotted version vectors always keep
 /// that value as a sibling (museum bug A1).
-fn check_blind_write(client: &mut Client, key: &Key) -> Result<()> {
-    let (context, has_value) = read_context(client, key).context("cannot read the key")?;
+fn check_blind_write(connect: &ConnectArgs, client: &mut Client, key: &Key) -> Result<()> {
+    let (context, has_value) = read_context(connect, client, key).context("cannot read the key")?;
     if has_value && !matches!(context, versions::Context::Dotted(_)) {
         bail!(
             "the key has a value that you have not read, and with this cluster's versioning a \
@@ -174,8 +190,12 @@ fn check_blind_write(client: &mut Client, key: &Key) -> Result<()> {
 
 /// Reads the key. Returns a context with which a put replaces all current siblings, and whether the
 /// key has a value.
-fn read_context(client: &mut Client, key: &Key) -> Result<(versions::Context, bool)> {
-    match client.get(key)? {
+fn read_context(
+    connect: &ConnectArgs,
+    client: &mut Client,
+    key: &Key,
+) -> Result<(versions::Context, bool)> {
+    match connect.get(client, key)? {
         client::Read::Found { context, .. } => Ok((context, true)),
         client::Read::NotFound { context, .. } => Ok((context, false)),
         client::Read::QuorumUnavailable { got, need } => {
@@ -187,23 +207,26 @@ fn read_context(client: &mut Client, key: &Key) -> Result<(versions::Context, bo
     }
 }
 
-fn print(written: &Result<Replicas, PutError>, verbose: bool, blind: bool, is_delete: bool) {
-    let replicas = match written {
-        Ok(replicas) => replicas,
-        Err(error) => return eprintln!("{error}"),
-    };
-    let at = replicas::worth_telling(replicas, verbose).map(|text| format!(" at {text}"));
-    let at = at.unwrap_or_default();
-    match (blind, is_delete) {
-        (true, true) => eprintln!(
+/// Says what a blind write has done. `has_dots` is `None` if the node does not report it.
+fn blind_text(stored: &str, has_dots: Option<bool>, is_delete: bool) -> String {
+    let verb = if is_delete { "deletes" } else { "replaces" };
+    match has_dots {
+        Some(true) if is_delete => format!(
             "warning: NOTHING WAS DELETED. A delete removes only values that were read before it.\n\
              To delete the key, run the command again with --replace.\n\
-             stored{at}, blind: the tombstone is a sibling of the current values"
+             {stored}, blind: the tombstone is a sibling of the current values"
         ),
-        (true, false) => {
-            eprintln!("stored{at}, blind: it replaces nothing (to overwrite, add --replace)");
+        Some(true) => {
+            format!("{stored}, blind: it replaces nothing (to overwrite, add --replace)")
         }
-        (false, _) => eprintln!("stored{at}"),
+        Some(false) => format!(
+            "{stored}, blind: with this cluster's versioning, it {verb} values that you have not \
+             read if they count as older (for all values, add --replace)"
+        ),
+        None => format!(
+            "{stored}, blind: with dotted versions it {verb} nothing, but with another versioning it \
+             may (to be sure, add --replace)"
+        ),
     }
 }
 

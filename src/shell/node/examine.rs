@@ -5,7 +5,7 @@ use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members,
+    CUT_OFF, DISK_FULL, DOTTED, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members,
     REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED,
 };
 use dynamo_protocol::ids::{Key, NodeId};
@@ -13,6 +13,7 @@ use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Missing, Record, RecordKey, records_from};
+use dynamo_protocol::versions::Versioning;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -194,6 +195,7 @@ impl Shell {
         let moved = self.book.moved().filter(|_| asked.digests == Digests::Layout);
         let quorums = [self.config.settings().r, self.config.settings().w].map(u64::from);
         let quorums = FOUNDING_QUORUMS.into_iter().zip(quorums);
+        let has_dots = self.config.versioning() == Versioning::Dotted;
         let states = [
             (DISK_FULL, node.store().is_full()),
             (CUT_OFF, asked.digests != Digests::Layout && self.is_cut_off()),
@@ -217,6 +219,7 @@ impl Shell {
                 .chain(states.into_iter().filter(|(_, is)| *is).map(|(name, _)| (name, 1)))
                 .chain(store_id.map(|id| (STORE_ID, id)))
                 .chain((asked.digests == Digests::Layout).then_some((LEVELS, 1)))
+                .chain((asked.digests == Digests::Layout).then_some((DOTTED, has_dots.into())))
                 .chain(quorums.filter(|_| asked.digests == Digests::Layout))
                 .map(|(name, value)| (name.into(), value))
                 .chain(moved.map(|(node, address)| (format!("{MOVED_TO}{address}"), node.0)))

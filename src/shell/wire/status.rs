@@ -69,6 +69,13 @@ impl Status {
         self.counters.contains_key(INDEXING)
     }
 
+    /// Whether the cluster has dotted versions, in an answer to [`Digests::Layout`]. Releases up to 426f05fb do not
+    /// report it.
+    #[doc(hidden)]
+    pub fn has_dots(&self) -> Option<bool> {
+        self.counters.get(DOTTED).map(|it| *it > 0)
+    }
+
     /// The random number that the node's store was created with. See [`STORE_ID`].
     pub fn store_id(&self) -> Option<u64> {
         self.counters.get(STORE_ID).copied()
@@ -122,6 +129,9 @@ pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 /// member's host name now resolves to ADDRESS, and that the member sends from there. Its value is
 /// the member's id. These keys appear in answers to [`Digests::Layout`].
 pub(crate) const MOVED_TO: &str = "moved-to ";
+
+/// The name of the counter behind [`Status::has_dots`].
+pub(crate) const DOTTED: &str = "dotted";
 
 /// The prefix of the keys `rival LAYOUT` in [`Status::counters`]. The value is the id of a node that
 /// uses this layout.

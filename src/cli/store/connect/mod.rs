@@ -4,12 +4,13 @@
 mod slow;
 
 use crate::contexts::{Contexts, Origin};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use clap::builder::{RangedU64ValueParser, TypedValueParser};
-use dynamo_node::client::{Bulk, Client, Secrets};
+use dynamo_node::client::{Bulk, Client, ClientError, Key, Read, Secrets};
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_node::wire::resolve;
 use dynamo_node::wire::status::{Digests, Status};
+use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::Quorum;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -71,7 +72,7 @@ pub(super) struct ConnectArgs {
     /// Save the key's context in this file, of at most 16 MiB. By default it is saved for the calling shell or script
     #[arg(long, value_name = "FILE", conflicts_with = "no_context")]
     context: Option<PathBuf>,
-    /// Do not save or use a context, so that a write replaces no value. For scripts that only read,
+    /// Do not save or use a context, so that a write is blind. For scripts that only read,
     /// or only add values
     #[arg(long)]
     no_context: bool,
@@ -177,6 +178,30 @@ impl ConnectArgs {
     /// Asks `node` for its layout. Returns `None` if it does not answer.
     pub(super) fn layout_at(&self, node: SocketAddr) -> Option<Status> {
         self.contact.sealing.examine(node, Digests::Layout, self.contact.timeout).ok()?
+    }
+
+    /// Says what `node` waits for, if it has refused a request as busy because it is unconfirmed.
+    pub(super) fn why_busy(&self, node: SocketAddr) -> Option<String> {
+        let its = self.layout_at(node).filter(Status::is_unconfirmed)?.members?;
+        let others = its.membership.members().filter(|it| it.id != its.me.id);
+        let advice = match Vec::from_iter(others.map(|it| it.name.as_str())).join(" ") {
+            names if names.is_empty() => "wait a few seconds".into(),
+            names => format!("start the other members ({names})"),
+        };
+        Some(format!(
+            "{name} has an empty or restored disk, and waits until a member confirms its layout; \
+             {advice}, or, if no member can come back, run `dynamo admin up {name} --node {node}`",
+            name = its.me.name
+        ))
+    }
+
+    /// Reads a key. The error of an unconfirmed node says what the node waits for.
+    pub(super) fn get(&self, client: &mut Client, key: &Key) -> Result<Read> {
+        client.get(key).map_err(|error| {
+            let is_busy = matches!(error, ClientError::Refused(Refusal::Busy));
+            let why = is_busy.then(|| self.why_busy(client.node())).flatten();
+            why.map_or_else(|| error.into(), |why| anyhow!("refused: {why}"))
+        })
     }
 
     pub(super) fn contexts(&self, key: &str) -> Contexts {
