@@ -4,7 +4,8 @@
 //! In a cluster without secrets, this is the only check of the sender (`wire/seal/mod.rs`
 //! authenticates with secrets). A message counts as a member's if a known layout lists its source
 //! address for that member. While a layout change moves a member to a new address, both addresses
-//! count, and messages to the member go to both.
+//! count, and messages to the member go to both. A later layout counts too, because this node may
+//! have missed the change.
 //!
 //! A member's host name may resolve to an address that differs from the one in the layout. Then
 //! both addresses count. Messages go to the address from which the member last sent. Until it has
@@ -47,6 +48,8 @@ pub(crate) struct AddressBook {
     strangers: VecDeque<(NodeId, SocketAddr)>,
     /// Digest of the membership that `members` was built from.
     digest: Option<LayoutHash>,
+    /// The version of that membership.
+    version: u64,
 }
 
 /// The address that a node's host name resolves to.
@@ -61,7 +64,7 @@ struct Resolved {
 impl AddressBook {
     pub(crate) fn new(me: NodeId, seeds: BTreeMap<NodeId, SocketAddr>) -> AddressBook {
         let (members, listed, resolved, strangers) = Default::default();
-        AddressBook { me, seeds, members, listed, resolved, strangers, digest: None }
+        AddressBook { me, seeds, members, listed, resolved, strangers, digest: None, version: 0 }
     }
 
     /// Replaces the members' addresses if `membership` has changed. Returns true if it has.
@@ -69,7 +72,7 @@ impl AddressBook {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
         }
-        self.listed = addresses(membership);
+        (self.listed, self.version) = (addresses(membership), membership.version());
         for (node, known) in &mut self.listed {
             if known.is_empty() {
                 // The layout of a model-checking scenario has no addresses, so use the node's
@@ -175,12 +178,15 @@ impl AddressBook {
             self.resolved.entry(node).and_modify(|it| it.is_used = Some(it.address == address));
             return true;
         }
+        let is_listed = |news| addresses(news).get(&node).is_some_and(|it| it.contains(&address));
         let is_outside = !self.is_inside();
         let is_believed = match says {
             Message::AnyLayout(AnyLayout::Gossip { .. }) if is_outside => true,
             Message::AnyLayout(AnyLayout::News(news)) if is_outside => {
-                self.seeds.get(&node) == Some(&address)
-                    || addresses(news).get(&node).is_some_and(|known| known.contains(&address))
+                self.seeds.get(&node) == Some(&address) || is_listed(news)
+            }
+            Message::AnyLayout(AnyLayout::News(news)) if known.is_some() => {
+                return news.version() > self.version && is_listed(news);
             }
             _ => known.is_none(),
         };
@@ -277,6 +283,17 @@ mod tests {
         assert!(book.learn(&membership));
         assert_eq!(all_of(&book, 1), [at(21)]);
         assert!(!book.believes(NodeId(1), at(11), &gossip()));
+    }
+
+    #[test]
+    fn a_member_at_a_new_address_is_believed_with_the_layout_that_moved_it() {
+        let (mut book, founding) = book(0, &[(0, 10), (1, 11)]);
+        let later = founding.propose(layout(&[(0, 10), (1, 21)])).advance().advance().advance();
+        let news = Message::AnyLayout(AnyLayout::News(Arc::new(later)));
+        assert!(
+            book.believes(NodeId(1), at(21), &news) && !book.believes(NodeId(1), at(22), &news)
+        );
+        assert_eq!(all_of(&book, 1), [at(11)], "the core has not adopted it yet");
     }
 
     #[test]

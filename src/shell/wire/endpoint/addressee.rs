@@ -21,7 +21,7 @@ use super::Endpoint;
 use crate::wire::codec::{Frame, OUTLINES, Refused, SHARES};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
-use dynamo_protocol::message::{Answer, Operation};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -67,6 +67,11 @@ impl Endpoint {
                 self.queue(from, &Frame::Reply { id: put.id, view, answer }, now);
                 false
             }
+            // Gossip is the same for every receiver, and tells the sender of the new addresses.
+            Frame::Peer {
+                message: Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)),
+                ..
+            } => true,
             Frame::Peer { .. } | Frame::Outline(_) | Frame::AskWhole { .. } => {
                 self.counters.count("messages-for-other-nodes");
                 false
