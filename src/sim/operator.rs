@@ -74,11 +74,11 @@ impl World {
 
     /// Asks a random node, and acts on its view. That view can be outdated, so changes can compete.
     pub(super) fn operate(&mut self) {
-        if self.has_ended && self.operator.runbook.is_done() {
-            return;
-        }
         self.queue.push(self.now.after_ms(LOOK_EVERY_MS), Happening::Operate);
-        self.wipe_refused_backups();
+        self.wipe_refused_disks();
+        if self.has_ended && self.operator.runbook.is_done() {
+            return self.stop_stranded();
+        }
         let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;
         let host = &self.hosts[contact as usize];
         let answers = host.is_up() && !host.is_busy && !host.node().is_verifying();

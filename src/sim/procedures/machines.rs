@@ -1,9 +1,12 @@
 //! What an operator does to machines and their disks.
 
+use super::id;
 use crate::disk::Backup;
+use crate::places::Place;
 use crate::setup::Property;
 use crate::world::World;
 use dynamo_protocol::config::Config;
+use dynamo_protocol::ring::Member;
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Durability, Store as _};
 use std::sync::Arc;
@@ -66,14 +69,38 @@ impl World {
         host.is_restored &= host.shell.must_stop();
     }
 
-    /// Follows the advice of a node that refuses its backup because tombstones are removed.
-    pub(crate) fn wipe_refused_backups(&mut self) {
+    /// Empties the disks that could bring deleted values back, as the manual says: a backup that its
+    /// node refuses, and the disk of a joiner that keeps hints from its time as a member.
+    pub(crate) fn wipe_refused_disks(&mut self) {
         for node in 0..self.setup.nodes {
             let host = &self.hosts[node as usize];
-            if host.is_restored && host.is_up() && host.shell.must_stop() {
+            let core = host.node();
+            let joins = !core.is_member() && core.membership().is_some_and(|it| it.has(core.id()));
+            let is_refused = (host.is_restored && host.shell.must_stop())
+                || (self.has_reaped && joins && core.hints() > 0);
+            if is_refused && host.is_up() {
                 self.stop(node);
                 self.erase(node);
                 self.boot(node);
+            }
+        }
+    }
+
+    /// Stops each removed node that has no member at any address of its layout. Such a node cannot
+    /// learn of its removal.
+    pub(crate) fn stop_stranded(&mut self) {
+        for node in std::mem::take(&mut self.operator.runbook.booted) {
+            let leads_to_member = |known: &Member| {
+                let first = Place::Node(known.id.0 as u32);
+                let place = known.address.parse().map_or(first, Place::of);
+                known.id != id(node) && self.members().any(|host| Place::Node(host.place) == place)
+            };
+            let known = self.hosts[node as usize].node().membership();
+            if known.is_some_and(|it| !it.members().any(leads_to_member))
+                && !self.latest.has(id(node))
+            {
+                self.counters.count("stranded");
+                self.stop(node);
             }
         }
     }

@@ -91,7 +91,9 @@ impl World {
             }
             Procedure::BootRemoved => {
                 let dead = (0..self.setup.nodes).filter(|it| self.hosts[*it as usize].is_stopped);
-                vec![Boot(self.draw(&Vec::from_iter(dead))?)]
+                let node = self.draw(&Vec::from_iter(dead))?;
+                self.operator.runbook.booted.insert(node);
+                vec![Boot(node)]
             }
             Procedure::JoinAgain => {
                 let former =

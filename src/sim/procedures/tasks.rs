@@ -49,6 +49,8 @@ pub(crate) struct Runbook {
     pub(crate) full: BTreeSet<u32>,
     /// The members of all earlier layouts.
     pub(crate) veterans: BTreeSet<u32>,
+    /// The removed nodes that have started on their old disks.
+    pub(super) booted: BTreeSet<u32>,
     resumes: Time,
     survey: Survey,
     backup: Backup,
