@@ -31,6 +31,7 @@ mod museum_cli;
 mod old_layouts;
 mod operations;
 mod pbs_cli;
+mod procedures;
 mod production;
 mod promises_cli;
 mod prove;

@@ -107,7 +107,10 @@ fn the_operator_confirms_the_layout_when_no_member_can() {
     let mut cluster = Cluster::start(2, 2, 1, 1);
     (0..2).for_each(|node| wipe(&mut cluster, node));
     cluster.restart(0);
-    assert!(!puts(&cluster, 0, 0));
+    for request in ["get k", "put k v", "delete k --replace"] {
+        let said = cluster.exits(1, &format!("{request} --node {}", cluster.address(0)));
+        assert!(said.contains("confirms its layout; start the other members (n1)"), "{said}");
+    }
     cluster.obeyed(0, &["up", "n0"]);
     wait_until("a put", || puts(&cluster, 0, 0));
 }

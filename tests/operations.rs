@@ -158,3 +158,15 @@ fn installed_release_serves_in_a_join_with_this_version() {
         keys.iter().for_each(|key| assert_eq!(cluster.values(new, key), ["v"]));
     }
 }
+
+#[test]
+fn a_blind_write_claims_to_replace_nothing_only_with_dotted_versions() {
+    use dynamo_protocol::versions::Versioning::{Dotted, LastWriterWins, VectorClock};
+    for versioning in [Dotted, LastWriterWins, VectorClock { limit: None }] {
+        let cluster = Cluster::start_with(1, Settings { versioning, ..Settings::new(1, 1, 1) });
+        let (put, delete) = (cluster.succeeds("put k v"), cluster.succeeds("delete k"));
+        let is_kept = cluster.values(0, "k") == ["v"];
+        assert_eq!(is_kept, versioning == Dotted);
+        assert_eq!([put.contains("nothing"), delete.contains("NOTHING")], [is_kept; 2], "{delete}");
+    }
+}

@@ -58,7 +58,8 @@ fn with_reaping_the_losers_copies_are_counted_and_can_be_exported() {
     let kept = std::fs::read_to_string(cluster.folder().join("kept")).unwrap();
     assert!(kept.contains(&format!(r#""key":"{key}""#)), "{kept}");
     cluster.succeeds("import kept");
-    assert!(!cluster.values(1, &key).is_empty());
+    cluster.succeeds("status --wait 60");
+    assert!(["0", "2"].iter().all(|key| !cluster.values(1, key).is_empty()));
 }
 
 /// The mock stands for a node on the other side that gets no answers.

@@ -120,6 +120,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_timestamp_of_a_doubted_put_passes_to_no_other_put() {
+        let (writes, client) = (Writes::default(), ClientId(7));
+        writes.doubt(RequestId { client, sequence: 1 << 52 });
+        assert_eq!(writes.doubted(), Some(RequestId { client, sequence: 0 }));
+    }
+
+    #[test]
     fn a_write_waits_only_for_slow_writes_of_its_key() {
         let (writes, now, [a, b]) = (Writes::default(), Instant::now(), ["a", "b"].map(Key::from));
         let first = writes.begin(vec![&a], now);

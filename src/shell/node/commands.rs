@@ -104,6 +104,28 @@ fn refusal(error: &CommandError, known: Option<&Arc<Membership>>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use dynamo_protocol::config::Config;
+    use dynamo_protocol::ids::NodeId;
+    use dynamo_protocol::settings::Settings;
+
+    #[test]
+    fn founders_without_an_address_block_no_step() {
+        let (settings, unresolved) = (Settings::new(3, 2, 2), "0.0.0.0:0");
+        let member = |id| Member {
+            id: NodeId(id),
+            name: format!("n{id}"),
+            weight: 1,
+            zone: None,
+            address: unresolved.into(),
+        };
+        let layout = settings.layout((0..3).map(member).collect()).unwrap();
+        let config = Arc::new(Config::founded_on(settings, layout).unwrap());
+        let node = Node::new(config, NodeId(0), dynamo_fixtures::Disk::default());
+        let stage = |step| check(&node, &Command::Stage(step));
+        assert_eq!(stage(Step::Weight { node: NodeId(0), weight: 2 }), Ok(()));
+        assert_eq!(stage(Step::Address { node: NodeId(1), address: "127.0.0.1:1".into() }), Ok(()));
+        assert!(stage(Step::Join(member(3))).is_err());
+    }
 
     #[test]
     fn a_repeated_command_gets_the_same_answer() {

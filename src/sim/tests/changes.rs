@@ -2,12 +2,16 @@
 
 use crate::sample;
 use dynamo_protocol::policy::Policy;
-use dynamo_sim::{Event, Faults, Outcome, Property, Simulation};
+use dynamo_sim::{Event, Faults, Mix, Outcome, Procedure, Property, Simulation};
 use std::path::Path;
 
 fn changing() -> Simulation {
+    read("changes.toml")
+}
+
+fn read(name: &str) -> Simulation {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
-    Simulation::read(&folder.join("changes.toml")).unwrap()
+    Simulation::read(&folder.join(name)).unwrap()
 }
 
 #[track_caller]
@@ -38,6 +42,33 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
     for name in ["joins", "leaves", "replacements", "replications", "declared-down"] {
         assert!(all.counts[name] > 0, "{name}");
     }
+}
+
+#[test]
+fn every_procedure_happens_and_ends_with_a_whole_cluster() {
+    for file in ["procedures.toml", "reaping.toml"] {
+        let all = safe_runs(&read(file), 0..sample(12, 500));
+        let procedures = Procedure::ALL.iter().map(|it| it.name());
+        for name in procedures.chain(["old-disks", "full-disks-named", "messages-for-other-nodes"])
+        {
+            assert!(all.counts[name] > 0, "{file}: {name}");
+        }
+        assert!(all.counts["reaped"] > 5 * all.runs, "{file}: {:?}", all.counts);
+    }
+}
+
+/// The replicas agree, but the suspicion of the crashed node outlasts the run.
+#[test]
+fn a_cluster_that_is_not_whole_is_reported() {
+    let mut simulation = changing();
+    simulation.changes = None;
+    let setup = &mut simulation.setup;
+    let crash = Event { crash: Some(1), ..Event::at(1_000.0, 10_000.0) };
+    setup.faults = Faults { events: vec![crash], ..Faults::default() };
+    setup.load.mix = Mix { get: 1.0, put: 0.0, update: 0.0, blind: 0.0, delete: 0.0 };
+    (setup.load.duration_ms, setup.load.rate, setup.settle_ms) = (5_000, Some(1e-6), 0);
+    let what = &simulation.run(0).unwrap().violations[&Property::Converges].what;
+    assert!(what.starts_with("the cluster is not whole") && what.contains("suspects n1"), "{what}");
 }
 
 #[test]

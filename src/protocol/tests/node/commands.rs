@@ -2,7 +2,7 @@
 
 use super::town::*;
 use dynamo_fixtures::*;
-use dynamo_protocol::door::{Ignored, Input, Start};
+use dynamo_protocol::door::{Ignored, Input, Start, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Membership, Stage, Step};
 use dynamo_protocol::node::Node;
@@ -199,4 +199,19 @@ fn a_node_that_has_lost_its_disk_may_not_know_the_layout_and_refuses() {
     town.take(0, Input::Start(start));
     refuses(&mut town, 0, Command::Stage(join(3)), &CommandError::LostDisk);
     town.stage(1, join(3));
+}
+
+#[test]
+fn a_refill_that_waits_only_for_a_dead_minority_blocks_no_command() {
+    let mut town = three();
+    town.lose_disk(0);
+    town.take(0, Input::Operator(Command::Up(NodeId(0))));
+    [1, 2].into_iter().for_each(|peer| _ = town.take(0, Input::Suspect(NodeId(peer))));
+    refuses(&mut town, 0, Command::Stage(join(3)), &CommandError::LostDisk);
+    town.fire(0, Timer::Exchange(NodeId(1)));
+    town.deliver_all();
+    assert!(town.node(0).is_refilling());
+    assert_eq!(town.node(0).check_command(&Command::Stage(join(3))), Ok(None));
+    town.fire(0, Timer::Retry(NodeId(2)));
+    refuses(&mut town, 0, Command::Stage(join(3)), &CommandError::LostDisk);
 }

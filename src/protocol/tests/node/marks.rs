@@ -1,10 +1,11 @@
 //! Tests how a node detects that its disk is an old backup. After a start, the node compares its
 //! rollback counter (`mark`) with the values that its neighbours have stored.
 
-use super::town::Town;
+use super::town::{Town, member};
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::membership::Step;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Record, RecordKey, Store};
@@ -177,6 +178,19 @@ fn a_neighbour_remembers_the_highest_mark() {
     n1.hear(0, marked(4));
     assert_eq!(n1.hear(0, marked(3)), ignored(Ignored::Stale));
     assert_eq!(sent(&n1.crashed().hear(0, ask())), [(0, knows(4))]);
+}
+
+/// n0 may have lost its disk while n2 was away, and then counts from 0 for n2.
+#[test]
+fn a_node_that_becomes_a_neighbour_resets_the_stored_mark() {
+    let mut town = Town::new((2, 2, 2), 2, 3);
+    town.hear_here(2, 0, marked(7));
+    town.order(0, vec![Step::Join(member(2))]);
+    let moving = town.membership(0).advance();
+    assert_eq!(sent(&town.hear_here(2, 0, ask())), [(0, knows(7))], "n0 may be an old backup");
+    assert_eq!(sent(&town.hear(2, 0, moving.view(), ask())), [(0, knows(0))]);
+    town.tell(2, 0, &moving);
+    assert_eq!(sent(&town.hear_here(2, 0, ask())), [(0, knows(0))]);
 }
 
 #[test]
