@@ -163,11 +163,15 @@ impl AddressBook {
         self.members.values().flatten().chain(self.seeds.values()).copied().collect()
     }
 
-    /// Returns the address and id of every current or initial member.
+    /// Returns the address and id of every current or initial member. This node's own id stands for
+    /// any node. It replaces the id of a founder that has left, and all ids while this node is not a
+    /// member, because those addresses may have changed hands.
     pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, NodeId)> {
         let members =
             self.members.iter().flat_map(|(node, all)| all.iter().map(move |at| (node, at)));
-        members.chain(&self.seeds).map(|(node, at)| (*at, *node)).collect()
+        let is_sure = |node| self.is_inside() && self.members.contains_key(&node);
+        let id = |node| if is_sure(node) { node } else { self.me };
+        members.chain(&self.seeds).map(|(node, at)| (*at, id(*node))).collect()
     }
 
     /// Whether to accept a message that claims to be from `node`, and pass it to the core. If
@@ -323,6 +327,7 @@ mod tests {
         }
         assert!(book.learn(&membership));
         assert_eq!(all_of(&book, 2), [at(12)], "it is in the configuration");
+        assert!(book.places().iter().all(|(_, node)| *node != NodeId(2)));
         assert!(book.believes(NodeId(2), at(99), &gossip()));
         assert_eq!(all_of(&book, 2), [at(12), at(99)]);
         for id in 100..100 + 2 * MAX_STRANGERS as u64 {
@@ -343,6 +348,7 @@ mod tests {
         assert!(!book.believes(NodeId(5), at(16), &news));
         assert!(!book.believes(NodeId(8), at(18), &news));
         assert!(book.believes(NodeId(8), at(18), &gossip()), "it may ask, and is answered");
+        assert_eq!(book.places(), [(at(10), NodeId(7)), (at(11), NodeId(7))].into());
         assert!(book.learn(&proposed));
         assert!(!book.believes(NodeId(1), at(99), &gossip()), "now this node is inside");
     }

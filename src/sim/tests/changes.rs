@@ -57,6 +57,15 @@ fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     }
 }
 
+#[test]
+fn addresses_change_hands_in_an_encrypted_cluster() {
+    let mut simulation = read("procedures.toml");
+    simulation.setup.sealed = true;
+    let procedures = vec![Procedure::SwapAddresses, Procedure::ReuseAddress];
+    simulation.changes.as_mut().unwrap().procedures = procedures;
+    safe_runs(&simulation, 0..sample(4, 50));
+}
+
 /// The replicas agree, but the suspicion of the crashed node outlasts the run.
 #[test]
 fn a_cluster_that_is_not_whole_is_reported() {
