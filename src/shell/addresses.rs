@@ -4,7 +4,8 @@
 //! In a cluster without secrets, this is the only check of the sender (`wire/seal/mod.rs`
 //! authenticates with secrets). A message counts as a member's if a known layout lists its source
 //! address for that member. While a layout change moves a member to a new address, both addresses
-//! count, and messages to the member go to both.
+//! count, and messages to the member go to both. A later layout counts too, because this node may
+//! have missed the change.
 //!
 //! A member's host name may resolve to an address that differs from the one in the layout. Then
 //! both addresses count. Messages go to the address from which the member last sent. Until it has
@@ -45,10 +46,10 @@ pub(crate) struct AddressBook {
     resolved: BTreeMap<NodeId, Resolved>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
-    /// The addresses of the members that left last. They may still hand off large objects.
-    former: Vec<SocketAddr>,
     /// Digest of the membership that `members` was built from.
     digest: Option<LayoutHash>,
+    /// The version of that membership.
+    version: u64,
 }
 
 /// The address that a node's host name resolves to.
@@ -63,16 +64,7 @@ struct Resolved {
 impl AddressBook {
     pub(crate) fn new(me: NodeId, seeds: BTreeMap<NodeId, SocketAddr>) -> AddressBook {
         let (members, listed, resolved, strangers) = Default::default();
-        AddressBook {
-            me,
-            seeds,
-            members,
-            listed,
-            resolved,
-            strangers,
-            former: Vec::new(),
-            digest: None,
-        }
+        AddressBook { me, seeds, members, listed, resolved, strangers, digest: None, version: 0 }
     }
 
     /// Replaces the members' addresses if `membership` has changed. Returns true if it has.
@@ -80,10 +72,7 @@ impl AddressBook {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
         }
-        let left = self.members.iter().filter(|(node, _)| !membership.has(**node));
-        self.former.splice(..0, left.flat_map(|(_, addresses)| addresses).copied());
-        self.former.truncate(MAX_STRANGERS);
-        self.listed = addresses(membership);
+        (self.listed, self.version) = (addresses(membership), membership.version());
         for (node, known) in &mut self.listed {
             if known.is_empty() {
                 // The layout of a model-checking scenario has no addresses, so use the node's
@@ -169,23 +158,20 @@ impl AddressBook {
         &all.copied().collect::<BTreeSet<_>>() - &self.of(self.me)
     }
 
-    /// Returns the addresses of current, initial and former members. Other addresses may not send
-    /// large frames.
+    /// Returns the addresses of current and initial members, which may send large frames.
     pub(crate) fn trusted(&self) -> BTreeSet<SocketAddr> {
-        self.members
-            .values()
-            .flatten()
-            .chain(self.seeds.values())
-            .chain(&self.former)
-            .copied()
-            .collect()
+        self.members.values().flatten().chain(self.seeds.values()).copied().collect()
     }
 
-    /// Returns the address and id of every current or initial member.
+    /// Returns the address and id of every current or initial member. This node's own id stands for
+    /// any node. It replaces the id of a founder that has left, and all ids while this node is not a
+    /// member, because those addresses may have changed hands.
     pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, NodeId)> {
         let members =
             self.members.iter().flat_map(|(node, all)| all.iter().map(move |at| (node, at)));
-        members.chain(&self.seeds).map(|(node, at)| (*at, *node)).collect()
+        let is_sure = |node| self.is_inside() && self.members.contains_key(&node);
+        let id = |node| if is_sure(node) { node } else { self.me };
+        members.chain(&self.seeds).map(|(node, at)| (*at, id(*node))).collect()
     }
 
     /// Whether to accept a message that claims to be from `node`, and pass it to the core. If
@@ -196,12 +182,15 @@ impl AddressBook {
             self.resolved.entry(node).and_modify(|it| it.is_used = Some(it.address == address));
             return true;
         }
+        let is_listed = |news| addresses(news).get(&node).is_some_and(|it| it.contains(&address));
         let is_outside = !self.is_inside();
         let is_believed = match says {
             Message::AnyLayout(AnyLayout::Gossip { .. }) if is_outside => true,
             Message::AnyLayout(AnyLayout::News(news)) if is_outside => {
-                self.seeds.get(&node) == Some(&address)
-                    || addresses(news).get(&node).is_some_and(|known| known.contains(&address))
+                self.seeds.get(&node) == Some(&address) || is_listed(news)
+            }
+            Message::AnyLayout(AnyLayout::News(news)) if known.is_some() => {
+                return news.version() > self.version && is_listed(news);
             }
             _ => known.is_none(),
         };
@@ -301,6 +290,17 @@ mod tests {
     }
 
     #[test]
+    fn a_member_at_a_new_address_is_believed_with_the_layout_that_moved_it() {
+        let (mut book, founding) = book(0, &[(0, 10), (1, 11)]);
+        let later = founding.propose(layout(&[(0, 10), (1, 21)])).advance().advance().advance();
+        let news = Message::AnyLayout(AnyLayout::News(Arc::new(later)));
+        assert!(
+            book.believes(NodeId(1), at(21), &news) && !book.believes(NodeId(1), at(22), &news)
+        );
+        assert_eq!(all_of(&book, 1), [at(11)], "the core has not adopted it yet");
+    }
+
+    #[test]
     fn messages_follow_a_host_name_unless_the_member_is_heard_where_the_layout_says() {
         let (mut book, _) = book(0, &[(0, 10), (1, 11), (2, 12)]);
         assert!(book.resolve(NodeId(1), at(21)) && !book.resolve(NodeId(1), at(21)));
@@ -327,6 +327,7 @@ mod tests {
         }
         assert!(book.learn(&membership));
         assert_eq!(all_of(&book, 2), [at(12)], "it is in the configuration");
+        assert!(book.places().iter().all(|(_, node)| *node != NodeId(2)));
         assert!(book.believes(NodeId(2), at(99), &gossip()));
         assert_eq!(all_of(&book, 2), [at(12), at(99)]);
         for id in 100..100 + 2 * MAX_STRANGERS as u64 {
@@ -347,6 +348,7 @@ mod tests {
         assert!(!book.believes(NodeId(5), at(16), &news));
         assert!(!book.believes(NodeId(8), at(18), &news));
         assert!(book.believes(NodeId(8), at(18), &gossip()), "it may ask, and is answered");
+        assert_eq!(book.places(), [(at(10), NodeId(7)), (at(11), NodeId(7))].into());
         assert!(book.learn(&proposed));
         assert!(!book.believes(NodeId(1), at(99), &gossip()), "now this node is inside");
     }

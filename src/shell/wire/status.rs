@@ -58,9 +58,22 @@ impl Status {
             || (self.refilling && self.members.as_deref().is_some_and(is_settled))
     }
 
+    /// Whether the node refills on a layout that an operator has confirmed with `dynamo admin up`.
+    #[doc(hidden)]
+    pub fn is_vouched(&self) -> bool {
+        self.counters.contains_key(VOUCHED)
+    }
+
     /// Whether the node is rebuilding its Merkle trees.
     pub fn is_indexing(&self) -> bool {
         self.counters.contains_key(INDEXING)
+    }
+
+    /// Whether the cluster has dotted versions, in an answer to [`Digests::Layout`]. Releases up to 426f05fb do not
+    /// report it.
+    #[doc(hidden)]
+    pub fn has_dots(&self) -> Option<bool> {
+        self.counters.get(DOTTED).map(|it| *it > 0)
     }
 
     /// The random number that the node's store was created with. See [`STORE_ID`].
@@ -95,6 +108,9 @@ pub(crate) const UNCONFIRMED: &str = "unconfirmed";
 /// The name of a counter that appears in a node's status while it fetches all its keys again.
 pub(crate) const REFILLS_ALL: &str = "refills-all";
 
+/// The name of the counter behind [`Status::is_vouched`].
+pub(crate) const VOUCHED: &str = "vouched";
+
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
 /// [`Digests::Layout`]. The id distinguishes a cluster from an earlier one with the same
 /// configuration.
@@ -113,6 +129,9 @@ pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 /// member's host name now resolves to ADDRESS, and that the member sends from there. Its value is
 /// the member's id. These keys appear in answers to [`Digests::Layout`].
 pub(crate) const MOVED_TO: &str = "moved-to ";
+
+/// The name of the counter behind [`Status::has_dots`].
+pub(crate) const DOTTED: &str = "dotted";
 
 /// The prefix of the keys `rival LAYOUT` in [`Status::counters`]. The value is the id of a node that
 /// uses this layout.

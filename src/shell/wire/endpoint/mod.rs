@@ -19,7 +19,7 @@ use super::transfers::{self, Room, Transfers};
 use super::uploads::Upload;
 use crate::counters::Counters;
 use crate::leg::Leg;
-use addressee::frame_id;
+use addressee::{Destination, frame_id};
 use dynamo_protocol::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -77,8 +77,8 @@ impl Rooms {
 /// maximum number of such addresses. At the limit, all are forgotten and then learned again.
 const MAX_SHARING: usize = 4096;
 
-/// The maximum number of addresses that may import at the same time. The oldest is dropped first.
-const MAX_IMPORTERS: usize = 16;
+/// The maximum number of non-members that may send large frames. The oldest is dropped first.
+const MAX_GUESTS: usize = 16;
 
 /// Turns frames into datagrams and back. All times are measured from the driver's start.
 #[derive(Debug)]
@@ -90,9 +90,9 @@ pub struct Endpoint {
     pub(crate) node: Option<NodeId>,
     /// On a client, the node that may coordinate the puts to each address.
     addressees: BTreeMap<SocketAddr, NodeId>,
-    /// The addresses of clients that have recently imported data. Their frames may be as large as
+    /// The addresses of importing clients and of former members. Their frames may be as large as
     /// those of members.
-    importers: VecDeque<SocketAddr>,
+    guests: VecDeque<SocketAddr>,
     /// The encryption state. If set, all datagrams in both directions must be encrypted.
     pub seal: Option<Box<Seal>>,
     pub counters: Counters,
@@ -103,11 +103,11 @@ pub struct Endpoint {
     pub(crate) uploads: Option<Vec<Upload>>,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
-    /// The id of the next frame. Ids only increase.
+    /// The number of the next frame, from which its id is made.
     next_message: u64,
     /// Small frames, of at most one datagram each. They wait until the node has committed its
     /// writes to disk.
-    queued: Vec<(SocketAddr, Packed)>,
+    queued: Vec<(Destination, Packed)>,
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
     /// frames can be added. Only receivers that support several frames per datagram have an entry.
     open: BTreeMap<(SocketAddr, Leg), usize>,
@@ -134,7 +134,7 @@ impl Endpoint {
             trusted: None,
             node: None,
             addressees: BTreeMap::new(),
-            importers: VecDeque::new(),
+            guests: VecDeque::new(),
             seal: None,
             counters: Counters::default(),
             from_peers: Fragments::new(PEER_LIMITS),
@@ -158,10 +158,10 @@ impl Endpoint {
         self.trusted.as_ref().is_none_or(|trusted| trusted.contains(&address))
     }
 
-    pub(crate) fn admit_importer(&mut self, address: SocketAddr) {
-        self.importers.retain(|other| *other != address);
-        self.importers.push_front(address);
-        self.importers.truncate(MAX_IMPORTERS);
+    pub(crate) fn admit_guest(&mut self, address: SocketAddr) {
+        self.guests.retain(|other| *other != address);
+        self.guests.push_front(address);
+        self.guests.truncate(MAX_GUESTS);
     }
 
     /// Processes a received datagram, and returns the frames that it completes. A refused datagram
@@ -226,7 +226,7 @@ impl Endpoint {
         self.learn(from, header.message);
         let mut frames = self.assemble(from, (header, piece), role, now)?;
         if self.is_for_other_node(header.message) {
-            self.turn_puts_away(from, &mut frames, now);
+            self.turn_away(from, &mut frames, now);
         }
         Ok(frames)
     }
@@ -242,7 +242,7 @@ impl Endpoint {
         if header.count == 1 {
             return codec::decode_all(piece);
         }
-        let is_peer = self.trusts(from) || self.importers.contains(&from);
+        let is_peer = self.trusts(from) || self.guests.contains(&from);
         // With encryption, the sender's authenticated role decides which reassembly buffer gets the
         // piece. Otherwise a client could inject a piece into a member's frame.
         let is_peer = self.trusted.as_ref().and(role).map_or(is_peer, |role| role == Role::Member);
@@ -271,14 +271,18 @@ impl Endpoint {
         self.sharing.insert(address, message & OUTLINES != 0);
     }
 
-    /// Queues a frame for the next [`Endpoint::release`]. If the frame is dropped instead, returns
-    /// the reason.
-    pub fn queue(&mut self, to: SocketAddr, frame: &Frame, now: Duration) -> Option<Refused> {
+    /// Like [`Endpoint::queue`], with an addressee.
+    pub(crate) fn queue_for(
+        &mut self,
+        to: Destination,
+        frame: &Frame,
+        now: Duration,
+    ) -> Option<Refused> {
         let packed = match codec::pack(frame) {
             Ok(packed) => packed,
             Err(why) => {
                 self.counters.count("unsendable");
-                tracing::warn!(%to, "a message is not sent: it is too large for a frame");
+                tracing::warn!(to = %to.0, "a message is not sent: it is too large for a frame");
                 return Some(why);
             }
         };
@@ -293,7 +297,7 @@ impl Endpoint {
     /// transfer, or if the link is overloaded.
     fn queue_large(
         &mut self,
-        to: SocketAddr,
+        (to, node): Destination,
         packed: Packed,
         traffic: Traffic,
         now: Duration,
@@ -313,7 +317,7 @@ impl Endpoint {
             Traffic::Repair(_) => !receiver.is_saturated(now),
         });
         self.next_message += 1;
-        let frame = (frame_id(self.addressees.get(&to), self.next_message), packed);
+        let frame = (frame_id(node.as_ref(), self.next_message), packed);
         if has_room && transfers.queue_as(traffic, to, frame, Duration::ZERO, now) {
             return None;
         }
@@ -321,11 +325,14 @@ impl Endpoint {
         Some(Refused::QueueFull)
     }
 
-    fn queue_small(&mut self, to: SocketAddr, packed: Packed) {
+    fn queue_small(&mut self, (to, node): Destination, packed: Packed) {
         let way = (to, packed.leg());
         if let Some(place) = self.open.get(&way)
-            && self.queued[*place].1.share(&packed)
+            && let ((_, addressee), datagram) = &mut self.queued[*place]
+            && addressee.zip(node).is_none_or(|(one, other)| one == other)
+            && datagram.share(&packed)
         {
+            *addressee = addressee.or(node);
             return;
         }
         // Let later frames share this datagram if the receiver can read shared datagrams. With
@@ -335,7 +342,7 @@ impl Endpoint {
         if self.seal.is_some() || self.sharing.contains_key(&to) {
             self.open.insert(way, self.queued.len());
         }
-        self.queued.push((to, packed));
+        self.queued.push(((to, node), packed));
     }
 
     /// Whether to refuse a client's request because the send queues are too full. For a put, this
@@ -374,9 +381,9 @@ impl Endpoint {
     /// Allows the queued frames to be sent. A node must commit its writes before it calls this.
     pub fn release(&mut self, now: Duration) {
         self.open.clear();
-        for (to, packed) in self.queued.drain(..) {
+        for ((to, node), packed) in self.queued.drain(..) {
             self.next_message += 1;
-            let (leg, id) = (packed.leg(), frame_id(self.addressees.get(&to), self.next_message));
+            let (leg, id) = (packed.leg(), frame_id(node.as_ref(), self.next_message));
             self.ready.push_back(Datagram { to, leg, bytes: packed.into_datagram(id) });
         }
         self.to_peers.release(now);
