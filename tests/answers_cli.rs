@@ -112,7 +112,7 @@ fn a_change_is_told_in_words() {
         for words in [
             "n0 → n1, moving",
             "page with no copy",
-            "decided in step",
+            "the cause is step",
             "n1 joins",
             "present-layout",
         ] {

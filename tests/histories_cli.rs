@@ -282,7 +282,7 @@ fn a_wrong_answer_counts_once() {
 #[test]
 fn what_is_no_history_is_refused_with_the_cause() {
     let deep = format!("{{:a {}{}}}", "[".repeat(10_000), "]".repeat(10_000));
-    for prefix in ["#a ", "#_", "#a #_ 1 ", "#a ; \"\n"] {
+    for prefix in ["#a ", "#a\u{a0}", "#_", "#a #_ 1 ", "#a ; \"\n"] {
         is_refused(&format!("{{:a {}1}}", prefix.repeat(20_000)), "nested more than 64 levels");
     }
     for (history, cause) in [

@@ -71,7 +71,7 @@ fn sentences_say_what_the_table_of_theorems_says() {
 
 #[test]
 fn a_broken_promise_names_the_command_that_shows_it_and_the_way_out() {
-    let text = said("--n 3 --r 2 --w 2");
+    let text = said("--n 3 --r 2 --w 2 --verbose");
     let command = "dynamo promises --n 3 --r 2 --w 2 --show read-your-writes";
     assert!(text.contains(command), "{text}");
     assert!(text.contains("quorum = strict"), "{text}");
@@ -131,7 +131,9 @@ fn each_answer_says_whether_it_is_proved_searched_or_by_rule() {
             "{flags}"
         );
         assert!(with_basis(&format!("{flags} --durability buffered"), "proof").is_empty());
-        let text = said(flags).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(said(flags).contains("Proved of the model for any size: no-lost-write, durable-f"));
+        let text =
+            said(&format!("{flags} --verbose")).split_whitespace().collect::<Vec<_>>().join(" ");
         assert_eq!(text.matches("Basis: proved of the model for any size").count(), 5, "{text}");
         assert!(
             text.contains("the code follows the model in the steps that were compared"),
@@ -284,7 +286,7 @@ fn presets_follow_the_other_flags_as_their_stores_do() {
 #[test]
 fn advice_has_only_settings_of_the_compared_store() {
     let text = said("--like cassandra-one").split_whitespace().collect::<Vec<_>>().join(" ");
-    for advice in text.split("To get it:").skip(1).filter_map(|it| it.split("It costs").next()) {
+    for advice in text.split("To get it:").skip(1).filter_map(|it| it.split('.').next()) {
         assert!(!advice.contains("blocking") || advice.contains(" r = "), "{advice}");
     }
     assert!(text.contains("To get it:") && text.contains("raises a stamp"), "{text}");

@@ -138,6 +138,10 @@ impl Report {
             lines.extend(self.placed.owners.iter().map(|owners| format!("owners    {owners}")));
         }
         lines.push(format!("bounds    {}", self.bounds()));
+        lines.extend(scenario.has_skew().then(|| match scenario.clocks() {
+            Some(ticks) => format!("clocks    only ahead by {ticks:?} writes"),
+            None => "clocks    equal, one write apart, and far apart in each order".into(),
+        }));
         if scenario.has_skew() && cluster.versioning == Versioning::LastWriterWins {
             lines.push(format!("stamps    {RAISED_STAMPS}"));
         }

@@ -4,15 +4,19 @@
 
 use super::shorten::{confirmed, shortened};
 use super::{Decision, Gap, Method};
-use crate::cluster_model::{Action, Bound, Bounded, Class, ClusterModel};
-use crate::scenario::Property;
-use crate::search::Limits;
+use crate::clock::Instant;
+use crate::cluster_model::{Action, Bound, Bounded, Class, ClusterModel, Narrowed, Orders};
+use crate::scenario::{Fault, Property, Subject};
+use crate::search::{Limits, Stopped};
 
 /// The state limit of each search.
 const MOST_STATES: u64 = 500_000;
 
-/// One delay is tried if the search without delays has at most this many states.
-const SMALL_STATES: u64 = 20_000;
+/// A further delay is tried after a search of at most this many states.
+const SMALL_STATES: u64 = 50_000;
+
+/// The states of the search in selected orders, and the steps of its random runs.
+const SELECTED_STATES: u64 = 20_000;
 
 #[derive(Clone, Copy)]
 pub(super) struct Hunt {
@@ -30,6 +34,8 @@ pub(super) struct Hunted {
     pub(super) delays: Vec<(Property, Option<u8>)>,
     /// The model of each counterexample that needs the check of the disk.
     pub(super) models: Vec<(Property, ClusterModel)>,
+    /// The properties whose search a limit of the caller has stopped. They are inconclusive.
+    pub(super) stopped: Vec<(Property, Stopped)>,
 }
 
 type Runs = Vec<(Property, Vec<Action>)>;
@@ -40,13 +46,15 @@ impl Hunt {
         if asked.is_empty() || !Gap::Heartbeats.applies(model.scenario()) {
             return Runs::new();
         }
+        let (mut runs, mut open) = (self.selected(model, asked), asked.to_vec());
+        open.retain(|it| self.every_way || runs.iter().all(|(refuted, _)| refuted != it));
         let Some(checking) = self.checks_disks.then(|| model.checking_disks()).flatten() else {
-            return self.search(model, asked, &mut log.delays);
+            return [runs, self.bounded(model, &open, log)].concat();
         };
-        let found = self.search(&checking, asked, &mut log.delays);
+        let found = self.bounded(&checking, &open, log);
         let refuted = Vec::from_iter(found.iter().map(|(property, _)| *property));
         // A run of the scenario as it was written is easier to understand.
-        let mut runs = self.search(model, &refuted, &mut Vec::new());
+        runs.extend(self.bounded(model, &refuted, &mut Hunted::default()));
         for (property, run) in found {
             if runs.iter().all(|(plain, _)| *plain != property) {
                 log.models.push((property, checking.clone()));
@@ -56,42 +64,74 @@ impl Hunt {
         runs
     }
 
-    fn search(
-        self,
-        model: &ClusterModel,
-        asked: &[Property],
-        cleared: &mut Vec<(Property, Option<u8>)>,
-    ) -> Runs {
+    /// Searches the runs in which any request between nodes may be late, but no response. A stale read
+    /// can need more delays than the bounded search affords.
+    fn selected(self, model: &ClusterModel, asked: &[Property]) -> Runs {
+        let mut open =
+            Vec::from_iter(asked.iter().copied().filter(|it| it.subject() == Subject::Answer));
+        let Some(_) = open.first() else { return Runs::new() };
+        let scenario = model.scenario();
+        // If all nodes own the key, a request has no other node to turn to.
+        let effort =
+            SELECTED_STATES / if scenario.cluster.nodes > scenario.cluster.n { 1 } else { 10 };
+        let limits = Limits { states: Some(effort), time: None, ..self.limits };
+        let (whole, mut faults) =
+            (model.clone().with_heartbeats().packed(), scenario.faults.budgets);
+        faults[Fault::Suspicion] = u8::MAX;
+        let part = Narrowed { whole: &whole, orders: Orders::Prompt, calls: None, faults };
+        let mut done = part.in_memory(&open, self.every_way, limits, &mut |_| true);
+        open.retain(|it| done.trace(*it).is_none());
+        if !open.is_empty() && done.hit_limit() {
+            done.refuted.extend(part.walk(&open, effort, limits, &mut |_| true).refuted);
+        }
+        let found = whole.unpacked(done).refuted.into_iter();
+        found.map(|(property, run)| (property, shortened(model, property, run, &|| true))).collect()
+    }
+
+    fn bounded(self, model: &ClusterModel, asked: &[Property], log: &mut Hunted) -> Runs {
         let (whole, mut runs) = (model.clone().with_heartbeats().packed(), Runs::new());
-        let limits = Limits { states: Some(MOST_STATES), time: None, ..self.limits };
+        let (scenario, began) = (model.scenario(), Instant::now());
+        let has_fallbacks = scenario.cluster.nodes > scenario.cluster.n && scenario.asks_sloppily();
         for class in [Class::Safety, Class::Convergence] {
             let mut open =
                 Vec::from_iter(asked.iter().copied().filter(|it| Class::of(*it) == class));
             let mut ended = None;
-            for delays in 0..=1 {
-                if open.is_empty() {
+            for delays in 0.. {
+                // A get of a fallback and a slow owner needs two delays.
+                let reads = open.iter().any(|it| it.subject() == Subject::Answer);
+                if open.is_empty()
+                    || delays > scenario.delays().unwrap_or(1 + u8::from(has_fallbacks && reads))
+                {
                     break;
                 }
+                let time = self.limits.time.map(|it| it.saturating_sub(began.elapsed()));
+                let limits = Limits { states: Some(MOST_STATES), time, ..self.limits };
                 let space = Bounded::new(&whole, Bound::Delays(delays));
                 let done = space.search_for(&open, self.every_way, limits, &mut |_| true);
                 open.retain(|&property| {
-                    let real = confirmed(model, property, &done).map(|it| it.to_vec());
-                    let real = real.take(if self.every_way { usize::MAX } else { 1 });
+                    let real = confirmed(model, property, &done).take(if self.every_way {
+                        usize::MAX
+                    } else {
+                        1
+                    });
                     let before = runs.len();
                     runs.extend(
-                        real.map(|it| (property, shortened(model, property, it, &|| true))),
+                        real.map(|it| (property, shortened(model, property, it.into(), &|| true))),
                     );
                     // The bound may keep the replicas from agreeing. That neither refutes nor clears.
                     let is_doubtful = runs.len() == before && done.trace(property).is_some();
-                    cleared.extend(is_doubtful.then_some((property, ended)));
+                    log.delays.extend(is_doubtful.then_some((property, ended)));
                     !is_doubtful && (self.every_way || runs.len() == before)
                 });
+                if let Some(limit @ (Stopped::Time | Stopped::Interrupted)) = done.stopped {
+                    log.stopped.extend(open.iter().map(|property| (*property, limit)));
+                }
                 ended = if done.hit_limit() { ended } else { Some(delays) };
                 if done.hit_limit() || done.progress.unique > SMALL_STATES {
                     break;
                 }
             }
-            cleared.extend(open.into_iter().map(|property| (property, ended)));
+            log.delays.extend(open.into_iter().map(|property| (property, ended)));
         }
         runs
     }
@@ -111,6 +151,10 @@ pub(super) fn hunted(
         methods.retain(|(other, _)| *other != property);
         methods.push((property, Method::Narrowed));
         exploration.refuted.push((property, run));
+    }
+    for &(property, limit) in &log.stopped {
+        methods.retain(|(other, _)| *other != property);
+        exploration.stopped = Some(limit);
     }
     (decision, log)
 }

@@ -68,7 +68,9 @@ const SWITCHES: [Switch; 7] = [
         is_on: |it| it.cluster.durability != Durability::Durable,
         kind: Kind::Crash,
         mechanism: None,
-        takes_effect: |_, step| Kind::of(step.action) == Kind::Crash,
+        takes_effect: |_, step| {
+            Kind::of(step.action) == Kind::Crash && !step.after.run.ghost.called.is_empty()
+        },
         absence: "no buffered write is ever lost",
     },
     Switch {

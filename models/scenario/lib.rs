@@ -77,6 +77,7 @@
 mod applications;
 mod cart;
 mod claims;
+mod clocks;
 mod cluster;
 mod compat;
 mod error;

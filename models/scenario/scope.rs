@@ -4,6 +4,7 @@
 //! The values are therefore stored in a private field of `faults.zones`. Only this file uses it.
 
 use super::claims::Claims;
+use super::clocks::{self, Clocks};
 use super::limits::between;
 use super::table::Table;
 use super::{MAX_BUDGET, Problem, Scenario, ScenarioError};
@@ -29,18 +30,6 @@ named! {
 }
 
 named! {
-    /// The values of the key `clocks`: how the skewed clocks of n0, n1, ... differ. Each write is a tick.
-    pub enum Clocks: "skew" {
-        /// Each is one tick ahead of the one before it, so stamps can tie.
-        Near = "near",
-        /// Each is ahead of the one before it, by more than the whole run lasts.
-        Rising = "rising",
-        Falling = "falling",
-        Equal = "equal",
-    }
-}
-
-named! {
     /// The values of the key `numbering`.
     pub enum Numbering: "numbering" {
         Ring = "ring",
@@ -55,7 +44,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     scenario.faults.zones.scope = Scope {
         delays: table.bounded("delays", 1, MAX_BUDGET)?,
         pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
-        clocks: table.get("clocks").map(|_| table.name_or("clocks", Clocks::Near)).transpose()?,
+        clocks: clocks::read(&table, scenario)?,
         has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
         claims: scenario.claims(),
     };
@@ -64,11 +53,11 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 /// The lines of `[search]` that differ from the defaults, each with its comment.
 pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'static str)> {
-    let Scope { delays, pins_keys, clocks, has_old_numbering, .. } = scenario.faults.zones.scope;
+    let Scope { delays, pins_keys, has_old_numbering, .. } = scenario.faults.zones.scope;
     let lines = [
         delays.map(|it| (format!("delays = {it}"), "runs with more delays are not searched")),
         pins_keys.then(|| ("keys = \"pinned\"".into(), "no other placement is tried")),
-        clocks.map(|it| (format!("clocks = \"{it}\""), "no other skew is tried")),
+        scenario.clocks().map(|it| (format!("clocks = {it:?}"), "no other skew is tried")),
         has_old_numbering.then(|| ("numbering = \"old\"".into(), "for a trace of a release")),
     ];
     lines.into_iter().flatten()
@@ -102,34 +91,15 @@ impl Scenario {
         self.faults.zones.scope.pins_keys
     }
 
-    /// Whether clocks that disagree stamp versions.
+    /// The only skew that is tried, if the scenario names one.
     #[doc(hidden)]
-    pub fn has_skew(&self) -> bool {
-        self.faults.skewed_clocks && self.cluster.versioning.has_stamps() && self.cluster.nodes > 1
+    pub fn clocks(&self) -> Option<&[u8]> {
+        self.faults.zones.scope.clocks.as_ref().map(|all| &all[..self.cluster.nodes.into()])
     }
 
-    /// The ticks that the clock of `node` is ahead.
-    #[doc(hidden)]
-    pub fn skew(&self, node: u64) -> u64 {
-        const FAR: u64 = 100;
-        match self.faults.zones.scope.clocks.unwrap_or(Clocks::Near) {
-            _ if !self.faults.skewed_clocks => 0,
-            Clocks::Near => node,
-            Clocks::Rising => FAR * node,
-            Clocks::Falling => FAR * (u64::from(self.cluster.nodes) - 1 - node),
-            Clocks::Equal => 0,
-        }
-    }
-
-    /// This scenario with each further skew that a check tries.
-    #[doc(hidden)]
-    pub fn with_other_clocks(&self) -> impl Iterator<Item = Scenario> {
-        let is_free = self.has_skew() && self.faults.zones.scope.clocks.is_none();
-        Clocks::ALL[1..].iter().filter(move |_| is_free).map(|&clocks| {
-            let mut other = Scenario { reaches: Vec::new(), ..self.clone() };
-            other.faults.zones.scope.clocks = Some(clocks);
-            other
-        })
+    pub(crate) fn with_clocks(mut self, clocks: Clocks) -> Scenario {
+        self.faults.zones.scope.clocks = Some(clocks);
+        self
     }
 
     /// Whether the nodes are numbered as up to the release 426f05fb, where the owners of a few keys

@@ -16,7 +16,7 @@ const PAIR: &str = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off', read-r
 const STAMPS: &str = "versioning = 'last-writer-wins'";
 
 /// `clients` has a `;` between two clients, and a `,` between two steps.
-pub(crate) fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
+fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
     let client = |steps: &str| format!("{{ steps = {:?} }}, ", Vec::from_iter(steps.split(", ")));
     let clients = String::from_iter(clients.split("; ").map(client));
     let text =
@@ -133,6 +133,29 @@ fn two_dead_owners_are_noticed_by_heartbeats() {
     let scenario =
         scenario(cluster, "put k@0 pw=all, get k", "faults.crashes = 2\nsearch.delays = 1");
     assert!(refutation(scenario, Property::ReadYourWrites).is_some());
+}
+
+#[test]
+fn one_dead_owner_and_a_slow_one_make_a_sloppy_get_stale() {
+    let cluster = "nodes = 4, n = 3, r = 2, w = 2, anti-entropy = 'off', read-repair = 'off'";
+    assert!(
+        refutation(
+            scenario(cluster, "put k, get k", "faults.crashes = 1"),
+            Property::ReadYourWrites
+        )
+        .is_some()
+    );
+}
+
+#[test]
+fn any_clock_can_be_the_fastest() {
+    let cluster = format!(
+        "nodes = 3, n = 3, r = 3, w = 1, anti-entropy = 'off', read-repair = 'off', {STAMPS}"
+    );
+    let rest = "faults.skewed-clocks = 'on'\noutcomes.'c0.4 = v1' = 'possible'";
+    let report =
+        Check::new(&scenario(&cluster, "put k@1, put k@0, put k@2, get k@0", rest)).run().unwrap();
+    replay_on_core(&TraceFile::of(report.outcomes()[0].finding.trace.as_ref().unwrap())).unwrap();
 }
 
 #[test]

@@ -158,8 +158,9 @@ fn changed_verdicts_are_listed_apart_from_changed_counts() {
     );
 }
 
-/// These scenarios ask for something that the nodes must prevent.
-const PREVENTING: [&str; 5] = [
+/// These scenarios ask for something that the nodes must prevent, or that an injected bug does.
+const PREVENTING: [&str; 6] = [
+    "defaults-reap-no-tombstone",
     "join-down-refused",
     "replace-reap-hint",
     "resize-down-refused",

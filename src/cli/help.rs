@@ -40,13 +40,13 @@ const COMMON: [(&str, &str); 4] = [
 
 /// The headings of the other options of those verbs.
 const HEADINGS: [(&str, &str); 7] = [
-    ("Scenarios", "all seed without"),
+    ("Scenarios", "all seed with without"),
     (
         "Cluster",
         "config nodes pr pw versioning clock-limit read-repair handoff anti-entropy durability reap",
     ),
     ("Ring", "strategy partitions tokens placement"),
-    ("Output", "print table json coverage every journal"),
+    ("Output", "print table json coverage every journal outcomes verbose unfold"),
     ("Search", "delays encoding engine reductions search"),
     ("Limits", "timeout max-states max-memory jobs threads"),
     ("Large searches", "checkpoint spill workers worker shard"),

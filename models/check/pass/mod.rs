@@ -182,6 +182,11 @@ impl<'a> Pass<'a> {
             }
             self.refute(property, trace, Method::Narrowed);
         }
+        for (property, limit) in self.hunted.stopped.drain(..) {
+            self.methods.retain(|(decided, _)| *decided != property);
+            self.open.push(property);
+            (self.has_ended, self.found.stopped) = (true, Some(limit));
+        }
         Ok(())
     }
 

@@ -31,7 +31,7 @@ impl Trace {
                     .find(|it| !other.steps[place].events.contains(it))
                     .map(|it| one.event_words(it))
             };
-            let right = only_in(&twin, self).map(|it| format!("right is \"{it}\""));
+            let right = only_in(&twin, self).map(|it| format!("a correct node has \"{it}\""));
             if let Some(what) =
                 right.or_else(|| Some(format!("\"{}\" is wrong", only_in(self, &twin)?)))
             {

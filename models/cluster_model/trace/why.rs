@@ -16,10 +16,10 @@ impl Trace {
             lines.push(format!("outcome: {}", self.outcome()));
         }
         let deciding = self.marked_steps().next().map(|(step, _)| step);
-        lines.extend(
-            deciding
-                .map(|it| format!("decided in step {}: {}", it + 1, self.words(&self.steps[it]))),
-        );
+        lines
+            .extend(deciding.map(|it| {
+                format!("the cause is step {}: {}", it + 1, self.words(&self.steps[it]))
+            }));
         lines.extend(self.why().map(|why| format!("because {why}")));
         lines
     }

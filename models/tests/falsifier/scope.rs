@@ -46,7 +46,7 @@ fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
     loop {
         let (cluster, promise, most) =
             (draw::cluster(rng), one_of(rng, Promise::ALL), one_of(rng, &[1, 1, 2]));
-        let most = if feature == "backups" { 2 } else { most };
+        let most = if feature == "backups" && seed % 2 == 1 { 2 } else { most };
         if cluster.n > 3 || !is_settled(&cluster, promise, most) {
             continue;
         }

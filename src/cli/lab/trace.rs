@@ -148,6 +148,8 @@ impl TraceArgs {
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
         let run = replay_on_core(&read(&self.scenario)?)?;
         let Some(step) = self.from else { return self.show(Found::Trace(Box::new(run))) };
+        let has_property = self.property.is_some() || !run.model.scenario().expect.is_empty();
+        ensure!(has_property, "--from searches for violations, not for outcomes: add --property");
         let steps = run.steps.len();
         ensure!(step <= steps, "the run of {} has {steps} steps", self.scenario.display());
         self.show(self.counterexample(run.model.scenario(), |limits, report| {

@@ -39,9 +39,9 @@ impl ReadAnswer<'_> {
             );
         }
         if let Some(session) = self.key.sessions.get(self.answer.client) {
-            let own = writes.missed(self.returned, &session.own);
+            let own = writes.gone_back(self.returned, &session.own);
             self.miss(Property::ReadYourWrites, &own, "its own write", findings);
-            let seen = writes.missed(self.returned, &session.seen);
+            let seen = writes.gone_back(self.returned, &session.seen);
             match writes.back(&session.vanished, self.returned) {
                 Some(Past { name, .. }) => findings.violated(Property::MonotonicReads, || {
                     self.say(format_args!("it had read before that {name} was deleted"))

@@ -223,7 +223,7 @@ impl Writes {
 
     /// Returns the first write in `wanted` that the read missed. A write is not missed if the read
     /// returned it, or returned a write that may have replaced it. Reads do not show deletes, so a
-    /// write is also not missed if some delete may have removed it, unless the read has an older value.
+    /// write is also not missed if some delete may have removed it.
     pub(super) fn missed(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let is_known = |write: &&Number| !returned.known.contains(write);
         let wanted: Vec<&Past> =
@@ -236,12 +236,12 @@ impl Writes {
             let mut deletes = self.kept.iter().filter(|delete| delete.is_delete);
             past.is_deleted || deletes.any(|delete| covers(delete.number, past))
         };
-        let has_older = |past: &Past| returned.known.iter().any(|it| past.covers.contains(it));
         let is_missed = |past: &&Past| match self.is_register {
             true => returned.known.iter().all(|r| past.covers.binary_search(r).is_ok()),
             false => {
                 !returned.known.iter().any(|newer| covers(*newer, past))
-                    && (has_older(past) || !(past.is_delete || may_be_deleted(past)))
+                    && !past.is_delete
+                    && !may_be_deleted(past)
             }
         };
         let missed: Vec<&Past> = wanted.into_iter().filter(is_missed).collect();
@@ -256,6 +256,17 @@ impl Writes {
             None if missed.is_empty() => Found::Nothing,
             None => Found::Unsure,
         }
+    }
+
+    /// Like [`Writes::missed`], but a delete excuses no older value in the place of a write.
+    pub(super) fn gone_back(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
+        let known = || returned.known.iter().copied();
+        let is_undone = |write: &&Number| {
+            !known().any(|it| it == **write || self.covers(it, **write))
+                && known().any(|it| self.covers(**write, it))
+        };
+        let undone = wanted.iter().filter(|_| !self.is_register).find(is_undone);
+        undone.and_then(|it| self.get(*it)).map_or_else(|| self.missed(returned, wanted), Found::It)
     }
 
     /// The writes of `seen` that a later read lacks, where only a delete can explain that.

@@ -90,6 +90,7 @@ impl Both {
         prop_assert_eq!(small.uncovered(returned, small.called), uncovered);
         let covered: Vec<Write> = long.covered_by(&answer).into_iter().collect();
         prop_assert_eq!(small.covered_by(returned), puts(&covered));
+        prop_assert_eq!(small.covers(returned, *held), long.covers(0, &answer, &writes(*held)));
         let is_regular = small.is_regular(returned, begun.0);
         prop_assert_eq!(is_regular, long.is_regular(0, &begun.1, &answer));
         // `take_lost` reports only lost writes that no acknowledged write has overwritten.

@@ -22,6 +22,8 @@ struct Client {
     read: Option<(Vec<Write>, usize)>,
     own: Vec<Write>,
     seen: Vec<Write>,
+    /// The writes that the session has seen, or has seen replaced, and that a later read lacked.
+    vanished: BTreeSet<Write>,
 }
 
 #[derive(Clone)]
@@ -200,7 +202,18 @@ impl World {
             && returned.is_empty()
             && !open.acknowledged.is_empty()
             && self.deletes.iter().all(is_replaced);
+        let covered = self.history.covered_by(returned);
+        let is_older = |wanted: &[Write]| {
+            let mut missing = wanted.iter().filter(|it| !covered.contains(it));
+            missing.any(|it| returned.iter().any(|old| covers(*it).contains(old)))
+        };
+        let Client { own, seen, vanished, .. } = &self.clients[client];
         let mut judged = vec![
+            (Property::ReadYourWrites, is_older(own)),
+            (
+                Property::MonotonicReads,
+                is_older(seen) || returned.iter().any(|it| vanished.contains(it)),
+            ),
             (Property::Regular, returned.iter().any(is_replaced) || nothing_is_old),
             (Property::Regular, misses(&open.acknowledged)),
             (Property::NoLostWrite, open.is_final && misses(&open.acknowledged)),
@@ -210,6 +223,11 @@ impl World {
         if self.store == Store::Siblings {
             judged.push((Property::NoFalseConcurrency, self.history.has_order_within(returned)));
         }
+        let is_gone = |it: &&Write| {
+            !covered.contains(it) && (self.store == Store::Siblings || returned.is_empty())
+        };
+        let gone = Vec::from_iter(seen.iter().filter(is_gone).flat_map(|it| covers(*it)).copied());
+        self.clients[client].vanished.extend(gone);
         self.wrong.extend(judged.iter().filter(|(_, wrong)| *wrong).map(|(property, _)| *property));
     }
 

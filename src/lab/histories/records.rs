@@ -216,12 +216,11 @@ fn is_rounded(value: &Value) -> bool {
 /// Finds the end of the first EDN record in `text`. Also returns the offsets of all big-number
 /// suffixes in it, such as the `N` of `12N`. Returns `None` if the record is not closed.
 fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
-    let bytes = text.as_bytes();
     let (mut open, mut marks, mut place) = (Vec::new(), Vec::new(), 0);
-    while place < bytes.len() {
-        let token = token(&bytes[place..]);
+    while place < text.len() {
+        let token = token(&text[place..]);
         place += token.len();
-        match token {
+        match token.as_bytes() {
             b"{" | b"[" | b"(" | b"#{" => open.push(Open::Collection),
             b"#_" => open.push(Open::Discard),
             [b'#', rest @ ..] if !rest.starts_with(b"#") => open.push(Open::Tag),
@@ -232,9 +231,10 @@ fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
                 }
                 end_value(&mut open);
             }
-            [first, ..] if first.is_ascii_whitespace() || b",;".contains(first) => {}
+            _ if token.starts_with(|it: char| it.is_whitespace() || ",;".contains(it)) => {}
             _ => {
-                let is_big = matches!(token, [digits @ .., b'N' | b'M'] if is_number(digits));
+                let is_big =
+                    matches!(token.as_bytes(), [digits @ .., b'N' | b'M'] if is_number(digits));
                 marks.extend(is_big.then_some(place - 1));
                 end_value(&mut open);
             }
@@ -260,28 +260,26 @@ fn end_value(open: &mut Vec<Open>) {
     open.pop_if(|it| *it == Open::Discard);
 }
 
-/// The first string, comment, word or sign of `bytes`, which must not be empty.
-fn token(bytes: &[u8]) -> &[u8] {
-    let until = |from: usize, ends: &mut dyn FnMut(&u8) -> bool| {
-        bytes.iter().skip(from).position(ends).map_or(bytes.len(), |length| from + length)
+/// The first string, comment, word or sign of `text`, which must not be empty.
+fn token(text: &str) -> &str {
+    let until = |skipped: usize, ends: &mut dyn FnMut(char) -> bool| {
+        text.char_indices().skip(skipped).find(|it| ends(it.1)).map_or(text.len(), |it| it.0)
     };
-    let mut is_escaped = false;
-    let length = match bytes {
+    let (mut is_escaped, mut is_sign) = (false, |it| is_between(it) || "{};\"".contains(it));
+    let mut closes = |it| {
+        let is_plain = !is_escaped;
+        is_escaped = is_plain && it == '\\';
+        is_plain && it == '"'
+    };
+    let length = match text.as_bytes() {
         [b'#', b'_' | b'{', ..] => 2,
-        [b';', ..] => until(1, &mut |byte| *byte == b'\n'),
-        [b'"', ..] => {
-            1 + until(1, &mut |byte| {
-                let is_plain = !is_escaped;
-                is_escaped = is_plain && *byte == b'\\';
-                is_plain && *byte == b'"'
-            })
-        }
-        _ if is_end(bytes.first()) => 1,
-        _ => until(1 + usize::from(bytes[0] == b'\\'), &mut |byte| {
-            is_end(Some(byte)) || *byte == b';'
-        }),
+        [b';', ..] => until(1, &mut |it| it == '\n'),
+        [b'"', ..] => text.len().min(1 + until(1, &mut closes)),
+        [b'\\', ..] => until(2, &mut is_sign),
+        _ if text.starts_with(is_sign) => until(1, &mut |_| true),
+        _ => until(1, &mut is_sign),
     };
-    &bytes[..length.min(bytes.len())]
+    &text[..length]
 }
 
 /// Whether the last word of these bytes is a number.

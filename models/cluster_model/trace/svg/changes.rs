@@ -1,11 +1,24 @@
-//! The parts of a diagram that explain a long run: folded rows, commands, and the deciding step.
+//! The parts of a diagram that explain a long run: its cycle, folded rows, commands, and the deciding step.
 
-use super::Picture;
+use super::{MARGIN, Picture};
 use crate::trace::layouts::STAGES;
 use crate::trace::{Row, Trace};
 use dynamo_protocol::ids::NodeId;
 
 impl Picture<'_> {
+    /// If the run ends in a cycle that repeats for ever, draws a frame around the cycle's steps.
+    pub(super) fn cycle(&mut self) {
+        let Some((stem, words)) = self.trace.cycle_mark() else { return };
+        let top = self.rows[stem] - self.sizes.rise;
+        let (width, height) = (self.width - MARGIN, self.end_y() - top - self.sizes.gap / 2.0);
+        self.add(&format!(
+            "<rect class=\"cycle\" x=\"{:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" \
+             rx=\"8\" fill=\"none\" stroke=\"#c01c28\" stroke-dasharray=\"6 4\"/>",
+            MARGIN / 2.0
+        ));
+        self.text("word wrong", MARGIN, top - 3.0, "start", &words);
+    }
+
     /// Draws a band across all nodes.
     pub(super) fn fold(&mut self, row: &Row) {
         let (first, last) =

@@ -227,19 +227,6 @@ impl<'t> Picture<'t> {
         self.text("name", x, HEAD - 6.0, "middle", name);
     }
 
-    /// If the run ends in a cycle that repeats for ever, draws a frame around the cycle's steps.
-    fn cycle(&mut self) {
-        let Some((stem, words)) = self.trace.cycle_mark() else { return };
-        let top = self.rows[stem] - self.sizes.rise;
-        let (width, height) = (self.width - MARGIN, self.end_y() - top - self.sizes.gap / 2.0);
-        self.add(&format!(
-            "<rect class=\"cycle\" x=\"{:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{height:.1}\" \
-             rx=\"8\" fill=\"none\" stroke=\"#c01c28\" stroke-dasharray=\"6 4\"/>",
-            MARGIN / 2.0
-        ));
-        self.text("word wrong", MARGIN, top - 3.0, "start", &words);
-    }
-
     /// Draws a rectangle behind each step, so that the player can highlight it.
     fn row_rectangles(&mut self) {
         for number in 1..self.rows.len() {
@@ -378,7 +365,7 @@ impl<'t> Picture<'t> {
         y += 20.0;
         for (place, line) in std::mem::take(&mut self.ending).iter().enumerate() {
             let is_loud = is_bad
-                && (place == 0 || line.starts_with("because") || line.starts_with("decided"));
+                && (place == 0 || line.starts_with("because") || line.starts_with("the cause"));
             self.text(if is_loud { "bad" } else { "small" }, MARGIN, y, "start", line);
             y += self.sizes.line * 1.3;
         }

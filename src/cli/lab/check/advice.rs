@@ -14,7 +14,7 @@ const SMALL_STATES: u64 = 55_000;
 #[derive(Args, Clone, Default)]
 pub(in crate::lab) struct WithArg {
     /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; disk-check
-    /// (restarted nodes check their disks); or confirmation (wiped nodes wait for their layout)
+    /// (restarted nodes check their disks, and are not told of a backup); or confirmation (wiped nodes wait for their layout)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     with: Vec<Extra>,
 }
@@ -100,7 +100,7 @@ impl FromStr for Extra {
 pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     let scenario = report.model.scenario();
     let is_plain = args.without.is_empty() && args.question.with.with.is_empty();
-    if report.limited_by().is_some() || !is_plain {
+    if report.limited_by().is_some() || !is_plain || args.is_for_another_verb {
         return None;
     }
     let holds =

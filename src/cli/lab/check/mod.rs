@@ -104,6 +104,9 @@ pub(crate) struct CheckArgs {
     /// For one scenario, also print all its parts and limits, the effort, and whole counterexamples
     #[arg(long)]
     verbose: bool,
+    /// Whether the command line is not that of `dynamo check`, so that advice cannot extend it.
+    #[arg(skip)]
+    is_for_another_verb: bool,
     /// Print one JSON object per scenario, each on its own line
     #[arg(long)]
     json: bool,
@@ -271,7 +274,14 @@ pub(super) fn check_all<'a>(
 impl CheckArgs {
     pub(super) fn of(path: PathBuf, limits: Limits) -> CheckArgs {
         let Limits { states: max_states, time: timeout, .. } = limits;
-        CheckArgs { paths: vec![path], max_states, timeout, ..CheckArgs::default() }
+        CheckArgs {
+            paths: vec![path],
+            max_states,
+            timeout,
+            verbose: true,
+            is_for_another_verb: true,
+            ..CheckArgs::default()
+        }
     }
 
     pub(super) fn encoded(mut self, encoding: Encoding) -> CheckArgs {

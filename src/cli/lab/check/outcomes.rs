@@ -10,7 +10,7 @@ use dynamo_models::check::{
 };
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::{Op, Scenario};
-use dynamo_models::trace::TraceFile;
+use dynamo_models::trace::{TraceFile, text};
 use serde_json::{Value, json};
 use std::process::ExitCode;
 
@@ -95,6 +95,10 @@ pub(super) fn block(args: &CheckArgs, named: &Named, one: &OutcomeVerdict) -> St
         if is_different { format!("; expected: {}", one.claim.expected()) } else { String::new() };
     let mut lines = vec![format!("  {}: {name}{expected}", one.name())];
     match one.finding.status {
+        // `dynamo trace` has no `--without`.
+        Status::Reached if !args.without.is_empty() => {
+            lines.extend(one.finding.trace.as_ref().map(text::brief))
+        }
         Status::Reached => lines.push(format!("    {}", commands::outcome(args, named, name))),
         Status::Inconclusive => lines.extend(how_far("not", &one.search)),
         _ => {}

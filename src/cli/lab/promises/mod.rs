@@ -406,7 +406,7 @@ impl PromisesArgs {
                         text += &format!("{}\n", paragraph("     It costs:   ", &costs));
                     }
                 }
-                text.extend(self.verbose.then(|| limits::of_answer(answer)));
+                text.extend((self.verbose || verdict.is_none()).then(|| limits::of_answer(answer)));
             }
             text.extend(
                 (verdict == Some(true) && !self.verbose).then(|| limits::of_yeses(answers)),
