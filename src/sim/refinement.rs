@@ -66,12 +66,15 @@ pub struct Deviation {
     pub what: String,
 }
 
+/// The second copy of a node, its watcher, and the configuration of its last start.
+type Shadow = (Node<WithTrees<Disk>>, Watcher, Arc<Config>);
+
 /// Compares the node steps of one run with the proved model.
 pub(super) struct Refiner {
     seed: u64,
     steps: u64,
     max_steps: u64,
-    shadows: BTreeMap<NodeId, (Node<WithTrees<Disk>>, Watcher, Arc<Config>)>,
+    shadows: BTreeMap<NodeId, Shadow>,
     pub(super) tally: Tally<Deviation>,
 }
 
