@@ -24,6 +24,7 @@ fn without_a_solver_it_says_how_to_install_one_and_still_writes_obligations() {
         assert!(code == 64 && said.contains("apt-get install"), "{said}");
     }
     assert_eq!(prove(&["--emit", "out"]).0, 0);
+    assert!(folder.path().join("out/changes.init.heir_survives.smt2").exists());
     let script = fs::read_to_string(folder.path().join("out/regular.smt2")).unwrap();
     assert!(script.starts_with("(set-logic UF)") && script.ends_with("(check-sat)\n"));
     for (text, problem) in [("type", "mine.ivy, line 1: expected a name"), ("", "no invariant")] {
@@ -31,6 +32,22 @@ fn without_a_solver_it_says_how_to_install_one_and_still_writes_obligations() {
         let (code, said) = prove(&["mine.ivy"]);
         assert!(code == 64 && said.contains(problem), "{said}");
     }
+}
+
+#[test]
+fn models_are_found_by_name_and_an_included_file_beside_the_model_comes_first() {
+    let folder = tempfile::tempdir().unwrap();
+    let prove = |arguments: &[&str]| prove(folder.path(), None, arguments);
+    fs::write(folder.path().join("mine.ivy"), prove(&["--print", "changes"]).1).unwrap();
+    let emit = |model| prove(&[model, "--emit", "out"]);
+    let expected = (0, emit("changes").1);
+    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/models/proofs/layouts.ivy");
+    for model in ["mine.ivy", "layouts.ivy", released] {
+        assert_eq!(emit(model), expected);
+    }
+    fs::write(folder.path().join("views.ivy"), "type").unwrap();
+    assert!(emit("mine.ivy").1.contains("in views.ivy, line 1"));
+    assert_eq!(prove(&["--print", "mine.ivy"]).0, 64);
 }
 
 #[test]
@@ -95,6 +112,7 @@ fn with_fake_solver(on_assumptions: &str, on_obligation: &str, timeout: &str) ->
 fn only_clean_answers_of_the_solver_are_a_proof() {
     for (on_assumptions, on_obligation, expected, part) in [
         ("echo sat", "echo unsat", 0, "Proved: all 1"),
+        ("echo sat", "case $3 in *=2) echo unsat;; *) echo unknown;; esac", 0, "Proved: all 1"),
         ("echo sat", "echo unsat; echo '(error x)'", 64, "z3 failed: (error x)"),
         ("echo sat", "echo unsat; exit 1", 64, "z3 failed: exit status: 1"),
         ("echo unsat", "echo unsat", 1, "the assumptions are contradictory"),

@@ -3,8 +3,10 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `dynamo.ivy` | the model and its theorems: read this first |
-//! | `layouts.ivy`, `reaping.ivy` | two smaller models, which no check ties to the code |
+//! | `dynamo.ivy` | the model of a fixed layout: read this first |
+//! | `changes.ivy`, `handover.ivy` | quorums and copies while the layout changes; both include `views.ivy` |
+//! | `agreement.ivy` | how the members agree on the next layout |
+//! | `reaping.ivy` | the removal of tombstones; no check ties it to the code |
 //! | `prove/` | turns the model into obligations, and asks z3 or cvc5 |
 //! | `refinement/` | maps one step of a real node to actions of the model |
 //! | `ivy/` | reads and evaluates the notation |
@@ -31,7 +33,34 @@ use std::sync::LazyLock;
 /// model.
 pub const DYNAMO: &str = include_str!("dynamo.ivy");
 
+/// Returns the Ivy source of the built-in file `NAME.ivy`.
+pub fn source(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "dynamo" => DYNAMO,
+        "changes" | "layouts" => include_str!("changes.ivy"),
+        "handover" => include_str!("handover.ivy"),
+        "agreement" => include_str!("agreement.ivy"),
+        "views" => include_str!("views.ivy"),
+        "reaping" => include_str!("reaping.ivy"),
+        _ => return None,
+    })
+}
+
+static CHANGES: LazyLock<Model> = LazyLock::new(|| built_in("changes"));
+static HANDOVER: LazyLock<Model> = LazyLock::new(|| built_in("handover"));
+static AGREEMENT: LazyLock<Model> = LazyLock::new(|| built_in("agreement"));
+
+fn built_in(name: &str) -> Model {
+    let model = Model::parse(&format!("include {name}")).expect("a test parses the models");
+    Model { prefix: format!("{name}."), ..model }
+}
+
 impl Model {
+    /// The models that `dynamo prove` proves: of a fixed layout, changes, handover and agreement.
+    pub fn all() -> Vec<&'static Model> {
+        vec![Model::dynamo(), &CHANGES, &HANDOVER, &AGREEMENT]
+    }
+
     /// The model in [`DYNAMO`].
     pub fn dynamo() -> &'static Model {
         static MODEL: LazyLock<Model> =

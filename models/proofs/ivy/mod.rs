@@ -28,6 +28,8 @@ const MAX_VARIABLES: usize = 12;
 /// A parsed model.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
+    /// Starts the names of obligations, so that those of the built-in models differ.
+    pub(crate) prefix: String,
     pub(crate) sorts: Vec<String>,
     pub(crate) symbols: Vec<Symbol>,
     pub(crate) axioms: Vec<Claim>,

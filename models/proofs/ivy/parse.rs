@@ -5,12 +5,41 @@ use super::tokens::{Parsed, Tokens};
 use super::{Action, Claim, Guard, MAX_ARITY, Model, SortId, Symbol, SyntaxError, Variable};
 
 impl Model {
-    /// Reads a model in Ivy's notation.
+    /// Reads a model in Ivy's notation. It may `include` the built-in files ([`crate::source`]).
     pub fn parse(text: &str) -> Result<Model, SyntaxError> {
+        Model::parse_with(text, &|name| crate::source(name).map(String::from))
+    }
+
+    /// Like [`Model::parse`], but `find` returns the text for each `include NAME`.
+    pub fn parse_with(
+        text: &str,
+        find: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Model, SyntaxError> {
+        Model::default().extended(text, find, &mut Vec::new())
+    }
+
+    /// Adds the declarations of `text`. As in Ivy, a file is included at most once.
+    fn extended(
+        self,
+        text: &str,
+        find: &dyn Fn(&str) -> Option<String>,
+        included: &mut Vec<String>,
+    ) -> Parsed<Model> {
         let text = text.trim_start_matches('\u{feff}');
-        let mut parser = Parser { tokens: Tokens::new(text)?, model: Model::default() };
+        let mut parser = Parser { tokens: Tokens::new(text)?, model: self };
         while !parser.tokens.peek().is_empty() {
-            parser.declaration()?;
+            if !parser.tokens.take("include") {
+                parser.declaration()?;
+                continue;
+            }
+            let name = parser.tokens.name()?;
+            if included.iter().all(|other| other != name) {
+                included.push(name.into());
+                let missing = || parser.tokens.error(format!("cannot read {name}.ivy"));
+                let model = parser.model.extended(&find(name).ok_or_else(missing)?, find, included);
+                parser.model =
+                    model.map_err(|why| parser.tokens.error(format!("in {name}.ivy, {why}")))?;
+            }
         }
         Ok(parser.model)
     }

@@ -90,7 +90,7 @@ fn numbered(model: &Model, step: usize, name: &str) -> Action {
     action
 }
 
-fn violation(model: &Model, run: &str) -> Answer {
+pub(super) fn violation(model: &Model, run: &str) -> Answer {
     let actions =
         run.split_whitespace().enumerate().map(|(step, name)| numbered(model, step, name));
     Solver::Z3.ask(&model.violation(&Vec::from_iter(actions)), LIMIT).unwrap()

@@ -2,6 +2,7 @@
 
 mod counterexample;
 mod counting;
+mod heirs;
 #[cfg(test)]
 mod mechanisms;
 mod obligations;
@@ -100,6 +101,20 @@ impl Proof {
     pub fn is_complete(&self) -> bool {
         self.failures.is_empty()
     }
+
+    /// Adds the proof of another model by the same solver. A shared assumption is listed once.
+    #[must_use]
+    pub fn and(mut self, mut other: Proof) -> Proof {
+        let is_same = |a: &Statement, b: &Statement| a.name == b.name && a.sentence == b.sentence;
+        other.assumptions.retain(|new| !self.assumptions.iter().any(|old| is_same(old, new)));
+        self.obligations += other.obligations;
+        self.seconds += other.seconds;
+        self.theorems.extend(other.theorems);
+        self.assumptions.extend(other.assumptions);
+        self.checked_axioms.extend(other.checked_axioms);
+        self.failures.extend(other.failures);
+        self
+    }
 }
 
 impl Model {
@@ -133,8 +148,9 @@ impl Model {
             })
         });
         let outcomes = outcomes.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let axioms = self.axioms.iter().filter(|axiom| !heirs::is_lemma(self, axiom));
         let (counted, trusted): (Vec<_>, Vec<_>) =
-            self.axioms.iter().partition(|axiom| counting::is_about_quorums(self, axiom));
+            axioms.partition(|axiom| counting::is_about_quorums(self, axiom));
         let mut failures: Vec<_> = counted.iter().filter_map(|it| self.miscounted(it)).collect();
         failures.extend(contradiction);
         let (mut theorems, mut lemmas) = (Vec::new(), failures.iter().map(|it| it.outcome).max());
@@ -159,7 +175,7 @@ impl Model {
         for theorem in &mut theorems {
             theorem.outcome = theorem.outcome.max(lemmas.unwrap_or(Outcome::Proved));
         }
-        let guards = self.actions.iter().flat_map(|action| &action.guards);
+        let guards = self.actions.iter().chain([&self.init]).flat_map(|action| &action.guards);
         let assumed = guards.filter(|guard| guard.is_assumed).map(|guard| &guard.claim);
         Ok(Proof {
             solver: solver.name(),
@@ -192,7 +208,8 @@ impl Model {
                 "The axioms and the guards of `{name}` must not contradict each other, because a \
                  contradiction proves anything."
             );
-            let statement = Statement { name: format!("{name}.satisfiable"), sentence };
+            let statement =
+                Statement { name: format!("{}{name}.satisfiable", self.prefix), sentence };
             return Ok(Some(Failure { statement, outcome, counterexample: Vec::new() }));
         }
         Ok(None)

@@ -8,6 +8,7 @@
 //! Every obligation assumes the axioms. So an action that assigns a symbol of an axiom must preserve
 //! that axiom too.
 
+use super::heirs;
 use crate::ivy::{Action, Assignment, Claim, Expr, Formula, Model, Operator, Quantifier};
 use std::fmt::Write;
 
@@ -27,7 +28,9 @@ impl Obligation<'_> {
     /// theorem.
     pub fn name(&self) -> String {
         match self.invariant {
-            Some(invariant) => format!("{}.{}", self.action.name, invariant.name),
+            Some(invariant) => {
+                format!("{}{}.{}", self.model.prefix, self.action.name, invariant.name)
+            }
             None => self.action.name.clone(),
         }
     }
@@ -44,7 +47,14 @@ impl Model {
     /// invariant only if the action assigns a symbol that the invariant reads.
     pub fn obligations(&self) -> Vec<Obligation<'_>> {
         let actions = std::iter::once(&self.init).chain(&self.actions);
-        actions.flat_map(|action| self.obligations_of(action)).collect()
+        let lemmas = self.axioms.iter().filter(|axiom| heirs::is_lemma(self, axiom));
+        let lemmas = lemmas.map(|axiom| heirs::obligation(self, axiom));
+        actions.flat_map(|action| self.obligations_of(action)).chain(lemmas).collect()
+    }
+
+    /// Returns a claim in SMT-LIB, with its definitions expanded.
+    pub(super) fn expanded(&self, claim: &Claim) -> String {
+        Script::new(self).formula(&claim.formula)
     }
 
     pub(crate) fn obligations_of<'a>(&'a self, action: &'a Action) -> Vec<Obligation<'a>> {

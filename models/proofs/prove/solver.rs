@@ -12,6 +12,10 @@ const GRACE: Duration = Duration::from_secs(1);
 const VERSION_LIMIT: Duration = Duration::from_secs(5);
 /// The interval between checks whether a solver that has closed its output has exited.
 const EXIT_POLL: Duration = Duration::from_millis(1);
+/// z3 solves most queries at once, but some take minutes with an unlucky seed. So it starts again
+/// with another seed after this time, at most [`MAX_RESTARTS`] times and in a fifth of the limit.
+const RESTART_AFTER: Duration = Duration::from_secs(2);
+const MAX_RESTARTS: u32 = 6;
 
 /// An SMT solver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,10 +66,23 @@ impl Solver {
     }
 
     pub(crate) fn ask(self, script: &str, limit: Duration) -> Result<Answer, SolverError> {
+        let mut seed = 0;
+        while self == Solver::Z3 && seed < MAX_RESTARTS && RESTART_AFTER * (seed + 1) <= limit / 5 {
+            match self.ask_once(script, RESTART_AFTER, seed)? {
+                Answer::Unknown => seed += 1,
+                answer => return Ok(answer),
+            }
+        }
+        self.ask_once(script, limit - RESTART_AFTER * seed, seed)
+    }
+
+    fn ask_once(self, script: &str, limit: Duration, seed: u32) -> Result<Answer, SolverError> {
         let milliseconds = limit.as_millis().clamp(1, u32::MAX.into());
         let run = |arguments: &[&str]| self.run(arguments, script, limit.saturating_add(GRACE));
         let finished = match self {
-            Solver::Z3 => run(&["-in", &format!("-t:{milliseconds}")]),
+            Solver::Z3 => {
+                run(&["-in", &format!("-t:{milliseconds}"), &format!("smt.random_seed={seed}")])
+            }
             // cvc5 needs `--finite-model-find`. Without it, cvc5 can neither prove nor refute some
             // obligations.
             Solver::Cvc5 => {

@@ -6,15 +6,20 @@ use crate::DYNAMO;
 
 pub(super) const LIMIT: Duration = Duration::from_secs(300);
 
-/// Returns the three Ivy models: of the protocol, of membership changes, and of tombstone removal.
-/// Only the first model is compared with the protocol code.
-fn models() -> [Model; 3] {
-    let texts = [DYNAMO, include_str!("../layouts.ivy"), include_str!("../reaping.ivy")];
-    texts.map(|text| Model::parse(text).unwrap())
+fn models() -> Vec<Model> {
+    Model::all().into_iter().cloned().chain([crate::built_in("reaping")]).collect()
 }
 
 pub(super) fn is_satisfiable(script: &str) -> bool {
     matches!(Solver::Z3.ask(script, LIMIT).unwrap(), Answer::Satisfiable(_))
+}
+
+/// Like [`is_satisfiable`]. z3 can take minutes to find a state of `changes.ivy`, so cvc5 tries first.
+fn has_example(script: &str) -> bool {
+    match Solver::Cvc5.ask(script, LIMIT / 10).unwrap() {
+        Answer::Unknown => is_satisfiable(script),
+        answer => matches!(answer, Answer::Satisfiable(_)),
+    }
 }
 
 pub(super) fn changed(old: &str, new: &str) -> Model {
@@ -25,7 +30,7 @@ pub(super) fn changed(old: &str, new: &str) -> Model {
 #[test]
 #[ignore = "needs z3 and cvc5"]
 fn installed_solvers_both_prove_all_theorems() {
-    for (model, theorems) in models().iter().zip([8, 2, 1]) {
+    for (model, theorems) in models().iter().zip([8, 3, 1, 3, 1]) {
         for solver in Solver::ALL {
             let proof = model.prove(solver, LIMIT, &|| true).unwrap();
             assert!(proof.is_complete(), "{:#?}", proof.failures);
@@ -36,10 +41,10 @@ fn installed_solvers_both_prove_all_theorems() {
 }
 
 #[test]
-#[ignore = "needs z3"]
-fn installed_z3_finds_every_action_and_every_premise_possible() {
+#[ignore = "needs z3 and cvc5"]
+fn installed_solvers_find_every_action_and_every_premise_possible() {
     for model in models() {
-        let is_possible = |action: &_| is_satisfiable(&(model.enabled(action) + "(check-sat)"));
+        let is_possible = |action: &_| has_example(&(model.enabled(action) + "(check-sat)"));
         let possible = model.actions.iter().zip(in_parallel(&model.actions, is_possible));
         let impossible = Vec::from_iter(possible.filter(|it| !it.1).map(|it| &it.0.name));
         assert!(impossible.is_empty(), "{impossible:?}");
@@ -47,8 +52,8 @@ fn installed_z3_finds_every_action_and_every_premise_possible() {
 }
 
 #[test]
-#[ignore = "needs z3"]
-fn installed_z3_refutes_an_obligation_without_any_one_guard_or_axiom() {
+#[ignore = "needs z3 and cvc5"]
+fn installed_solvers_refute_an_obligation_without_any_one_guard_or_axiom() {
     models().iter().for_each(needs_every_guard_and_axiom);
 }
 
@@ -61,7 +66,10 @@ fn needs_every_guard_and_axiom(whole: &Model) {
             weakened.push((format!("{}.{dropped}", action.name), model, Some(place)));
         }
     }
-    for axiom in 0..whole.axioms.len() {
+    // Two models include `views.ivy`. It is enough that `changes.ivy` needs its axioms.
+    let is_second = whole.prefix == crate::HANDOVER.prefix;
+    let shared = if is_second { crate::built_in("views").axioms.len() } else { 0 };
+    for axiom in shared..whole.axioms.len() {
         let mut model = whole.clone();
         weakened.push((model.axioms.remove(axiom).name, model, None));
     }
@@ -70,7 +78,7 @@ fn needs_every_guard_and_axiom(whole: &Model) {
             Some(action) => model.obligations_of(&model.actions[*action]),
             None => model.obligations(),
         };
-        obligations.iter().any(|obligation| is_satisfiable(&obligation.script()))
+        obligations.iter().any(|obligation| has_example(&obligation.script()))
     };
     let results = weakened.iter().zip(in_parallel(&weakened, breaks));
     let needless = Vec::from_iter(results.filter(|it| !it.1).map(|it| &it.0.0));
@@ -122,7 +130,10 @@ fn the_axioms_about_quorums_are_true_and_wrong_ones_are_refuted() {
 
 #[test]
 fn every_part_of_the_model_has_its_sentence() {
-    let model = Model::dynamo();
+    Model::all().into_iter().for_each(has_all_sentences);
+}
+
+fn has_all_sentences(model: &Model) {
     let guards = model.actions.iter().flat_map(|action| &action.guards);
     let assumed = guards.filter(|guard| guard.is_assumed).map(|guard| &guard.claim);
     let claims = model.axioms.iter().chain(&model.invariants).chain(assumed);
@@ -141,6 +152,8 @@ fn a_wrong_model_is_refused_with_its_line() {
         ("axiom [a] N = M", "line 3: expected a formula"),
         ("\naxiom [a] up(N", "line 4: expected `)`, but the file ends"),
         ("after init { ensure true }", "line 3: `init` cannot have an `ensure`"),
+        ("include nothing", "line 3: cannot read nothing.ivy"),
+        ("include views", "line 3: in views.ivy, line 13: `node` is declared twice"),
         ("type up", "line 3: `up` is declared twice"),
         ("after init { up(N) := up(M) }", "line 3: each variable of an assignment must be"),
         ("axiom [a] up(N) + 1", "line 3: `+` is not part of the notation"),
@@ -155,4 +168,48 @@ fn a_wrong_model_is_refused_with_its_line() {
 fn no_prefix_of_the_model_makes_the_parser_panic() {
     let parsed = (0..DYNAMO.len()).step_by(97).filter(|&end| Model::parse(&DYNAMO[..end]).is_ok());
     assert!((1..DYNAMO.len() / 97).contains(&parsed.count()));
+}
+
+#[test]
+fn a_file_that_includes_itself_is_read_once() {
+    let model = Model::parse_with("include it", &|_| Some("include it type node".into()));
+    assert_eq!(model.unwrap().sorts, ["node"]);
+}
+
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_refutes_wrong_axioms_about_heirs() {
+    for (name, removed) in [
+        ("heir_is_read", " & overlap(of_readers(R))"),
+        ("heir_survives", " | ~stays(of_writers(Q), L, N)"),
+        ("heir_survives", "writer(Q, N) | "),
+    ] {
+        let model = Model::parse(&crate::source("changes").unwrap().replace(removed, "")).unwrap();
+        let axiom = model.axioms.iter().find(|it| it.name == name).unwrap();
+        assert!(!heirs::is_lemma(&model, axiom));
+        assert!(is_satisfiable(&heirs::obligation(&model, axiom).script()), "{removed}");
+    }
+}
+
+/// The solver finds a run from the initial state: a put is acknowledged in the first layout, and a
+/// change then moves the key to a node that lacks it.
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_reaches_the_premises_in_the_middle_of_a_change() {
+    for (name, run, more) in [
+        ("changes", "finish advance adopt begin_get", "exists G. later(G) & strict(G)"),
+        ("handover", "adopt", "~unfetched(n)"),
+    ] {
+        let text = format!(
+            "include {name} export action midway(n:node, m:node) = {{
+                require [premises] acknowledged & covered & {more};
+                require [old] moving(at(n)) & holds(n) & ~owner(to(at(n)), n);
+                require [new] owner(to(at(n)), m) & ~holds(m);
+                ensure false
+            }}"
+        );
+        let run = format!("store vote acknowledge {run} midway");
+        let answer = mechanisms::violation(&Model::parse(&text).unwrap(), &run);
+        assert!(matches!(answer, Answer::Satisfiable(_)), "{name}");
+    }
 }

@@ -5,16 +5,17 @@ use super::columns::paragraph;
 use super::{heed_interruptions, is_interrupted, judged, read, say, write};
 use anyhow::{Context as _, anyhow};
 use clap::{Args, ValueEnum};
-use dynamo_proofs::{DYNAMO, Failure, Model, Outcome, Proof, Solver, Statement};
+use dynamo_proofs::{Failure, Model, Obligation, Outcome, Proof, Solver, Statement, source};
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Prove the protocol's abstract model for any number of nodes, writes and faults.
+/// Prove the protocol's abstract models for any number of nodes, writes and faults.
 ///
 /// The theorems: no acknowledged write is lost, strict reads are fresh, siblings are exact, and
-/// replicas that have seen the same writes are equal. The proofs cover the abstract model, not the
+/// replicas that have seen the same writes are equal. The first two also hold through joins, leaves
+/// and changes of N, under further premises. The proofs cover the abstract models, not the
 /// code. `dynamo check` compares steps of the code with the model. Needs z3 or cvc5 on the PATH.
 #[derive(Args)]
 #[command(after_help = "\
@@ -26,7 +27,8 @@ Examples:
   dynamo prove --print > mine.ivy     then remove a `require`, and run: dynamo prove mine.ivy
   dynamo prove --emit obligations")]
 pub(crate) struct ProveArgs {
-    /// A model in Ivy's notation [default: the built-in models/proofs/dynamo.ivy]
+    /// A model in Ivy's notation: a file, or one of dynamo, changes, handover, agreement and
+    /// reaping [default: the first four]
     model: Option<PathBuf>,
     /// The solver [default: the first one that is installed]
     #[arg(long)]
@@ -37,8 +39,8 @@ pub(crate) struct ProveArgs {
     /// Write each proof obligation to an SMT-LIB file in this folder, and do not run the solver
     #[arg(long, value_name = "DIR", conflicts_with_all = ["solver", "json"])]
     emit: Option<PathBuf>,
-    /// Print the built-in model, and prove nothing
-    #[arg(long, exclusive = true)]
+    /// Print a built-in model (dynamo, unless MODEL names another), and prove nothing
+    #[arg(long, conflicts_with_all = ["solver", "timeout", "emit", "json"])]
     print: bool,
     /// Print the result as one JSON object
     #[arg(long)]
@@ -54,17 +56,20 @@ enum SolverName {
 const NO_SOLVER: &str = "no SMT solver is on the PATH; install one, for example with `apt-get install z3` or \
     `brew install z3`";
 
-const SCOPE: &str = "This is proved of the model for any size. `dynamo check` compares steps of the code \
-    with the model. docs/proofs.md says what the model leaves out.";
+const SCOPE: &str = "This is proved of four models for any size. The argument that combines them is not \
+    machine-checked. docs/proofs.md says what they leave out, and how the code is compared with them.";
 
 pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     if args.print {
-        return say(DYNAMO).map(|()| ExitCode::SUCCESS);
+        let name = args.model.unwrap_or("dynamo".into());
+        let unknown = || format!("{} is not a built-in model; see --help", name.display());
+        return say(built_in(&name).with_context(unknown)?).map(|()| ExitCode::SUCCESS);
     }
     let own = args.model.as_deref().map(load).transpose()?;
-    let model = own.as_ref().unwrap_or(Model::dynamo());
+    let models = if let Some(model) = &own { vec![model] } else { Model::all() };
+    let obligations = Vec::from_iter(models.iter().flat_map(|model| model.obligations()));
     if let Some(folder) = &args.emit {
-        return emit(model, folder).map(|()| ExitCode::SUCCESS);
+        return emit(&obligations, folder).map(|()| ExitCode::SUCCESS);
     }
     let solver = match args.solver {
         Some(SolverName::Z3) => Solver::Z3,
@@ -72,14 +77,16 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
         None => Solver::ALL.into_iter().find(|it| it.version().is_ok()).context(NO_SOLVER)?,
     };
     heed_interruptions()?;
-    let bar = ProgressBar::new(model.obligations().len() as u64);
-    let proof = model.prove(solver, args.timeout, &|| {
+    let bar = ProgressBar::new(obligations.len() as u64);
+    let goes_on = || {
         // The queries for contradictions come on top of the obligations.
         bar.inc((Some(bar.position()) < bar.length()).into());
         !is_interrupted()
-    });
+    };
+    let prove = |model: &Model| model.prove(solver, args.timeout, &goes_on);
+    let proofs: Result<Vec<_>, _> = models.iter().copied().map(prove).collect();
     bar.finish_and_clear();
-    let proof = proof?;
+    let proof = proofs?.into_iter().reduce(Proof::and).context("there is no model")?;
     match args.json {
         true => say(format_args!("{}\n", serde_json::to_string(&proof)?))?,
         false => say(text(&proof, own.is_none()))?,
@@ -88,17 +95,27 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     Ok(judged(has_failed, proof.is_complete()))
 }
 
+fn built_in(name: &Path) -> Option<&'static str> {
+    source(name.to_str()?.trim_end_matches(".ivy"))
+}
+
+/// Reads a model. A file takes precedence over a built-in model of that name, also for `include`.
 fn load(file: &Path) -> anyhow::Result<Model> {
-    let model = Model::parse(&read(file)?).map_err(|why| anyhow!("{}, {why}", file.display()))?;
+    let text = |file: &Path, name: &Path| match built_in(name) {
+        Some(text) if !file.is_file() => Ok(text.to_owned()),
+        _ => read(file),
+    };
+    let beside = |name: &str| text(&file.with_file_name(format!("{name}.ivy")), name.as_ref()).ok();
+    let model = Model::parse_with(&text(file, file)?, &beside)
+        .map_err(|why| anyhow!("{}, {why}", file.display()))?;
     let problem = || format!("{} has no invariant and no theorem to prove", file.display());
     (!model.obligations().is_empty()).then_some(model).with_context(problem)
 }
 
-fn emit(model: &Model, folder: &Path) -> anyhow::Result<()> {
+fn emit(obligations: &[Obligation<'_>], folder: &Path) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder)
         .with_context(|| format!("cannot create {}", folder.display()))?;
-    let obligations = model.obligations();
-    for obligation in &obligations {
+    for obligation in obligations {
         write(&folder.join(obligation.name() + ".smt2"), obligation.script())?;
     }
     let (count, folder) = (obligations.len(), folder.display());

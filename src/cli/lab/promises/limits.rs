@@ -3,8 +3,13 @@
 use crate::lab::columns::paragraph;
 use dynamo_models::analyses::promises::Source;
 use dynamo_models::analyses::promises::words::{Answer, not_covered, notes};
+use dynamo_models::check::Outside;
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::Cluster;
+
+const CHANGES: &str = "Through joins, leaves and changes of N, it is proved of further models that no node drops the \
+    last copy of an acknowledged write, and that strict reads with R + W > N see strict writes. These theorems have more \
+    premises: for example, `admin down` counts as a lost disk. The models are composed on paper (docs/proofs.md).";
 
 pub(super) fn of_answer(answer: &Answer) -> String {
     format!(
@@ -48,8 +53,11 @@ pub(super) fn brief(answers: &[Answer], most: u8) -> String {
 
 pub(super) fn whole(cluster: &Cluster, most: u8, bounds: &str) -> String {
     let bounded = format!("{bounds} Searches and rules do not cover: {}.", not_covered(most));
+    let is_modelled =
+        Outside::of(cluster).is_none() && cluster.policy.unsafe_choices().next().is_none();
     notes(cluster)
         .into_iter()
+        .chain(is_modelled.then(|| CHANGES.into()))
         .chain([bounded])
         .map(|it| format!("\n{}\n", paragraph("", &it)))
         .collect()
