@@ -195,3 +195,14 @@ fn the_table_of_changes_is_checked_and_goes_with_the_results() {
     assert!(text(folder.path(), "merge a b", 0).contains("changes-ended=2"));
     assert!(refusal(folder.path(), "merge a c").contains("other [changes]"));
 }
+
+#[test]
+fn every_step_of_a_changing_cluster_is_compared_with_the_models() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/models/simulations/changes.toml");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    command.args(["simulate", file, "--runs", "2", "--refine", "all", "--json"]);
+    let sum: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
+    let steps = &sum["refinement"]["steps"];
+    assert!(steps["followed"].as_u64() > Some(1_000) && steps["deviated"] == 0, "{steps}");
+    assert!(steps["outside"]["changes of the layout"].is_null(), "{steps}");
+}

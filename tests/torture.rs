@@ -112,5 +112,8 @@ fn a_cluster_that_keeps_changing_loses_no_acknowledged_write() {
     assert!(output.status.success(), "{output:?}");
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(report["outages"].to_string().contains("admin "), "{report}");
+    let steps = &report["journals"]["refinement"];
+    assert!(steps["followed"].as_u64() > Some(0) && steps["deviated"] == 0, "{steps}");
+    assert_eq!(steps["outside"], serde_json::json!({}));
     assert!(report["acknowledged"].as_u64() > Some(0) && report["reads"].as_u64() >= Some(3 * 20));
 }

@@ -7,6 +7,7 @@ use crate::driver::Driver;
 use crate::memo::{Event, Handled};
 use crate::{Action, ClusterModel, Host, State};
 use dynamo_proofs::refinement::{Deviation, Step};
+use dynamo_protocol::node::Node;
 use dynamo_protocol::store::Store as _;
 use dynamo_scenario::Property;
 
@@ -61,6 +62,8 @@ impl ClusterModel {
             buffered: &Vec::from_iter(buffered.into_iter().flatten().map(|(name, _)| name)),
             keys: self.plan().keys(),
         };
-        step.check().err()
+        let stopped =
+            || Node::new(self.config().clone(), node.id(), before.disk().clone()).layouts();
+        step.check_from(before.up().map_or_else(stopped, |it| it.layouts())).err()
     }
 }

@@ -7,7 +7,7 @@ impl Scenario {
     /// Returns the reason why the proofs in `models/proofs/` do not cover this scenario. Returns
     /// `None` if they cover it.
     pub fn outside_the_proof(&self) -> Option<Outside> {
-        Outside::ALL.iter().copied().find(|feature| self.has(*feature))
+        Outside::ALL.iter().copied().find(|it| *it != Outside::LayoutChange && self.has(*it))
     }
 
     #[doc(hidden)]

@@ -31,9 +31,10 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     let within = Scenario::load_all(SCENARIOS).unwrap().into_iter().filter(is_within).count();
     assert!(2 * within >= GOLDEN.lines().filter(|line| line.contains(": ")).count(), "{within}");
     for (name, scenario) in sampled(suite_up_to(3_000).into_iter().filter(is_within), 4) {
-        // A search ends early once all its properties are refuted.
+        // A search ends early once all its properties are refuted, or at its bound on delays.
         let found = Check::new(&scenario).run().unwrap().refinement();
-        let ends_early = scenario.to_toml().contains("= \"refuted\"");
+        let text = scenario.to_toml();
+        let ends_early = text.contains("= \"refuted\"") || text.contains("\ndelays = ");
         assert!(
             found == Refinement::Holds || ends_early && matches!(found, Refinement::Partial(_)),
             "{name}"
@@ -43,10 +44,12 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
 
 /// The known bugs that the comparison with the proved model does not detect, grouped by the reason.
 /// The model describes their scenarios, but its theorems do not forbid the faulty behaviour.
-const ALLOWED: [(&str, &[&str]); 4] = [
-    ("one request has two coordinators, which make two writes", &["A10"]),
+const ALLOWED: [(&str, &[&str]); 6] = [
+    ("one request has two coordinators, which make two writes", &["A9", "A10"]),
     ("a put that was refused takes effect", &["C2"]),
     ("a repair or a handoff never happens, or never ends", &["C8", "D3", "G1", "G2", "G4"]),
+    ("a change or a split never ends", &["E20", "F3", "F8"]),
+    ("a sloppy put keeps fewer than W copies in a change", &["E18"]),
     ("the core is right, and the configuration does not promise it", &["C1", "C3", "C5"]),
 ];
 
@@ -66,7 +69,7 @@ fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
         println!("{}: {expected}", exhibit.bug);
         caught += usize::from(!is_allowed);
     }
-    assert!(caught >= 17, "{caught}");
+    assert!(caught >= 34, "{caught}");
 }
 
 #[test]
@@ -84,6 +87,23 @@ fn a_deviation_is_a_shortest_trace_that_names_the_guard_in_both_encodings() {
         let trace = finding.trace.unwrap();
         assert_eq!((finding.status, trace.steps.len()), (Status::Refuted, 1));
         assert!(trace.why().unwrap().contains("the guard `quorum` forbids acknowledge(c0.1"));
+    }
+}
+
+#[test]
+fn a_bug_of_a_change_is_refused_by_the_guard_against_it() {
+    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();
+    for (bug, model, reason) in [
+        ("E2", "handover.ivy", "`all_old_owners` forbids refilled"),
+        ("E6", "changes.ivy", "`old_quorum` forbids acknowledge"),
+        ("E7", "agreement.ivy", "`confirmed` forbids advance"),
+        ("E14", "handover.ivy", "`hints_for_all` forbids drop"),
+        ("E15", "changes.ivy", "leads to confirmed(n0)"),
+    ] {
+        let exhibit = museum.worlds.iter().find(|it| it.bug == bug).unwrap();
+        let report = Check::new(&asking_refines(&exhibit.broken)).run().unwrap();
+        let why = report.finding("refines").unwrap().trace.unwrap().why().unwrap();
+        assert!(why.contains(model) && why.contains(reason), "{bug}: {why}");
     }
 }
 

@@ -13,7 +13,8 @@ use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{
     Answer, AnyLayout, Message, Operation, RefillId, Request, SameLayout,
 };
-use dynamo_protocol::node::OpenRequest;
+use dynamo_protocol::node::{Layouts, OpenRequest};
+use dynamo_protocol::ring::Position;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Incarnation, Object};
 use std::collections::BTreeSet;
@@ -30,7 +31,7 @@ pub fn request_of(input: &Input) -> Option<RequestId> {
 
 /// Whether the disk record `name` holds data that the abstract model tracks for `key`. The model
 /// assumes that such data survives a crash.
-pub(super) fn is_on_disk(name: &RecordKey, key: &Key) -> bool {
+pub(super) fn is_on_disk(name: &RecordKey, node: NodeId, key: &Key) -> bool {
     match name {
         RecordKey::Object(of) | RecordKey::Counter(of) | RecordKey::Hint { key: of, .. } => {
             of == key
@@ -38,6 +39,9 @@ pub(super) fn is_on_disk(name: &RecordKey, key: &Key) -> bool {
         RecordKey::Identity | RecordKey::Sessions | RecordKey::Session(_) | RecordKey::Refill => {
             true
         }
+        RecordKey::Membership => true,
+        // The node's flags.
+        RecordKey::MarkOf(of) | RecordKey::MarkFor(of) => *of == node,
         _ => false,
     }
 }
@@ -48,10 +52,41 @@ pub(super) enum Side {
     After,
 }
 
-impl Step<'_> {
+impl<'a> Step<'a> {
     pub(super) fn record(&self, side: Side, name: &RecordKey) -> Option<Record> {
         let written = self.writes.iter().rfind(|(other, _)| side == Side::After && other == name);
         written.map_or_else(|| (self.records)(name), |(_, record)| record.clone())
+    }
+
+    /// The copy that the node keeps for `home`: its own replica, or a hint.
+    pub(super) fn stored(&self, side: Side, home: NodeId, key: &Key) -> Option<Object> {
+        let name = match key.clone() {
+            key if home == self.node.id() => RecordKey::Object(key),
+            key => RecordKey::Hint { home, key },
+        };
+        let Record::Object(object) = self.record(side, &name)? else { return None };
+        Some(object)
+    }
+
+    /// The nodes for which the step may read or write a copy of `key`.
+    pub(super) fn homes(&self, path: &[Layouts], key: &Key) -> BTreeSet<NodeId> {
+        let written = self.writes.iter().filter_map(|(name, _)| match name {
+            RecordKey::Hint { home, .. } => Some(*home),
+            _ => None,
+        });
+        let mut homes = BTreeSet::from_iter(written.chain([self.node.id()]));
+        let position = Position::of(&key.0);
+        for ring in path.iter().flat_map(|it| &it.rings).map(|it| &**it).chain([self.node.ring()]) {
+            homes.extend(ring.preference_list_at(position).primaries());
+        }
+        if let Input::Timer(Timer::Handoff(home)) = self.input {
+            homes.insert(*home);
+        }
+        homes.extend(self.memory[0].requests.iter().filter_map(|(_, open)| match open {
+            OpenRequest::Put { tally, .. } => tally.home(self.node.id()),
+            _ => None,
+        }));
+        homes
     }
 
     pub(super) fn incarnation(&self, side: Side) -> Option<Incarnation> {
@@ -101,10 +136,26 @@ impl Step<'_> {
 
     /// Returns the id and the key of each request that is in the node's input, or is in progress at
     /// the node.
-    fn keys_of_requests(&self) -> impl Iterator<Item = (RequestId, &Key)> {
+    pub(super) fn keys_of_requests(&self) -> impl Iterator<Item = (RequestId, &Key)> {
         let open = self.memory[0].requests.iter().map(|(id, open)| (*id, key_of(open)));
         let received = self.received().and_then(|(_, it)| it.request().zip(it.key()));
         received.into_iter().chain(self.requests().map(|it| (it.id, &it.key))).chain(open)
+    }
+
+    /// Whether the request `id` may be about `key`. Also true if the request's key is unknown,
+    /// because an answer does not name its key.
+    pub(super) fn concerns(&self, id: RequestId, key: &Key) -> bool {
+        self.keys_of_requests().find(|it| it.0 == id).is_none_or(|it| it.1 == key)
+    }
+
+    pub(super) fn open(&self, side: Side, id: RequestId) -> Option<&'a OpenRequest> {
+        self.memory[side as usize].requests.iter().find(|it| it.0 == id).map(|it| &it.1)
+    }
+
+    /// Whether the input is another coordinator's acknowledgement of the put `id`.
+    pub(super) fn relays(&self, id: RequestId) -> bool {
+        let Some((_, Message::AnyLayout(message))) = self.received() else { return false };
+        matches!(message, AnyLayout::Forwarded { id: of, answer: Answer::Stored { .. } } if *of == id)
     }
 
     /// Returns all keys that occur in the step's writes, messages and requests, plus `self.keys`.
@@ -124,7 +175,7 @@ impl Step<'_> {
     }
 }
 
-fn key_of(open: &OpenRequest) -> &Key {
+pub(super) fn key_of(open: &OpenRequest) -> &Key {
     match open {
         OpenRequest::Put { key, .. } | OpenRequest::Get { key, .. } => key,
         OpenRequest::Forward(request) => &request.key,
@@ -156,29 +207,11 @@ impl Facts<'_> {
         copy
     }
 
-    /// Whether the request `id` may be about `self.key`. Also true if the request's key is unknown,
-    /// because an answer does not name its key.
-    pub(super) fn concerns(&self, id: RequestId) -> bool {
-        self.step.keys_of_requests().find(|it| it.0 == id).is_none_or(|it| it.1 == self.key)
-    }
-
-    pub(super) fn disk(&mut self, side: Side) {
+    pub(super) fn disk(&mut self, side: Side, path: &[Layouts]) {
         let (step, key, id) = (self.step, self.key, self.step.node.id());
         let me = self.node(id);
-        let written = step.writes.iter().filter_map(|(name, _)| match name {
-            RecordKey::Hint { home, .. } => Some(*home),
-            _ => None,
-        });
-        let owners = self.universe.nodes.0[..self.universe.owners as usize].iter().copied();
-        for home in BTreeSet::from_iter(owners.chain(written).chain([id])) {
-            let name = match key.clone() {
-                key if home == id => RecordKey::Object(key),
-                key => RecordKey::Hint { home, key },
-            };
-            let copy = match step.record(side, &name) {
-                Some(Record::Object(object)) => self.known(Some(&object)),
-                _ => self.known(None),
-            };
+        for home in step.homes(path, key) {
+            let copy = self.known(step.stored(side, home, key).as_ref());
             let home = self.node(home);
             self.facts.push(Fact::new("stored", &[me, home]).is(copy));
         }
@@ -248,7 +281,10 @@ impl Facts<'_> {
                     copies.iter().for_each(|(node, copy)| self.served(get, *node, copy.as_ref()));
                     result.iter().for_each(|result| self.answer(get, result));
                 }
-                OpenRequest::Forward(_) => {}
+                OpenRequest::Forward(_) => {
+                    let put = self.universe.puts.of((me, *id));
+                    self.add("forwarding", &[put]);
+                }
             }
         }
     }
@@ -275,7 +311,7 @@ impl Facts<'_> {
             self.refill_message(from, to, message);
         }
         let has_other_key = message.key().is_some_and(|key| key != self.key);
-        if has_other_key || message.request().is_some_and(|id| !self.concerns(id)) {
+        if has_other_key || message.request().is_some_and(|id| !self.step.concerns(id, self.key)) {
             return;
         }
         for (key, object) in message.objects() {

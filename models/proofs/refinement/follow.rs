@@ -6,45 +6,49 @@
 
 use super::Step;
 use super::facts::{Facts, Side};
-use super::state::{ANY, Fact, State};
-use super::universe::{NOTHING, Universe};
+use super::state::{ANY, Fact, Followed, State};
+use super::universe::{DYNAMO, NOTHING, Universe};
 use crate::ivy::Element;
 use dynamo_protocol::door::{Effect, Input, Note, Start};
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, RefillId, Request};
-use dynamo_protocol::node::OpenRequest;
+use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Context, Dot, Object, Written};
 use std::collections::BTreeSet;
 
-type Followed = Result<(), String>;
+/// The facts that do not depend on the owners. Only these are followed once the layout has changed.
+/// Each put then counts as a sloppy put at a new fallback, which is enough for theorems 3a and 3b.
+const OF_VERSIONS: [&str; 4] = ["known", "last", "disk", "forwarding"];
 
 /// Checks that the abstract model allows what `step` does to `key`. The error says why it does not.
-pub(super) fn follow(step: &Step<'_>, key: &Key) -> Followed {
+pub(super) fn follow(step: &Step<'_>, path: &[Layouts], key: &Key) -> Followed {
+    let is_fixed = path.iter().all(|it| it.is_founding);
+    let is_followed = |fact: &Fact| is_fixed || OF_VERSIONS.contains(&fact.name);
     let owners = step.node.ring().preference_list(key);
     // The model's axioms about quorums assume that a key has N distinct owners.
-    if BTreeSet::from_iter(owners.primaries()).len() != usize::from(step.settings.n) {
+    if BTreeSet::from_iter(owners.primaries()).len()
+        != usize::from(step.node.ring().replication(step.settings).n)
+    {
         return Err("its owners are not N distinct nodes".into());
     }
-    let mut state = State::new(Universe::new(owners.primaries()));
+    let mut state = State::new(&DYNAMO, Universe::new(owners.primaries()));
     let (id, me) = (step.node.id(), state.universe.nodes.of(step.node.id()));
     let mut facts = Facts { step, key, universe: &mut state.universe, facts: Vec::new() };
-    facts.disk(Side::Before);
+    facts.disk(Side::Before, path);
     facts.memory(Side::Before);
     facts.requests();
     step.received().into_iter().for_each(|(from, message)| facts.message(from, id, message));
     let given = std::mem::take(&mut facts.facts);
-    facts.disk(Side::After);
+    facts.disk(Side::After, path);
     facts.memory(Side::After);
     step.sent().for_each(|(to, message)| facts.message(id, to, message));
     let mut answers = Vec::new();
     for effect in &step.effects.0 {
         match effect {
-            Effect::Reply { id, .. } if !facts.concerns(*id) => {}
+            Effect::Reply { id, .. } if !step.concerns(*id, key) => {}
             Effect::Reply { id: request, answer: Answer::Stored { .. } } => {
-                let is_relayed =
-                    |it: &Message| matches!(it, Message::AnyLayout(AnyLayout::Forwarded { .. }));
-                let relayed = step.received().filter(|(_, message)| is_relayed(message));
+                let relayed = step.received().filter(|_| step.relays(*request));
                 facts.acknowledged(relayed.map_or(id, |(from, _)| from), *request);
             }
             Effect::Reply { id, answer } => answers.push((*id, answer)),
@@ -52,14 +56,22 @@ pub(super) fn follow(step: &Step<'_>, key: &Key) -> Followed {
         }
     }
     let claims = facts.facts;
-    given.into_iter().for_each(|fact| state.learn(fact));
+    given.into_iter().filter(is_followed).for_each(|fact| state.learn(fact));
+    state.learn(Fact::new("known", &[NOTHING]));
     let mut follower = Follower { step, key, me, state, claims };
     follower.sessions();
     follower.machine()?;
-    follower.serve_own_copy();
+    if is_fixed {
+        follower.serve_own_copy();
+    } else {
+        let puts = 0..follower.state.universe.puts.size();
+        puts.for_each(|put| follower.state.learn(Fact::new("sloppy_put", &[put])));
+    }
     follower.write()?;
+    follower.claims.retain(is_followed);
     follower.merge_or_release()?;
     answers.into_iter().try_for_each(|(id, answer)| follower.answer(id, answer))?;
+    follower.claims.retain(is_followed);
     follower.claims.clone().iter().try_for_each(|claim| follower.establish(claim))?;
     follower.compare()
 }
@@ -68,7 +80,7 @@ struct Follower<'a> {
     step: &'a Step<'a>,
     key: &'a Key,
     me: Element,
-    state: State,
+    state: State<Universe>,
     /// The facts that describe the real node's state after the step, and the messages that it sent.
     /// The model's actions must make all these facts true.
     claims: Vec<Fact>,
@@ -282,6 +294,7 @@ impl Follower<'_> {
                 self.state.take("choose", &[a, b, c])?;
                 self.state.take("send", &[a, b, c, d])
             }
+            "forwarding" => self.state.take("forward", &[a]),
             "voted" => self.state.take("vote", &[a, me, ANY, ANY]),
             "acknowledged" if coordinates(a) => {
                 let quorum = self.write_quorum(a);
@@ -365,9 +378,7 @@ impl Follower<'_> {
     /// its step.
     fn compare(&self) -> Followed {
         let (step, state) = (self.step, &self.state);
-        if let Some(claim) = self.claims.iter().find(|claim| !state.has(claim)) {
-            return Err(format!("no action of the model leads to {}", state.show_fact(claim)));
-        }
+        self.claims.iter().try_for_each(|claim| state.expect(claim))?;
         // Check that the node still remembers which replicas it has asked, and which puts it has
         // accepted. Some guards of the model require such a fact to be false: for example, a put
         // may be accepted only once. A node that forgot the fact could wrongly pass the guard.

@@ -8,6 +8,8 @@
 //! 2. `follow.rs` takes actions of this node until the claims are true. Each guard is evaluated as
 //!    it is written in the model.
 //!
+//! If the layout can change, `change/` does the same for the three models of layout changes.
+//!
 //! The model checker builds a [`Step`] itself. The simulator and the audit use a [`Watcher`].
 //!
 //! Checking single steps is enough: all steps that pass together form a run of the model. There are
@@ -15,6 +17,7 @@
 //! Second, a guard reads only the node's own state, and facts that stay true once they are true. So
 //! facts at other nodes cannot make a guard false. A test checks this for every guard.
 
+mod change;
 mod facts;
 mod follow;
 mod state;
@@ -26,7 +29,7 @@ mod watcher;
 use dynamo_protocol::config::{DurabilityMode, Quorum};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::node::{Node, Progress};
+use dynamo_protocol::node::{Layouts, Node, Progress};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
@@ -60,10 +63,10 @@ pub use facts::request_of;
 pub use watcher::{Observed, Tally, Verdict, Watcher};
 
 /// Describes a step of a real node that the proved abstract model does not allow.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("key `{key}`: {reason}")]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deviation {
-    key: Key,
+    model: &'static str,
+    key: Option<Key>,
     reason: String,
 }
 
@@ -78,7 +81,8 @@ pub enum Outside {
     Buffering,
     /// The cluster garbage-collects tombstones.
     Reaping,
-    /// Nodes join or leave.
+    /// Nodes join or leave. The theorems of `dynamo.ivy` exclude this. Such steps are still compared,
+    /// with the models of layout changes.
     LayoutChange,
     /// A node runs on a disk that was restored from a backup, and does not know that.
     UnnoticedBackup,
@@ -148,18 +152,54 @@ impl fmt::Display for Outside {
     }
 }
 
+impl Deviation {
+    /// The name of the model that forbids the step, as in `models/proofs/NAME.ivy`.
+    pub fn model(&self) -> &'static str {
+        self.model
+    }
+}
+
+impl fmt::Display for Deviation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.key.iter().try_for_each(|key| write!(f, "key `{key}`: "))?;
+        f.write_str(&self.reason)
+    }
+}
+
+impl std::error::Error for Deviation {}
+
 impl Step<'_> {
-    /// Checks that the proved model allows this step. Do not call this for a step that uses a
-    /// feature listed in [`Outside`].
+    /// Checks that the model of a fixed layout allows this step. Do not call this for a step that
+    /// uses a feature listed in [`Outside`].
     pub fn check(&self) -> Result<(), Deviation> {
+        self.check_from(None)
+    }
+
+    /// Like [`Step::check`], but the layout may change. `before` is the result of [`Node::layouts`]
+    /// before the step.
+    #[doc(hidden)]
+    pub fn check_from(&self, before: Option<Layouts>) -> Result<(), Deviation> {
+        let ends = before.zip(self.node.layouts());
+        let path = ends.map(|(before, after)| self.path(before, after)).unwrap_or_default();
+        if !path.is_empty() {
+            let deviation = |reason| Deviation { model: "agreement", key: None, reason };
+            change::agreement::follow(self, &path).map_err(deviation)?;
+        }
         for key in self.concerned_keys() {
-            let deviation = |reason| Deviation { key: key.clone(), reason };
-            if let Some(name) = self.buffered.iter().find(|name| facts::is_on_disk(name, &key)) {
-                let reason = format!("a crash can undo the write of {name:?}, unlike in the model");
-                return Err(deviation(reason));
-            }
-            follow::follow(self, &key).map_err(deviation)?;
+            let deviation = |(model, reason)| Deviation { model, key: Some(key.clone()), reason };
+            self.check_key(&path, &key).map_err(deviation)?;
         }
         Ok(())
+    }
+
+    fn check_key(&self, path: &[Layouts], key: &Key) -> Result<(), (&'static str, String)> {
+        if let Some(name) =
+            self.buffered.iter().find(|name| facts::is_on_disk(name, self.node.id(), key))
+        {
+            let reason = format!("a crash can undo the write of {name:?}, unlike in the model");
+            return Err(("dynamo", reason));
+        }
+        follow::follow(self, path, key).map_err(|reason| ("dynamo", reason))?;
+        if path.is_empty() { Ok(()) } else { change::follow::follow(self, path, key) }
     }
 }

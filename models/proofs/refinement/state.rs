@@ -1,44 +1,48 @@
 //! Stores the part of the abstract model's state that one node can see, and applies the model's
 //! actions to it.
 
-use super::universe::{Meaning, Universe, meaning_of, size_of};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
 
-/// The ghost symbols of the Ivy model, which record history for the proof. The refinement check
-/// skips assignments to these symbols, because no guard of the protocol reads them.
-pub(super) const HISTORY: [&str; 10] = [
-    "used",
-    "issued",
-    "replaced",
-    "begun",
-    "counted",
-    "precedes",
-    "struck",
-    "few_refills",
-    "source",
-    "observed",
-];
+/// The error says why the model does not allow a step.
+pub(super) type Followed = Result<(), String>;
 
-/// The parsed model, with look-up tables that say how to evaluate each sort and symbol.
-struct Tables {
-    model: &'static Model,
-    sizes: Vec<fn(&Universe) -> Element>,
-    meanings: Vec<Option<Meaning>>,
-    is_history: Vec<bool>,
+pub(super) type Meaning<U> = fn(&U, Arguments) -> Element;
+
+/// A finite universe in which a model is evaluated for one step.
+pub(super) trait Domain: Sized + 'static {
+    /// Returns a function that counts the elements of the model's type `sort`.
+    fn size_of(sort: &str) -> fn(&Self) -> Element;
+
+    /// Returns a function that evaluates the symbol with this name, if the symbol has a fixed
+    /// meaning. Returns `None` for symbols that actions or messages can change.
+    fn meaning_of(symbol: &str) -> Option<Meaning<Self>>;
+
+    /// Formats an element of the model's type `sort`, in the notation of traces.
+    fn show(&self, sort: &str, element: Element) -> String;
 }
 
-static TABLES: LazyLock<Tables> = LazyLock::new(|| {
-    let model = Model::dynamo();
-    let symbols = || model.symbols.iter().map(|symbol| symbol.name.as_str());
-    Tables {
-        model,
-        sizes: model.sorts.iter().map(|sort| size_of(sort)).collect(),
-        meanings: symbols().map(meaning_of).collect(),
-        is_history: symbols().map(|name| HISTORY.contains(&name)).collect(),
+/// A parsed model, with look-up tables that say how to evaluate each sort and symbol.
+pub(super) struct Tables<U> {
+    pub(super) model: &'static Model,
+    sizes: Vec<fn(&U) -> Element>,
+    pub(super) meanings: Vec<Option<Meaning<U>>>,
+    pub(super) is_history: Vec<bool>,
+}
+
+impl<U: Domain> Tables<U> {
+    /// `history` lists the ghost symbols, which only the proof needs. The refinement check skips
+    /// assignments to them, because no guard of the protocol reads them.
+    pub(super) fn new(model: &'static Model, history: &str) -> Tables<U> {
+        let symbols = || model.symbols.iter().map(|symbol| symbol.name.as_str());
+        Tables {
+            model,
+            sizes: model.sorts.iter().map(|sort| U::size_of(sort)).collect(),
+            meanings: symbols().map(U::meaning_of).collect(),
+            is_history: symbols().map(|name| history.split(' ').any(|it| it == name)).collect(),
+        }
     }
-});
+}
 
 /// A statement about the model's state: the symbol `name`, applied to `arguments`, has this
 /// `value`.
@@ -60,25 +64,21 @@ impl Fact {
     pub(super) fn is(self, value: impl Into<Element>) -> Fact {
         Fact { value: value.into(), ..self }
     }
-
-    fn symbol(&self) -> SymbolId {
-        TABLES.model.symbol(self.name).expect("the map uses the model's names")
-    }
 }
 
 /// A wildcard for a parameter of an action. `State::take` searches for an element that satisfies
 /// the action's guards.
 pub(super) const ANY: Element = Element::MAX;
 
-pub(super) struct State {
-    pub(super) universe: Universe,
+pub(super) struct State<U: Domain> {
+    pub(super) universe: U,
     /// The values of the model's relations and functions. A missing entry means 0. For a relation,
     /// 0 is false. For a function, 0 is the first element of its result type.
     values: BTreeMap<(SymbolId, Arguments), Element>,
-    tables: &'static Tables,
+    tables: &'static Tables<U>,
 }
 
-impl Structure for State {
+impl<U: Domain> Structure for State<U> {
     fn size(&self, sort: SortId) -> Element {
         self.tables.sizes[sort](&self.universe)
     }
@@ -91,20 +91,24 @@ impl Structure for State {
     }
 }
 
-impl State {
-    pub(super) fn new(universe: Universe) -> State {
-        State { universe, values: BTreeMap::new(), tables: &TABLES }
+impl<U: Domain> State<U> {
+    pub(super) fn new(tables: &'static Tables<U>, universe: U) -> State<U> {
+        State { universe, values: BTreeMap::new(), tables }
+    }
+
+    fn symbol(&self, name: &str) -> SymbolId {
+        self.tables.model.symbol(name).expect("the map uses the model's names")
     }
 
     pub(super) fn learn(&mut self, fact: Fact) {
-        self.values.insert((fact.symbol(), fact.arguments), fact.value);
+        self.values.insert((self.symbol(fact.name), fact.arguments), fact.value);
     }
 
     /// Returns the value of the symbol `name` for these arguments. A derived relation is evaluated
     /// from its definition.
     pub(super) fn get(&self, name: &'static str, arguments: &[Element]) -> Element {
         let (model, fact) = (self.tables.model, Fact::new(name, arguments));
-        let symbol = fact.symbol();
+        let symbol = self.symbol(fact.name);
         match &model.symbols[symbol].definition {
             Some(definition) => model.is_true(self, definition, arguments).into(),
             None => self.value(symbol, fact.arguments),
@@ -116,13 +120,21 @@ impl State {
     }
 
     pub(super) fn has(&self, fact: &Fact) -> bool {
-        self.value(fact.symbol(), fact.arguments) == fact.value
+        self.value(self.symbol(fact.name), fact.arguments) == fact.value
+    }
+
+    /// Fails unless the actions so far have made `claim` true.
+    pub(super) fn expect(&self, claim: &Fact) -> Followed {
+        if self.has(claim) {
+            return Ok(());
+        }
+        Err(format!("no action of the model leads to {}", self.show_fact(claim)))
     }
 
     /// Applies the model's action `name` with the `given` parameters. The error names the guard
     /// that forbids the action. `assume` clauses are not checked: the caller must make sure that
     /// they hold.
-    pub(super) fn take(&mut self, name: &str, given: &[Element]) -> Result<(), String> {
+    pub(super) fn take(&mut self, name: &str, given: &[Element]) -> Followed {
         let Tables { model, is_history, .. } = self.tables;
         let action = model.actions.iter().find(|action| action.name == name);
         let action = action.expect("the map uses the model's names");
@@ -169,7 +181,7 @@ impl State {
     /// Formats a fact in the notation of the Ivy model.
     pub(super) fn show_fact(&self, fact: &Fact) -> String {
         let (model, Fact { name, arguments, value }) = (self.tables.model, *fact);
-        let symbol = &model.symbols[fact.symbol()];
+        let symbol = &model.symbols[self.symbol(fact.name)];
         let term = self.show(name, symbol.parameters.iter().copied().zip(arguments));
         match symbol.result {
             Some(sort) => format!("{term} = {}", self.universe.show(&model.sorts[sort], value)),

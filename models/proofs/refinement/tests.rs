@@ -2,41 +2,55 @@
 //! sound for the Ivy model. `models/tests/refinement.rs` runs the check itself on the protocol
 //! core.
 
-use super::state::HISTORY;
+use super::change::agreement::AGREEMENT;
+use super::change::line::{CHANGES, HANDOVER};
+use super::state::Tables;
+use super::universe::DYNAMO;
 use crate::Model;
+use crate::ivy::SymbolId;
 use std::collections::BTreeSet;
 
 /// Returns the symbols that the protocol's guards (`require` clauses) read. The flag is true if a
 /// guard needs the symbol to be true, and false if it needs the symbol to be false.
-fn read_by_guards() -> BTreeSet<(&'static str, bool)> {
-    let model = Model::dynamo();
-    // Skip `repaired`: that action belongs to an outside observer, and no node ever takes it.
-    let actions = model.transitions().filter(|action| action.name != "repaired");
+fn read_by_guards(model: &Model) -> BTreeSet<(SymbolId, bool)> {
+    // These two actions belong to an outside observer, and no node ever takes them.
+    let actions = model.transitions().filter(|it| it.name != "repaired" && it.name != "whole");
     let guards = actions.flat_map(|action| &action.guards).filter(|guard| !guard.is_assumed);
-    let read = guards.flat_map(|guard| model.reads(&guard.claim.formula.body));
-    read.map(|(symbol, sign)| (model.symbols[symbol].name.as_str(), sign)).collect()
+    guards.flat_map(|guard| model.reads(&guard.claim.formula.body)).collect()
+}
+
+/// The symbols without a fixed meaning that some guard needs to be false.
+fn absent<U>(Tables { model, meanings, .. }: &Tables<U>) -> Vec<&'static str> {
+    let absent = read_by_guards(model).into_iter().filter(|it| !it.1 && meanings[it.0].is_none());
+    Vec::from_iter(BTreeSet::from_iter(absent.map(|it| model.symbols[it.0].name.as_str())))
 }
 
 #[test]
 fn guards_rely_on_the_absence_only_of_facts_that_the_node_knows_completely() {
-    let absent =
-        BTreeSet::from_iter(read_by_guards().into_iter().filter(|it| !it.1).map(|it| it.0));
-    let fixed = ["coordinator", "owner", "reads", "sees", "sibling", "stands_for"];
     // These symbols describe a node's own state, which the node knows completely. So a guard may
     // safely require them to be false. `Follower::compare` checks that the model and the node agree
     // on them, except for `requested`. `Follower::fetch_again` sets that one instead.
     let own = ["admitted", "asked", "dot_of", "refill", "refilling", "requested", "stored"];
-    assert_eq!(absent, BTreeSet::from_iter(fixed.into_iter().chain(own)));
+    assert_eq!(absent(&DYNAMO), own);
+    // A coordinator knows whether its own get is strict.
+    assert_eq!(absent(&CHANGES), ["at", "disk", "holds", "strict"]);
+    assert_eq!(absent(&HANDOVER), ["at", "holds", "unfetched"]);
+    assert_eq!(absent(&AGREEMENT), ["plan_of", "stage_of"]);
 }
 
 #[test]
 fn history_has_no_influence_on_the_protocol() {
-    assert!(read_by_guards().iter().all(|(name, _)| !HISTORY.contains(name)));
-    let model = Model::dynamo();
-    let is_history = |symbol: usize| HISTORY.contains(&model.symbols[symbol].name.as_str());
+    ignores_history(&DYNAMO);
+    ignores_history(&CHANGES);
+    ignores_history(&HANDOVER);
+    ignores_history(&AGREEMENT);
+}
+
+fn ignores_history<U>(Tables { model, is_history, .. }: &Tables<U>) {
+    assert!(read_by_guards(model).iter().all(|(symbol, _)| !is_history[*symbol]));
     let assignments = model.transitions().flat_map(|action| &action.assignments);
-    for assignment in assignments.filter(|assignment| !is_history(assignment.symbol)) {
+    for assignment in assignments.filter(|assignment| !is_history[assignment.symbol]) {
         let terms = assignment.arguments.iter().chain([&assignment.value.body]);
-        assert!(terms.flat_map(|term| model.reads(term)).all(|(symbol, _)| !is_history(symbol)));
+        assert!(terms.flat_map(|term| model.reads(term)).all(|(symbol, _)| !is_history[symbol]));
     }
 }

@@ -6,13 +6,21 @@
 //! dot just after that range. A sibling counts as a range of one dot. That is enough, because every
 //! formula has the same value for all dots between two boundaries.
 
-use crate::ivy::{Arguments, Element};
+use super::state::{Domain, Meaning, Tables};
+use crate::ivy::{Element, Model};
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::message::RefillId;
 use dynamo_protocol::versions::{Actor, Context, Dot, Incarnation, Object, VersionVector};
+use std::sync::LazyLock;
+
+pub(super) static DYNAMO: LazyLock<Tables<Universe>> = LazyLock::new(|| {
+    let history = "used issued replaced begun counted precedes struck few_refills source observed";
+    Tables::new(Model::dynamo(), history)
+});
 
 /// The elements of one sort (a type of the Ivy model), numbered in the order in which they are
 /// first seen.
+#[derive(Clone)]
 pub(super) struct Sort<T>(pub(super) Vec<T>);
 
 impl<T> Default for Sort<T> {
@@ -21,8 +29,11 @@ impl<T> Default for Sort<T> {
     }
 }
 
-impl<T: PartialEq> Sort<T> {
-    pub(super) fn of(&mut self, item: T) -> Element {
+impl<T> Sort<T> {
+    pub(super) fn of(&mut self, item: T) -> Element
+    where
+        T: PartialEq,
+    {
         let place = self.0.iter().position(|other| *other == item).unwrap_or(self.0.len());
         self.0.extend((place == self.0.len()).then_some(item));
         place as Element
@@ -56,7 +67,7 @@ pub(super) struct Universe {
     pub(super) nodes: Sort<NodeId>,
     pub(super) owners: Element,
     pub(super) copies: Sort<Copy>,
-    dots: Sort<Dot>,
+    pub(super) dots: Sort<Dot>,
     /// The puts, each as (coordinator, request id).
     pub(super) puts: Sort<(Element, RequestId)>,
     pub(super) gets: Sort<RequestId>,
@@ -66,46 +77,6 @@ pub(super) struct Universe {
     /// for.
     pub(super) write_quorums: Sort<Vec<[Element; 2]>>,
     pub(super) read_quorums: Sort<Vec<Element>>,
-}
-
-/// Returns a function that counts the elements of the model's type `sort`.
-pub(super) fn size_of(sort: &str) -> fn(&Universe) -> Element {
-    match sort {
-        "node" => |it| it.nodes.size(),
-        "copy" => |it| it.copies.size(),
-        "dot" => |it| it.dots.size(),
-        "put" => |it| it.puts.size(),
-        "get" => |it| it.gets.size(),
-        "incarnation" => |it| it.incarnations.size(),
-        "attempt" => |it| it.attempts.size(),
-        "write_quorum" => |it| it.write_quorums.size(),
-        "read_quorum" => |it| it.read_quorums.size(),
-        _ => |_| 0,
-    }
-}
-
-pub(super) type Meaning = fn(&Universe, Arguments) -> Element;
-
-/// Returns a function that evaluates the symbol with this name, if the symbol has a fixed meaning.
-/// Returns `None` for symbols that actions or messages can change.
-pub(super) fn meaning_of(symbol: &str) -> Option<Meaning> {
-    Some(match symbol {
-        "owner" => |it, [node, ..]| (node < it.owners).into(),
-        "coordinator" => |it, [put, ..]| it.puts.get(put).0,
-        "reads" => |it, [quorum, node, ..]| it.read_quorums.get(quorum).contains(&node).into(),
-        "stands_for" => |it, [quorum, node, home, ..]| {
-            it.write_quorums.get(quorum).contains(&[node, home]).into()
-        },
-        "sees" => |it, [copy, dot, ..]| it.sees(copy, *it.dots.get(dot)).into(),
-        "sibling" => {
-            |it, [copy, dot, ..]| it.copies.get(copy).siblings.contains(it.dots.get(dot)).into()
-        }
-        "follows" => |it, [later, earlier, ..]| {
-            let (later, earlier) = (it.dots.get(later), it.dots.get(earlier));
-            (later.actor == earlier.actor && later.counter > earlier.counter).into()
-        },
-        _ => return None,
-    })
 }
 
 impl Universe {
@@ -147,7 +118,7 @@ impl Universe {
 
     /// Whether the version vector of `copy` contains `dot`. This does not call
     /// `VersionVector::contains`, because that function is part of the code under test.
-    fn sees(&self, copy: Element, dot: Dot) -> bool {
+    pub(super) fn sees(&self, copy: Element, dot: Dot) -> bool {
         let contains = |&(first, last): &(Dot, u64)| {
             first.actor == dot.actor && (first.counter..=last).contains(&dot.counter)
         };
@@ -167,9 +138,45 @@ impl Universe {
         let clash = writes.windows(2).find(|it| it[0].0.0 == it[1].0.0 && it[0].1 != it[1].1);
         clash.map(|pair| pair[0].0.0)
     }
+}
 
-    /// Formats an element of the model's type `sort`, in the notation of traces.
-    pub(super) fn show(&self, sort: &str, element: Element) -> String {
+impl Domain for Universe {
+    fn size_of(sort: &str) -> fn(&Universe) -> Element {
+        match sort {
+            "node" => |it| it.nodes.size(),
+            "copy" => |it| it.copies.size(),
+            "dot" => |it| it.dots.size(),
+            "put" => |it| it.puts.size(),
+            "get" => |it| it.gets.size(),
+            "incarnation" => |it| it.incarnations.size(),
+            "attempt" => |it| it.attempts.size(),
+            "write_quorum" => |it| it.write_quorums.size(),
+            "read_quorum" => |it| it.read_quorums.size(),
+            _ => |_| 0,
+        }
+    }
+
+    fn meaning_of(symbol: &str) -> Option<Meaning<Universe>> {
+        Some(match symbol {
+            "owner" => |it, [node, ..]| (node < it.owners).into(),
+            "coordinator" => |it, [put, ..]| it.puts.get(put).0,
+            "reads" => |it, [quorum, node, ..]| it.read_quorums.get(quorum).contains(&node).into(),
+            "stands_for" => |it, [quorum, node, home, ..]| {
+                it.write_quorums.get(quorum).contains(&[node, home]).into()
+            },
+            "sees" => |it, [copy, dot, ..]| it.sees(copy, *it.dots.get(dot)).into(),
+            "sibling" => {
+                |it, [copy, dot, ..]| it.copies.get(copy).siblings.contains(it.dots.get(dot)).into()
+            }
+            "follows" => |it, [later, earlier, ..]| {
+                let (later, earlier) = (it.dots.get(later), it.dots.get(earlier));
+                (later.actor == earlier.actor && later.counter > earlier.counter).into()
+            },
+            _ => return None,
+        })
+    }
+
+    fn show(&self, sort: &str, element: Element) -> String {
         let node = |node: &Element| self.nodes.get(*node).to_string();
         let set = |items: Vec<String>| format!("{{{}}}", items.join(" "));
         match sort {

@@ -3,17 +3,18 @@
 
 use super::{Deviation, Outside, Step, request_of};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Effect, Effects, Input, Note};
+use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::Key;
+use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, Operation, Request, SameLayout};
-use dynamo_protocol::node::{Node, OpenRequest, Progress};
+use dynamo_protocol::node::{Layouts, Node, OpenRequest, Progress};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The number of recently written keys to remember. A step of a refill (fetching data from other
-/// nodes) affects all keys, and checking them all would take too long. Such a step is checked only
+/// The number of recently written keys to remember. A step of a refill or of a layout
+/// change affects all keys, and checking them all would take too long. Such a step is checked only
 /// for the remembered keys, and for the keys that it mentions.
 const RECENT_KEYS: usize = 16;
 
@@ -22,6 +23,7 @@ const RECENT_KEYS: usize = 16;
 #[derive(Debug, Default)]
 pub struct Watcher {
     memory: Progress,
+    layouts: Option<Layouts>,
     recent: Vec<Key>,
 }
 
@@ -51,23 +53,49 @@ pub enum Verdict {
 impl Watcher {
     /// Takes a snapshot of the node's memory. Call this just before the node handles `input`.
     pub fn before(&mut self, node: &Node, input: &Input) {
-        self.memory = node.progress(request_of(input));
+        self.layouts = node.layouts();
+        // A new view restarts all open requests, and gossip can repeat their messages.
+        let may_touch_all = node.membership().is_some_and(|it| it.change().is_some())
+            || matches!(input, Input::Operator(_))
+            || matches!(
+                input,
+                Input::Peer {
+                    message: Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)),
+                    ..
+                }
+            );
+        self.memory = match may_touch_all {
+            true => node.progress(node.pending()),
+            false => node.progress(request_of(input)),
+        };
     }
 
     /// Checks the step that the node has just taken.
     pub fn after(&mut self, config: &Config, node: &Node, observed: &Observed<'_>) -> Verdict {
-        if let Some(outside) = outside(config, node, observed) {
+        if let Some(outside) = outside(config, observed) {
             return Verdict::Outside(outside);
         }
         let Observed { input, effects, records, writes, buffered } = *observed;
-        let (settings, after) = (config.settings(), node.progress(request_of(input)));
+        let mut ids = BTreeSet::from_iter(effects.0.iter().filter_map(|effect| match effect {
+            Effect::Send { message, .. } => message.request(),
+            Effect::Reply { id, .. } | Effect::SetTimer { timer: Timer::Request(id), .. } => {
+                Some(*id)
+            }
+            _ => None,
+        }));
+        ids.extend(request_of(input));
+        if self.layouts.as_ref().is_some_and(|it| it.view != node.view()) {
+            ids.extend(node.pending());
+        }
+        self.memory.requests.retain(|(id, _)| ids.contains(id));
+        let (settings, after) = (config.settings(), node.progress(ids));
         let (memory, keys) = ([&self.memory, &after], &[][..]);
         if let Some(outside) = weak_level(settings, input, memory) {
             return Verdict::Outside(outside);
         }
         let step = Step { settings, node, input, effects, memory, records, writes, buffered, keys };
-        let keys = if is_of_refill(&step) { &self.recent } else { keys };
-        let checked = Step { keys, ..step }.check();
+        let keys = if affects_all_keys(&step) { &self.recent } else { keys };
+        let checked = Step { keys, ..step }.check_from(self.layouts.take());
         self.remember(writes);
         checked.map_or_else(Verdict::Deviates, |()| Verdict::Follows)
     }
@@ -83,12 +111,8 @@ impl Watcher {
     }
 }
 
-fn outside(config: &Config, node: &Node, observed: &Observed<'_>) -> Option<Outside> {
-    // After a membership change has begun, no later step of this node is checked, even when the
-    // change is over. The change leaves copies, hints and data transfers that the model cannot
-    // explain.
+fn outside(config: &Config, observed: &Observed<'_>) -> Option<Outside> {
     let reasons = [
-        (node.membership() != config.founding(), Outside::LayoutChange),
         (observed.effects.0.contains(&Effect::Note(Note::OldDisk)), Outside::UnnoticedBackup),
         (matches!(observed.input, Input::Import { .. }), Outside::Import),
     ];
@@ -116,10 +140,14 @@ fn weak_level(settings: &Settings, input: &Input, memory: [&Progress; 2]) -> Opt
     }))
 }
 
-fn is_of_refill(step: &Step<'_>) -> bool {
+fn affects_all_keys(step: &Step<'_>) -> bool {
     let is_page = |it: &Message| matches!(it, Message::SameLayout(SameLayout::RefillPage { .. }));
+    let is_done =
+        |it: &Message| matches!(it, Message::AnyLayout(AnyLayout::Gossip { done: true, .. }));
+    let records = [RecordKey::Refill, RecordKey::Membership, RecordKey::MarkFor(step.node.id())];
     matches!(step.input, Input::Start(_))
-        || step.writes.iter().any(|(name, _)| *name == RecordKey::Refill)
+        || step.writes.iter().any(|(name, _)| records.contains(name))
+        || step.node.view().phase != Phase::Settled && step.sent().any(|it| is_done(it.1))
         || step.sent().chain(step.received()).any(|(_, message)| is_page(message))
 }
 

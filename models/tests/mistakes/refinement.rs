@@ -13,8 +13,8 @@ const STATES: u64 = 5_000;
 /// bug. The limit is low because such a bug is tried in every scenario.
 const STATES_IF_ALLOWED: u64 = 300;
 
-/// The mechanisms that the proved model does not describe at all. Bugs planted in these mechanisms
-/// are skipped.
+/// The mechanisms that the model of a fixed layout does not describe. Bugs planted in these
+/// mechanisms are skipped.
 const OUTSIDE: [&str; 4] = ["gossip", "layout", "reaping", "resize"];
 
 /// The planted bugs that the property `refines` misses, although the proved model describes their

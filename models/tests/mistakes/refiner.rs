@@ -1,7 +1,7 @@
 //! Checks that nodes follow the proved model (the property `refines`), and fails at the first step
 //! that does not. It uses the scenarios in `scenarios/`, and those of the default suite that the
-//! proved model describes. The smallest scenarios run first. The argument limits the states of one
-//! scenario.
+//! model of a fixed layout describes. The smallest scenarios run first. The argument limits the
+//! states of one scenario.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
@@ -20,7 +20,7 @@ fn main() -> ExitCode {
     scenarios.extend(load("tests/mistakes/scenarios").expect("scenarios can be read"));
     scenarios.retain(|(_, it)| {
         let is_shipped = it.cluster.policy.unsafe_choices().next().is_none();
-        it.tier == Tier::Default && is_shipped && it.outside_the_proof().is_none()
+        it.tier == Tier::Default && is_shipped && it.membership.is_none() && it.outside_the_proof().is_none()
     });
     scenarios.sort_by_cached_key(|(name, _)| size(name));
     for (name, mut scenario) in scenarios {

@@ -32,7 +32,7 @@ mod requests;
 mod start;
 
 #[doc(hidden)]
-pub use progress::{OpenRequest, Progress};
+pub use progress::{Layouts, OpenRequest, Progress};
 
 use crate::config::Config;
 use crate::door::{Ambient, Delay, Effects, Ignored, Input, Timer};

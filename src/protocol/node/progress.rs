@@ -1,13 +1,17 @@
-//! Exposes a node's in-memory progress in handling requests and in fetching its data. The
+//! Exposes a node's in-memory progress in requests, refills and layout changes. The
 //! refinement check (`models/proofs/refinement/`) compares this state with the abstract model.
 
 use super::Node;
+use super::base::Rings;
 use crate::config::Quorum;
 use crate::ids::{Key, NodeId, RequestId};
+use crate::membership::{Membership, View};
 use crate::message::Request;
 use crate::quorum::Tally;
+use crate::ring::Ring;
 use crate::versions::{Dot, Incarnation, Object};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// A snapshot of the volatile state that a node's answers depend on.
@@ -40,7 +44,50 @@ pub enum OpenRequest {
     Forward(Request),
 }
 
+/// A snapshot of a node's membership, and of its progress in a layout change.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Layouts {
+    pub membership: Arc<Membership>,
+    pub is_founding: bool,
+    pub is_unconfirmed: bool,
+    pub view: View,
+    /// The present ring, and the one that data moves to. They are equal unless data moves.
+    pub rings: [Arc<Ring>; 2],
+    /// The members that the change skips.
+    pub down: BTreeSet<NodeId>,
+    /// The peers that have finished the present stage.
+    pub finished: BTreeSet<NodeId>,
+}
+
 impl Node {
+    /// Returns `None` if the layout cannot change. Does not read the store.
+    #[doc(hidden)]
+    pub fn layouts(&self) -> Option<Layouts> {
+        self.snapshot(&self.base.rings, self.change.confirmed.clone())
+    }
+
+    /// The node's [`Node::layouts`] if it adopted `membership`.
+    #[doc(hidden)]
+    pub fn layouts_with(&self, membership: Membership) -> Option<Layouts> {
+        let rings = Rings::new(&self.base.config, self.base.id, Some(Arc::new(membership)));
+        self.snapshot(&rings, BTreeSet::new())
+    }
+
+    fn snapshot(&self, rings: &Rings, finished: BTreeSet<NodeId>) -> Option<Layouts> {
+        let membership = rings.membership.as_ref().filter(|_| self.base.config.gossips())?;
+        Some(Layouts {
+            membership: membership.clone(),
+            is_founding: Some(membership) == self.base.config.founding(),
+            is_unconfirmed: self.is_unconfirmed(),
+            view: rings.view,
+            rings: [&rings.current, rings.next.as_ref().unwrap_or(&rings.current)].map(Arc::clone),
+            down: rings.down.clone(),
+            finished,
+        })
+    }
+
     /// Returns a snapshot of the node's in-memory progress. The snapshot includes each of
     /// `requests` that is still unfinished. Does not read the store.
     #[doc(hidden)]

@@ -19,7 +19,7 @@ pub(crate) struct Rings {
     pub(crate) view: View,
     /// The ring of the current layout. While data moves, this is the old layout.
     pub(crate) current: Arc<Ring>,
-    next: Option<Arc<Ring>>,
+    pub(crate) next: Option<Arc<Ring>>,
     /// Whether the current and the next ring have the same range boundaries. Cached, because the
     /// comparison is slow with random tokens (partitioning strategy 1).
     pub(crate) cut_alike: bool,

@@ -1,0 +1,192 @@
+//! Compares the memberships of a step with `agreement.ivy`.
+//!
+//! The model describes one version. A plan is the hash of its layout, so the withdrawal is the hash
+//! of the present layout. A membership of a later version is in the stage `ended`, and its own change
+//! belongs to a new instance of the model. After a disk loss the path begins with the new disk, as
+//! after `lose_disk`.
+
+use super::line::ME;
+use super::{says_done, start_alike};
+use crate::ivy::Element;
+use crate::refinement::Step;
+use crate::refinement::state::{Domain, Fact, Followed, Meaning, State, Tables};
+use crate::refinement::universe::Sort;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, LayoutHash, Membership};
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::node::Layouts;
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+pub(in crate::refinement) static AGREEMENT: LazyLock<Tables<Version>> =
+    LazyLock::new(|| Tables::new(&crate::AGREEMENT, "opened forgot"));
+
+const STAGES: [&str; 5] = ["idle", "proposed", "moving", "reading", "ended"];
+const IDLE: Element = 0;
+const PROPOSED: Element = 1;
+const ENDED: Element = 4;
+const WITHDRAWAL: Element = 0;
+
+/// The universe of one instance of the model. It has one majority: the nodes that are awaited.
+pub(in crate::refinement) struct Version {
+    nodes: Sort<NodeId>,
+    members: BTreeSet<NodeId>,
+    awaited: BTreeSet<NodeId>,
+    plans: Sort<LayoutHash>,
+}
+
+pub(in crate::refinement) fn follow(step: &Step<'_>, path: &[Layouts]) -> Followed {
+    for (_, message) in step.sent() {
+        let digest = match message {
+            Message::AnyLayout(AnyLayout::Gossip { digest, .. }) => *digest,
+            Message::AnyLayout(AnyLayout::News(membership)) => membership.digest(),
+            _ => continue,
+        };
+        if path.iter().all(|it| it.membership.digest() != digest) {
+            return Err("the node gossips a membership that it does not have".into());
+        }
+    }
+    for (before, after) in path.iter().zip(&path[1..]) {
+        let heard = step.received().filter(|it| says_done(it.1, &before.membership));
+        let mut said = before.finished.clone();
+        said.extend(heard.map(|it| it.0));
+        if before.membership != after.membership {
+            change(step, before, after, &std::mem::take(&mut said))?;
+        }
+        if let Some(node) = after.finished.difference(&said).next() {
+            return Err(format!("{node} counts as done with a stage that it has not confirmed"));
+        }
+    }
+    Ok(())
+}
+
+/// Follows the node from one membership to another. The nodes `said` have confirmed the first.
+fn change(step: &Step<'_>, before: &Layouts, after: &Layouts, said: &BTreeSet<NodeId>) -> Followed {
+    let (old, new) = (&*before.membership, &*after.membership);
+    let theirs = step.news().filter(|it| start_alike(it, new));
+    let mut state = instance(step, before);
+    let [plan, stage] = match new.version() {
+        _ if start_alike(old, new) => state.universe.position(old),
+        version if version > old.version() => state.universe.position(old),
+        version if version == old.version() => state.universe.outcome(old),
+        _ => return Err("the node returns to an earlier version".into()),
+    };
+    state.learn(Fact::new("plan_of", &[ME]).is(plan));
+    state.learn(Fact::new("stage_of", &[ME]).is(stage));
+    state.learn(Fact::new("contested", &[ME]).is(old.is_contested()));
+    for node in said {
+        let arguments = [state.universe.nodes.of(*node), plan, stage];
+        state.learn(Fact::new("said", &arguments));
+        state.learn(Fact::new("said_freely", &arguments).is(!old.is_contested()));
+    }
+    if !start_alike(old, new) {
+        if theirs.is_none() && new.version() - old.version() != 1 {
+            return Err("the node enters a version that no peer has announced".into());
+        }
+        let outcome = state.universe.outcome(new);
+        reach(step, &mut state, outcome, theirs.is_some())?;
+        state = instance(step, after);
+    }
+    if new.is_contested() {
+        state.take("contest", &[ME])?;
+    }
+    let position = state.universe.position(new);
+    let is_heard = theirs.is_some_and(|it| state.universe.position(it) == position);
+    reach(step, &mut state, position, is_heard)?;
+    state.expect(&Fact::new("contested", &[ME]).is(new.is_contested()))
+}
+
+fn instance(step: &Step<'_>, Layouts { membership, down, .. }: &Layouts) -> State<Version> {
+    let (me, all) = (step.node.id(), || membership.members().map(|member| member.id));
+    let version = Version {
+        nodes: Sort([me].into_iter().chain(all().filter(|it| *it != me)).collect()),
+        members: all().filter(|it| membership.current().has(*it)).collect(),
+        awaited: all().filter(|it| !down.contains(it)).collect(),
+        plans: Sort(vec![LayoutHash::of_layout(membership.current())]),
+    };
+    State::new(&AGREEMENT, version)
+}
+
+/// Takes the action that leads to a plan and a stage. `is_heard` says that a peer announced them.
+fn reach(
+    step: &Step<'_>,
+    state: &mut State<Version>,
+    [plan, stage]: [Element; 2],
+    is_heard: bool,
+) -> Followed {
+    let claims = [Fact::new("plan_of", &[ME]).is(plan), Fact::new("stage_of", &[ME]).is(stage)];
+    let is_order = matches!(step.input, Input::Operator(Command::Commit(_) | Command::Abort));
+    if claims.iter().all(|claim| state.has(claim)) {
+        return Ok(());
+    } else if is_heard {
+        state.learn(Fact::new("news", &[plan, stage]));
+        state.take("give_way", &[ME, plan, stage])?;
+    } else if is_order && stage == PROPOSED {
+        state.take("propose", &[ME, plan])?;
+    } else {
+        let Version { members, awaited, .. } = &state.universe;
+        if 2 * members.intersection(awaited).count() <= members.len() {
+            return Err("a stage ends without a majority of the members".into());
+        }
+        state.take("gossip", &[ME])?;
+        state.take("advance", &[ME, stage, 0])?;
+    }
+    claims.iter().try_for_each(|claim| state.expect(claim))
+}
+
+impl Version {
+    /// The plan and the stage of a membership of this version.
+    fn position(&mut self, membership: &Membership) -> [Element; 2] {
+        let Some(change) = membership.change() else { return [WITHDRAWAL, IDLE] };
+        let plan = match membership.is_withdrawal() {
+            true => WITHDRAWAL,
+            false => self.plans.of(LayoutHash::of_layout(&change.layout)),
+        };
+        [plan, PROPOSED + change.stage as Element]
+    }
+
+    /// The same for a membership of a later version.
+    fn outcome(&mut self, membership: &Membership) -> [Element; 2] {
+        [self.plans.of(LayoutHash::of_layout(membership.current())), ENDED]
+    }
+}
+
+impl Domain for Version {
+    fn size_of(sort: &str) -> fn(&Version) -> Element {
+        match sort {
+            "node" => |it| it.nodes.size(),
+            "plan" => |it| it.plans.size(),
+            "stage" => |_| STAGES.len() as Element,
+            _ => |_| 1,
+        }
+    }
+
+    fn meaning_of(symbol: &str) -> Option<Meaning<Version>> {
+        Some(match symbol {
+            "member" => |it, [node, ..]| it.members.contains(it.nodes.get(node)).into(),
+            "awaits" => |it, [_, node, ..]| it.awaited.contains(it.nodes.get(node)).into(),
+            "above" => |it, [a, b, ..]| (it.plans.get(a) > it.plans.get(b)).into(),
+            "after_stage" => |_, [a, b, ..]| (a > b).into(),
+            "withdrawal" => |_, _| WITHDRAWAL,
+            "idle" => |_, _| IDLE,
+            "proposed" => |_, _| PROPOSED,
+            "moving" => |_, _| PROPOSED + 1,
+            "reading" => |_, _| PROPOSED + 2,
+            "ended" => |_, _| ENDED,
+            _ => return None,
+        })
+    }
+
+    fn show(&self, sort: &str, element: Element) -> String {
+        match sort {
+            "node" => self.nodes.get(element).to_string(),
+            "plan" => self.plans.get(element).to_string(),
+            "stage" => STAGES[element as usize].into(),
+            _ => format!(
+                "{{{}}}",
+                Vec::from_iter(self.awaited.iter().map(NodeId::to_string)).join(" ")
+            ),
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! Chooses the actions of `changes.ivy` and `handover.ivy` that explain one step.
+//!
+//! The node walks along the path, and tries in each membership to make the claims true. As in
+//! `../follow.rs`, a bad choice can only reject a correct step. The real node may forget a fact that
+//! no guard needs to be false, such as a vote. It may never lose a copy or a hint without an action.
+
+use super::facts::{Conditional, Facts, Models, Writes};
+use super::line::{CHANGES, HANDOVER, Line, ME, View};
+use crate::ivy::Element;
+use crate::refinement::Step;
+use crate::refinement::facts::Side;
+use crate::refinement::state::{ANY, Fact, Followed, State};
+use dynamo_protocol::door::{Effect, Input, Note, Start};
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::membership::Command;
+use dynamo_protocol::message::{Answer, AnyLayout, Message};
+use dynamo_protocol::node::{Layouts, OpenRequest};
+use dynamo_protocol::ring::Replication;
+use std::collections::BTreeSet;
+
+/// Checks that both models allow what `step` does to each write of `key`. The error has the name of
+/// the model, and the reason.
+pub(in crate::refinement) fn follow(
+    step: &Step<'_>,
+    path: &[Layouts],
+    key: &Key,
+) -> Result<(), (&'static str, String)> {
+    let mut facts = Facts::new(step, path, key);
+    let (given, mut claims) = (facts.given(), facts.claims().map_err(|why| ("changes", why))?);
+    let Facts { line, versions, .. } = facts;
+    let is_eventful = line.has_new_view() || step.loses_disk() || step.accepts();
+    if !is_eventful && claims.iter().all(|claim| given.contains(claim)) {
+        return Ok(());
+    }
+    if line
+        .layouts
+        .0
+        .iter()
+        .any(|it| BTreeSet::from_iter(&it.owners).len() != it.replication.n.into())
+    {
+        return Err(("changes", "its owners are not N distinct nodes".into()));
+    }
+    claims.sort_by_key(|claim| order(&claim.2));
+    let of_puts =
+        claims.iter().filter_map(|it| if let Writes::Only(dot) = it.1 { Some(dot) } else { None });
+    // `None` stands for all writes that the step does not show.
+    let dots =
+        BTreeSet::from_iter(versions.dots.0.iter().copied().chain(of_puts).map(Some).chain([None]));
+    for (model, name, tables) in
+        [(Models::Handover, "handover", &HANDOVER), (Models::Changes, "changes", &CHANGES)]
+    {
+        let mut followed = Vec::new();
+        for &dot in &dots {
+            let sees = |copy| dot.is_some_and(|dot| versions.sees(copy, dot));
+            let applies = |(models, writes, _): &&Conditional| match *writes {
+                _ if *models != model && *models != Models::Both => false,
+                Writes::All => true,
+                Writes::In(copy) => sees(copy),
+                Writes::NotIn(copy) => !sees(copy),
+                Writes::Only(it) => dot == Some(it),
+            };
+            let both = [&given, &claims]
+                .map(|it| Vec::from_iter(it.iter().filter(applies).map(|it| it.2)));
+            let [given, claims] = &both;
+            if !is_eventful && claims.iter().all(|it| given.contains(it))
+                || followed.contains(&both)
+            {
+                continue;
+            }
+            let mut state = State::new(tables, line.clone());
+            given.iter().for_each(|fact| state.learn(*fact));
+            let mut follower = Follower { step, path, model, state, view: line.views.0[0] };
+            follower.walk(claims).map_err(|why| match dot {
+                Some(dot) => (name, format!("{why}, for the write {dot}")),
+                None => (name, why),
+            })?;
+            followed.push(both);
+        }
+    }
+    Ok(())
+}
+
+/// A get reads a copy before the step merges into it, and a node removes copies last.
+fn order(claim: &Fact) -> u8 {
+    match (claim.name, claim.value) {
+        ("missed" | "decided", _) => 0,
+        ("holds" | "hint", 1) => 1,
+        ("holds" | "hint", _) => 3,
+        ("unfetched", _) => 4,
+        _ => 2,
+    }
+}
+
+impl Step<'_> {
+    fn loses_disk(&self) -> bool {
+        let is_new =
+            matches!(self.input, Input::Start(Start::Amnesia { .. } | Start::Restored { .. }));
+        is_new && self.memory[0].incarnation != self.memory[1].incarnation
+            || self.effects.0.contains(&Effect::Note(Note::OldDisk))
+    }
+
+    /// Whether the node begins to coordinate a request.
+    fn accepts(&self) -> bool {
+        let answered = self.effects.0.iter().filter_map(|effect| match effect {
+            Effect::Reply { id, .. } if self.relays(*id) => None,
+            Effect::Reply { id, answer }
+            | Effect::Send {
+                message: Message::AnyLayout(AnyLayout::Forwarded { id, answer }),
+                ..
+            } => matches!(
+                answer,
+                Answer::Stored { .. } | Answer::Found { .. } | Answer::NotFound { .. }
+            )
+            .then_some(*id),
+            _ => None,
+        });
+        let coordinates =
+            |side, id| self.open(side, id).is_some_and(|it| !matches!(it, OpenRequest::Forward(_)));
+        let open = self.requests().map(|it| it.id).filter(|id| coordinates(Side::After, *id));
+        answered.chain(open).any(|id| !coordinates(Side::Before, id))
+    }
+}
+
+struct Follower<'a> {
+    step: &'a Step<'a>,
+    path: &'a [Layouts],
+    model: Models,
+    state: State<Line>,
+    /// The view that the model's node has reached.
+    view: View,
+}
+
+impl Follower<'_> {
+    fn walk(&mut self, claims: &[Fact]) -> Followed {
+        if self.step.loses_disk() {
+            let life = self.step.incarnation(Side::After).unwrap_or_default();
+            let disk = self.state.universe.disks.of(life);
+            self.take("lose_disk", &[ME, disk, 0], &[ME, 0])?;
+        }
+        if self.model == Models::Changes && self.step.accepts() {
+            self.state.take("accept", &[ME])?;
+        }
+        let mut refusals = vec![None; claims.len()];
+        for (place, layouts) in self.path.iter().enumerate() {
+            self.enter(self.state.universe.views.0[place])?;
+            self.declare(layouts)?;
+            let is_last = place + 1 == self.path.len();
+            for (claim, refusal) in claims.iter().zip(&mut refusals) {
+                let must_wait = match (claim.name, claim.value) {
+                    ("holds", 1) => !self.state.universe.owns(self.view, ME),
+                    (name, _) => name == "unfetched",
+                };
+                if (is_last || !must_wait) && !self.state.has(claim) {
+                    *refusal = self.establish(claim).err().or(refusal.take());
+                }
+            }
+        }
+        let mut results = claims.iter().zip(refusals);
+        results.try_for_each(|(it, refusal)| {
+            self.state.expect(it).map_err(|why| refusal.unwrap_or(why))
+        })
+    }
+
+    /// Takes an action that has other parameters in each of the two models.
+    fn take(&mut self, action: &str, in_changes: &[Element], in_handover: &[Element]) -> Followed {
+        self.state
+            .take(action, if self.model == Models::Changes { in_changes } else { in_handover })
+    }
+
+    fn enter(&mut self, view: View) -> Followed {
+        if view.id == self.view.id {
+            return Ok(());
+        }
+        self.prepare(self.view.to).ok();
+        if self.model == Models::Changes && !self.state.holds("news", &[view.id]) {
+            self.state.take("finish", &[ME]).ok();
+            self.state.take("advance", &[ME, view.id])?;
+        }
+        self.view = view;
+        match self.state.take("adopt", &[ME, view.id]) {
+            // If the real node does not doubt, the guard of `end_doubt` decides.
+            Err(_) if self.model == Models::Handover => {
+                self.state.take("doubt", &[ME])?;
+                self.state.take("adopt", &[ME, view.id])
+            }
+            adopted => adopted,
+        }
+    }
+
+    fn declare(&mut self, layouts: &Layouts) -> Followed {
+        let down = &layouts.down & &layouts.membership.down();
+        for node in 0..self.state.universe.nodes.size() {
+            if down.contains(self.state.universe.nodes.get(node))
+                != self.state.holds("down", &[ME, node])
+            {
+                self.state.take("declare", &[ME, node])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the actions of this node that can make `claim` true.
+    fn establish(&mut self, claim: &Fact) -> Followed {
+        let ([a, b, c, d, _], view) = (claim.arguments, self.view);
+        match (claim.name, claim.value != 0) {
+            ("holds", true) => self.state.take("store", &[ME]),
+            ("holds", false) => {
+                let owner = self.state.universe.layouts.get(view.to).owners[0];
+                self.take("drop", &[ME], &[ME, owner])
+            }
+            ("hint", true) => self.state.take("keep_hint", &[ME, b]),
+            ("hint", false) if self.state.universe.is_owner(view.to, b) => {
+                self.state.take("release", &[ME, b, view.id])
+            }
+            ("hint", false) => self.state.take("rehome", &[ME, b]),
+            ("handed_off", _) => self.state.take("take_hint", &[ME]),
+            ("unfetched", true) => self.state.take("doubt", &[ME]),
+            ("unfetched", false) => self.state.take("end_doubt", &[ME]),
+            ("confirmed", _) if self.is_confirmation() => self.state.take("confirm", &[ME]),
+            ("asked", _) => self.state.take("ask", &[ME]),
+            ("empty_page", _) => self.take("send_page", &[ME, a, b, d], &[ME, b]),
+            ("fetched", _) => self.fetch(b),
+            ("ready", _) => self.prepare(b),
+            ("done" | "present", _) if a == ME => {
+                self.prepare(view.to).ok();
+                self.state.take("finish", &[ME])
+            }
+            ("voted", _) => self.take("vote", &[ME, b], &[ME, a]),
+            ("acknowledged", _) => self.acknowledge(),
+            ("missed", _) if b == ME => self.serve(a, c),
+            ("decided", _) => {
+                self.serve(a, view.id).ok();
+                let missed = |node| Fact::new("missed", &[a, node, view.id]);
+                let readers = self.quorum(view.read(), |it| it.r, missed);
+                self.state.take("decide", &[a, ME, readers])
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the input is one that `confirm` stands for: a peer has the same membership, or the
+    /// node is told to guess.
+    fn is_confirmation(&self) -> bool {
+        let digest = match self.step.received() {
+            Some((_, Message::AnyLayout(AnyLayout::Gossip { digest, .. }))) => Some(*digest),
+            _ => self.step.news().map(|theirs| theirs.digest()),
+        };
+        digest == Some(self.path[0].membership.digest())
+            || *self.step.input == Input::Operator(Command::Up(self.step.node.id()))
+    }
+
+    fn fetch(&mut self, owner: Element) -> Followed {
+        self.take("fetch", &[ME, owner, ANY, self.view.id], &[ME, owner, self.view.id])
+    }
+
+    /// Makes the node's copy count in `layout`.
+    fn prepare(&mut self, layout: Element) -> Followed {
+        if self.state.holds("ready", &[ME, layout])
+            || !self.state.universe.is_owner(layout, ME)
+            || self.model == Models::Changes
+                && self.state.take("inherit", &[ME, ANY, layout]).is_ok()
+        {
+            return Ok(());
+        }
+        // The end of a refill removes its record, so no claim shows the last page.
+        if let Some((sender, _)) = self.step.received() {
+            let sender = self.state.universe.nodes.of(sender);
+            self.fetch(sender).ok();
+        }
+        self.state.take("refilled", &[ME])
+    }
+
+    fn serve(&mut self, get: Element, view: Element) -> Followed {
+        self.prepare(self.view.read()).ok();
+        self.state.take("serve", &[get, ME, view])
+    }
+
+    fn acknowledge(&mut self) -> Followed {
+        let View { id, from, to, .. } = self.view;
+        // A put that ends in its first step leaves no record of the coordinator's own vote.
+        for owner in self.state.universe.layouts.get(to).owners.clone() {
+            self.take("vote", &[ME, id], &[ME, owner]).ok();
+        }
+        let voted = |node| Fact::new("voted", &[node, id]);
+        let [old, new] = [from, to].map(|layout| self.quorum(layout, |it| it.w, voted));
+        self.take("acknowledge", &[ME, old, new], &[ME, ANY])
+    }
+
+    /// Chooses `size` owners of `layout`, and prefers those whose `answer` is true.
+    fn quorum(
+        &mut self,
+        layout: Element,
+        size: fn(Replication) -> u8,
+        answer: impl Fn(Element) -> Fact,
+    ) -> Element {
+        let of = self.state.universe.layouts.get(layout);
+        let mut owners = of.owners.clone();
+        owners.sort_by_cached_key(|owner| !self.state.has(&answer(*owner)));
+        owners.truncate(size(of.replication).into());
+        self.state.universe.quorums.of((layout, owners))
+    }
+}
