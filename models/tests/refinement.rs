@@ -4,10 +4,11 @@
 use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
 use dynamo_models::scenario::{Museum, Property, Scenario};
-use dynamo_protocol::door::{Effect, Input};
+use dynamo_protocol::door::{Effect, Input, Note};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 fn asking_refines(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();
@@ -127,4 +128,27 @@ fn a_scenario_outside_the_model_says_why_and_cannot_ask_for_refinement() {
     assert_eq!(report.outcome(), Outcome::AsExpected);
     let error = Check::new(&asking_refines(&scenario)).run().unwrap_err().to_string();
     assert!(error.contains("the proved model has no buffered writes"), "{error}");
+}
+
+/// The gossip that ends a stage can also make the coordinator repeat a request.
+#[test]
+fn a_request_that_is_sent_just_before_the_next_stage_keeps_its_view() {
+    static HAPPENS: AtomicBool = AtomicBool::new(false);
+    let text = include_str!("../scenarios/membership/join-blocking.toml");
+    let scenario = asking_refines(&Scenario::parse(text, "join-blocking").unwrap());
+    let check = Check::new(&scenario).variant(|node, input| {
+        let (before, effects) = (node.view(), node.handle(input));
+        let stage = effects.0.iter().position(|it| matches!(it, Effect::Note(Note::Layout(_))));
+        for effect in &effects.0[..stage.unwrap_or(0)] {
+            if let Effect::Send { view, message, .. } = effect
+                && message.is_bound()
+            {
+                assert_eq!(*view, before, "{message}");
+                HAPPENS.store(true, Ordering::Relaxed);
+            }
+        }
+        effects
+    });
+    assert_eq!(check.run().unwrap().refinement(), Refinement::Holds);
+    assert!(HAPPENS.load(Ordering::Relaxed));
 }
