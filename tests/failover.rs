@@ -93,14 +93,13 @@ impl Mock {
         line
     }
 
-    /// Answers gets with `later` until the gateway has ended all earlier connections. Fails if a put
-    /// arrives.
-    fn gets_no_put(&mut self, gateway: SocketAddr, later: &Written) {
+    /// Answers gets until the gateway has ended all earlier connections. Fails if a put arrives.
+    fn gets_no_put(&mut self, gateway: SocketAddr) {
         let mut line = Line::to(gateway);
         wait_until("the connection ends", || {
             for asked in self.missed() {
                 assert_eq!(asked.1.operation, Operation::Get);
-                self.finds(&asked, vec![later.clone()]);
+                self.answer(&asked);
             }
             line.ask("INFO").contains("connected_clients:1\r")
         });
@@ -195,14 +194,8 @@ fn a_client_fails_over_between_ipv4_and_ipv6() {
     }
 }
 
-/// A version that a client without timestamps writes now.
-fn written_now() -> Written {
-    let by = RequestId { client: dynamo_node::wire::last_session_of(now_ms()), sequence: 1 };
-    Written { by, value: Some("new".into()) }
-}
-
 #[test]
-fn a_set_replaces_nothing_newer_after_its_client_has_closed_the_connection() {
+fn a_set_replaces_nothing_after_its_client_has_closed_the_connection() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
     let mut line = node.line(address);
@@ -212,12 +205,12 @@ fn a_set_replaces_nothing_newer_after_its_client_has_closed_the_connection() {
     line.0.write_all(b"DEL k\r\n").unwrap();
     drop(line);
     assert_eq!(node.request_within(PAUSE), None);
-    node.finds(&read, vec![written_now()]);
-    node.gets_no_put(address, &written_now());
+    node.answer(&read);
+    node.gets_no_put(address);
 }
 
 #[test]
-fn an_abandoned_set_is_dropped_with_last_writer_wins() {
+fn an_abandoned_set_does_not_create_its_key() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
     let mut line = node.line(address);
@@ -225,10 +218,10 @@ fn an_abandoned_set_is_dropped_with_last_writer_wins() {
     let read = node.request();
     drop(line);
     assert_eq!(node.request_within(PAUSE), None);
-    let (context, replicas) = (Versioning::LastWriterWins.empty_context(), Default::default());
+    let (context, replicas) = (Versioning::Dotted.empty_context(), Default::default());
     let answer = Answer::NotFound { deletes: Vec::new(), context, replicas };
     node.0.send(read.0, &Frame::Reply { id: read.1.id, view: Default::default(), answer }).unwrap();
-    node.gets_no_put(address, &written_now());
+    node.gets_no_put(address);
 }
 
 /// Sends `commands` and closes the sending side of the connection, all in one TCP segment. `nc -N`
@@ -256,8 +249,6 @@ fn a_client_that_half_closes_during_a_stall_is_served() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
     let mut line = node.line(address);
-    // A proxy may pass urgent data on as part of the stream.
-    SockRef::from(&line.0).set_out_of_band_inline(true).unwrap();
     line.0.write_all(b"SET k v\r\n").unwrap();
     let read = node.request();
     line.0.write_all(b"DEL k\r\n").unwrap();
@@ -303,8 +294,8 @@ fn a_set_behind_a_slow_get_is_abandoned_with_it() {
     let read = node.request();
     drop(line);
     assert_eq!(node.request_within(PAUSE), None);
-    node.finds(&read, vec![written_now()]);
-    node.gets_no_put(address, &written_now());
+    node.answer(&read);
+    node.gets_no_put(address);
 }
 
 #[test]
@@ -318,10 +309,8 @@ fn a_set_that_has_ended_during_a_pause_of_the_gateway_is_abandoned() {
     send_and_half_close(&mut line, "SET k old\r\n");
     drop(line);
     thread::sleep(2 * PAUSE);
-    let mut later = written_now();
-    later.by.sequence = (now_ms() - PAUSE.as_millis() as u64) * 1000;
     signal(Signal::CONT);
-    node.gets_no_put(address, &later);
+    node.gets_no_put(address);
 }
 
 /// A client sends a `SET` and closes the sending side of its connection. That `SET` must not

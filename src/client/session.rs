@@ -59,11 +59,9 @@ impl Session {
         self.id
     }
 
-    /// Starts a new session if this one is too old, or if its sequence number is a timestamp in the
-    /// future, which must not pass to other keys. Call it only before a put is sent.
+    /// Starts a new session if this one is too old. Call it only before a put is sent.
     pub(super) fn refresh(&mut self) {
-        let age_ms = self.now_ms().saturating_sub(session_started_ms(self.id.client));
-        if age_ms > MAX_AGE_MS || self.id.sequence / 1000 > now_ms() + 1 {
+        if self.now_ms().saturating_sub(session_started_ms(self.id.client)) > MAX_AGE_MS {
             self.renew();
         }
     }
@@ -129,12 +127,6 @@ impl Session {
             self.renew();
         }
     }
-}
-
-/// Returns the latest time at which a put of `session` can begin, in milliseconds since 1970.
-#[doc(hidden)]
-pub fn last_put_ms(session: ClientId) -> u64 {
-    session_started_ms(session) + MAX_AGE_MS
 }
 
 /// Returns a new id for a session that starts at `ms` (milliseconds since 1970). The id's low bits
@@ -205,15 +197,6 @@ mod tests {
         old.refresh();
         assert_eq!(young.id, before[0]);
         assert!(old.id.client > before[1].client && old.id.sequence == 0);
-    }
-
-    #[test]
-    fn a_timestamp_in_the_future_ends_with_its_put() {
-        let mut session = Session::new();
-        session.skip_to((now_ms() + HOUR_MS) * 1000);
-        let ahead = session.next_id();
-        session.refresh();
-        assert!(session.id > ahead && session.id.sequence == 0);
     }
 
     #[test]

@@ -4,10 +4,9 @@
 //! **The end of a connection.** A client that gives up closes its connection. A client such as
 //! `nc -N` closes only its sending half, and still waits for the replies. Both send a TCP FIN.
 //! If the gateway sees the FIN before the client has waited [`SLOW`], the client has not given up.
-//! After that, only a reset tells the two apart. So the gateway still executes the writes, but lets
-//! them replace nothing that is newer than the wait (`store.rs`).
+//! Otherwise the gateway sends one byte of TCP urgent data, which is not part of the stream that the
+//! client reads. A fully closed socket answers with a reset, and only a reset counts as giving up.
 
-use crate::order::Timestamp;
 use crate::pauses::Pauses;
 use crate::writes::SLOW;
 use socket2::{SockRef, TcpKeepalive};
@@ -20,6 +19,9 @@ use std::time::{Duration, Instant};
 
 /// After this much idle time, the kernel starts to send TCP keepalive probes.
 const KEEPALIVE: Duration = Duration::from_secs(300);
+
+/// How long the gateway waits for a reset after its probe. It must exceed the round-trip time.
+const RESET_WITHIN: Duration = Duration::from_millis(250);
 
 pub(crate) trait Stream: Read + Write {}
 
@@ -40,9 +42,6 @@ pub(crate) enum Peer {
     Open,
     /// The client closed its sending half. It may still read replies.
     HalfClosed,
-    /// The client closed its sending half after a long wait that began at this time. It may have
-    /// given up.
-    ClosedLate(Timestamp),
     GaveUp,
 }
 
@@ -124,7 +123,7 @@ impl Line {
     /// Reads all available input into a buffer, without blocking. This is how the gateway detects a
     /// closed connection: it sees the end of input only after it has read all commands before it.
     fn read_ahead(&self) -> Result<()> {
-        let Shared { socket, backlog, peer, .. } = &*self.0;
+        let Shared { socket, backlog, peer, pauses, .. } = &*self.0;
         let (mut backlog, mut buffer) = (backlog.borrow_mut(), [0; 8192]);
         socket.set_nonblocking(true)?;
         while peer.get() == Peer::Open && backlog.len() + buffer.len() <= MAX_BACKLOG {
@@ -132,7 +131,8 @@ impl Line {
                 Ok(length @ 1..) => backlog.extend(&buffer[..length]),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Ok(0) => peer.set(self.closed()),
+                Ok(0) if !self.is_slow() && !pauses.is_recent() => peer.set(Peer::HalfClosed),
+                Ok(0) => peer.set(probe(socket)),
                 Err(_) => peer.set(Peer::GaveUp),
             }
         }
@@ -144,19 +144,30 @@ impl Line {
         Ok(())
     }
 
-    /// Returns the state of a client whose FIN the gateway has just seen.
-    fn closed(&self) -> Peer {
-        let slow = self.is_slow().then(|| self.0.waits_since.get());
-        let since = slow.into_iter().chain(self.0.pauses.recent()).min();
-        since.map_or(Peer::HalfClosed, |since| Peer::ClosedLate(Timestamp::of(since)))
-    }
-
     fn left(&self) -> Result<Option<Duration>> {
         match self.0.deadline.get().map(|it| it.saturating_duration_since(Instant::now())) {
             Some(Duration::ZERO) => Err(ErrorKind::TimedOut.into()),
             left => Ok(left),
         }
     }
+}
+
+/// Finds out whether a client that has stopped sending still reads. Call it at most once for a
+/// connection: a second urgent byte would move the first one into the client's stream.
+fn probe(socket: &TcpStream) -> Peer {
+    // A full send buffer needs no probe, because a socket that closes with unread data resets.
+    let sent = SockRef::from(socket).send_out_of_band(b"\n");
+    if sent.is_err_and(|error| error.kind() != ErrorKind::WouldBlock) {
+        return Peer::GaveUp;
+    }
+    let deadline = Instant::now() + RESET_WITHIN;
+    while let Ok(None) = socket.take_error() {
+        if Instant::now() >= deadline {
+            return Peer::HalfClosed;
+        }
+        std::thread::sleep(RESET_WITHIN / 50);
+    }
+    Peer::GaveUp
 }
 
 impl Read for Line {

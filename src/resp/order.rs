@@ -8,38 +8,21 @@
 //! therefore order only puts that did not see each other.
 
 use crate::writes::SLOW;
-use dynamo_client::wire::{last_put_ms, now_us};
+use dynamo_client::wire::now_us;
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::versions::Written;
 use std::ops::Range;
-use std::time::Instant;
 
 /// The sequence numbers that are timestamps: the years 2005 to 2255. Other clients count from 1.
 const TIMESTAMPS: Range<u64> = 1 << 50..1 << 53;
 
 /// The time at which a write began.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy)]
 pub(crate) struct Timestamp(u64);
 
 impl Timestamp {
     pub(crate) fn now() -> Timestamp {
         Timestamp(now_us())
-    }
-
-    pub(crate) fn of(past: Instant) -> Timestamp {
-        Timestamp(now_us().saturating_sub(past.elapsed().as_micros() as u64))
-    }
-
-    pub(crate) fn next(self) -> Timestamp {
-        Timestamp(self.0 + 1)
-    }
-
-    /// Whether the put `id` may have begun after this time.
-    pub(crate) fn may_precede(self, id: RequestId) -> bool {
-        match TIMESTAMPS.contains(&id.sequence) {
-            true => self.0 <= id.sequence,
-            false => self.0 / 1000 <= last_put_ms(id.client),
-        }
     }
 
     /// The entry for `Put::after` that gives a put this timestamp.
@@ -48,8 +31,8 @@ impl Timestamp {
     }
 
     /// Whether `sibling` was written while this write was already slow.
-    pub(crate) fn is_overtaken_by(self, sibling: RequestId) -> bool {
-        (self.0 + SLOW.as_micros() as u64..=now_us()).contains(&sibling.sequence)
+    pub(crate) fn is_overtaken_by(self, sibling: &Written) -> bool {
+        (self.0 + SLOW.as_micros() as u64..=now_us()).contains(&sibling.by.sequence)
     }
 }
 

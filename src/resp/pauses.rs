@@ -1,7 +1,6 @@
 //! Detects that the gateway's process was paused. A command that arrived during the pause may be so
 //! old that its client has given up.
 
-use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -20,41 +19,36 @@ pub(crate) struct Pauses(Arc<Mutex<Beats>>);
 
 struct Beats {
     last: Instant,
-    /// The last pause. Pauses that follow each other within [`CATCH_UP`] count as one.
-    pause: Option<Range<Instant>>,
+    /// When the process resumed after its last pause.
+    resumed: Option<Instant>,
 }
 
 impl Pauses {
     /// Starts the thread that watches the clock. The thread stops after the last clone of `Pauses`
     /// is dropped.
     pub(crate) fn watch() -> std::io::Result<Pauses> {
-        let beats = Arc::new(Mutex::new(Beats { last: Instant::now(), pause: None }));
+        let beats = Arc::new(Mutex::new(Beats { last: Instant::now(), resumed: None }));
         let watched = Arc::downgrade(&beats);
         std::thread::Builder::new().spawn(move || {
             while let Some(beats) = watched.upgrade() {
-                Pauses(beats).recent();
+                Pauses(beats).is_recent();
                 std::thread::sleep(BEAT);
             }
         })?;
         Ok(Pauses(beats))
     }
 
-    /// If the process has just resumed after a pause, returns when that pause began.
-    pub(crate) fn recent(&self) -> Option<Instant> {
+    /// Whether the process has just resumed after a pause.
+    pub(crate) fn is_recent(&self) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).beat(Instant::now())
     }
 }
 
 impl Beats {
-    fn beat(&mut self, now: Instant) -> Option<Instant> {
-        let last = std::mem::replace(&mut self.last, now);
-        if now > last + PAUSE {
-            self.pause = Some(self.recent_at(last).unwrap_or(last)..now);
+    fn beat(&mut self, now: Instant) -> bool {
+        if now > std::mem::replace(&mut self.last, now) + PAUSE {
+            self.resumed = Some(now);
         }
-        self.recent_at(now)
-    }
-
-    fn recent_at(&self, now: Instant) -> Option<Instant> {
-        self.pause.as_ref().filter(|pause| now < pause.end + CATCH_UP).map(|pause| pause.start)
+        self.resumed.is_some_and(|resumed| now < resumed + CATCH_UP)
     }
 }

@@ -11,8 +11,7 @@
 //! that newer write and replace it. So the gateway checks the connection between the read and the
 //! put. If the connection is still open, the client had not given up during the read. If it is half
 //! closed (`line.rs`), the client probably still waits, but may have moved on. The put is then sent
-//! only if no later write of the key has overtaken it. If the client closed after a long wait, the
-//! put also keeps a timestamp from before the close, so that it hides no later sibling.
+//! only if no later write of the key has overtaken it.
 
 use crate::Gateway;
 use crate::line::{Line, Peer};
@@ -22,10 +21,9 @@ use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
-use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// A connection remembers the contexts of at least this many keys, and at most twice as many.
@@ -74,8 +72,8 @@ struct Write {
     /// The "maybe applied" error of an earlier attempt, if there was one. It is reported instead of
     /// any later error.
     doubt: Option<String>,
-    /// The versions that the last read found.
-    found: Vec<RequestId>,
+    /// Whether the read found a later write, which may have come through another gateway.
+    is_overtaken: bool,
 }
 
 pub(crate) struct Store<'a> {
@@ -87,10 +85,6 @@ pub(crate) struct Store<'a> {
     persistence: Duration,
     contexts: BTreeMap<Key, Context>,
     older_contexts: BTreeMap<Key, Context>,
-    /// The timestamp of the present batch of writes.
-    began: Timestamp,
-    /// The latest [`REMEMBERED`] sessions of this connection's puts.
-    sessions: BTreeSet<ClientId>,
 }
 
 /// Returns the value that `GET` shows, which is that of the latest sibling.
@@ -117,8 +111,6 @@ impl Store<'_> {
             persistence,
             contexts: BTreeMap::new(),
             older_contexts: BTreeMap::new(),
-            began: Timestamp::default(),
-            sessions: BTreeSet::new(),
         })
     }
 
@@ -129,10 +121,14 @@ impl Store<'_> {
 
     /// Runs commands on distinct keys: all reads together, then all puts.
     pub(crate) fn run_batch(&mut self, batch: &[&Access<'_>]) -> Vec<Outcome> {
+        let began = Timestamp::now();
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
         if writing.is_some() {
-            self.begin_writes();
+            // Check before the read whether the client has closed its sending half of the
+            // connection. If the gateway noticed that only after a slow read, it would have to probe
+            // the connection.
+            self.line.peer();
         }
         let may_write =
             writing.as_ref().is_none_or(|it| it.wait(Instant::now() + self.persistence));
@@ -142,7 +138,7 @@ impl Store<'_> {
             outcomes.push(match read {
                 Ok(_) if access.is_write() && !may_write => Err(BLOCKED.into()),
                 Ok(versions) => {
-                    let (reply, write) = self.prepare(place, access, versions);
+                    let (reply, write) = self.prepare(place, access, versions, began);
                     writes.extend(write);
                     Ok(reply)
                 }
@@ -155,27 +151,6 @@ impl Store<'_> {
         outcomes
     }
 
-    /// Chooses the timestamp of the next writes. Call it before the read: after a slow read, an early
-    /// close would look like a late one.
-    fn begin_writes(&mut self) {
-        let now = Timestamp::now();
-        self.began = match self.line.peer() {
-            Peer::ClosedLate(since) => since.max(self.began.next()),
-            Peer::Open | Peer::HalfClosed | Peer::GaveUp => now,
-        };
-    }
-
-    /// Whether to drop `write`, because its client may have given up and written the key again.
-    fn is_abandoned(&self, peer: Peer, writing: &Writing<'_>, write: &Write) -> bool {
-        let mut foreign = write.found.iter().filter(|id| !self.sessions.contains(&id.client));
-        match peer {
-            Peer::Open => false,
-            _ if !may_send(peer, &write.put) || writing.is_overtaken(&write.put.key) => true,
-            Peer::ClosedLate(since) => foreign.any(|id| since.may_precede(*id)),
-            _ => foreign.any(|id| self.began.is_overtaken_by(*id)),
-        }
-    }
-
     /// Decides what a command does, given the `versions` that were read for its key. Returns the
     /// reply, and possibly a write. The reply may be sent only after that write succeeds.
     fn prepare(
@@ -183,6 +158,7 @@ impl Store<'_> {
         place: usize,
         access: &Access<'_>,
         versions: Versions,
+        began: Timestamp,
     ) -> (Reply, Option<Write>) {
         let ((siblings, present), key) = (versions, &access.key);
         let existed = Reply::Number(shown(&siblings).is_some().into());
@@ -205,10 +181,10 @@ impl Store<'_> {
             Some(remembered) => (remembered.clone(), Vec::new()),
             None => (present, Vec::new()),
         };
-        after.push(self.began.as_bound());
-        let found = siblings.iter().map(|it| it.by).collect();
+        after.push(began.as_bound());
+        let is_overtaken = siblings.iter().any(|it| began.is_overtaken_by(it));
         let put = Put { key: key.clone(), value, context: Some(context), after };
-        (reply, Some(Write { place, put, doubt: None, found }))
+        (reply, Some(Write { place, put, doubt: None, is_overtaken }))
     }
 
     /// Sends the puts, and stores an error in `outcomes` for each that fails. A put with an unknown
@@ -223,8 +199,15 @@ impl Store<'_> {
         let mut fail =
             |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
+            // Drop each write whose client has given up, because the client may have written the
+            // key again since then. The abandoned write could hide that newer value, or replace it
+            // under last-writer-wins. This holds even if the read found no value for the key.
             let peer = self.line.peer();
-            let is_abandoned = |write: &mut Write| self.is_abandoned(peer, writing, write);
+            let is_abandoned = |write: &mut Write| match peer {
+                Peer::Open => false,
+                Peer::HalfClosed => write.is_overtaken || writing.is_overtaken(&write.put.key),
+                Peer::GaveUp => true,
+            };
             writes.extract_if(.., is_abandoned).for_each(|write| fail(&write, CLOSED.into()));
             let doubted = self.writes.doubted();
             writes.iter_mut().for_each(|write| write.put.after.extend(doubted));
@@ -257,10 +240,7 @@ impl Store<'_> {
             // and intend to overwrite. So retry with a context that replaces all current versions.
             PutError::Refused(Refusal::TooManySiblings | Refusal::ObjectTooLarge) => self
                 .read(&write.put.key)
-                .map(|(siblings, present)| {
-                    write.found = siblings.iter().map(|it| it.by).collect();
-                    write.put.context = Some(present);
-                })
+                .map(|(_, present)| write.put.context = Some(present))
                 .is_ok(),
             PutError::MaybeApplied(_) => {
                 write.doubt = Some(failure(error));
@@ -292,9 +272,9 @@ impl Store<'_> {
             return Err("ERR this is no context of DYNAMO.GET".into());
         }
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
+        let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
-        self.begin_writes();
-        let mut after = vec![self.began.as_bound()];
+        self.line.peer();
         if !writing.wait(Instant::now() + self.persistence) {
             return Err(BLOCKED.into());
         }
@@ -332,19 +312,13 @@ impl Store<'_> {
     }
 
     fn put_all(&mut self, puts: &[&Put]) -> Vec<Result<(), PutError>> {
-        let note = |(id, result): (RequestId, Result<_, _>)| {
-            if self.sessions.insert(id.client) && self.sessions.len() > REMEMBERED {
-                self.sessions.pop_first();
-            }
+        let note = |(id, result): (_, Result<_, _>)| {
             if let Err(PutError::MaybeApplied(_)) = result {
                 self.writes.doubt(id);
             }
             result.map(drop)
         };
-        let is_wanted = || {
-            let peer = self.line.peer();
-            puts.iter().all(|put| may_send(peer, put))
-        };
+        let is_wanted = || self.line.peer() != Peer::GaveUp;
         self.client.put_all_while(puts, &is_wanted).into_iter().map(note).collect()
     }
 
@@ -360,16 +334,6 @@ impl Store<'_> {
             }
             has_time
         }
-    }
-}
-
-/// Whether `put` may go to a node. Only with dotted versions does a put never replace a later write
-/// that it has not read.
-fn may_send(peer: Peer, put: &Put) -> bool {
-    match peer {
-        Peer::Open | Peer::HalfClosed => true,
-        Peer::ClosedLate(_) => matches!(put.context, Some(Context::Dotted(_))),
-        Peer::GaveUp => false,
     }
 }
 

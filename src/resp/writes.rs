@@ -3,11 +3,11 @@
 //! A client can give up on a slow write without closing its connection, and write the key again on
 //! another connection. So a write waits until earlier slow writes of its key have finished. If an
 //! earlier write was stored, the later write reads and replaces it. If its outcome is unknown, the
-//! later write uses a later session. A write does not wait for an earlier write that is not yet
+//! later write uses a higher request id. A write does not wait for an earlier write that is not yet
 //! slow, but marks it as *overtaken*.
 
 use dynamo_client::Key;
-use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::ids::RequestId;
 use std::collections::HashMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,9 +20,8 @@ pub(crate) const SLOW: Duration = Duration::from_millis(100);
 pub(crate) struct Writes {
     /// The writes in progress, for each key.
     open: Mutex<HashMap<Key, Vec<Open>>>,
-    /// The highest session among puts whose outcome is unknown. Their timestamps are not kept,
-    /// because one from a wrong clock would pass to all later puts.
-    doubted: Mutex<Option<ClientId>>,
+    /// The highest session and the highest sequence number among puts whose outcome is unknown.
+    doubted: Mutex<Option<RequestId>>,
 }
 
 struct Open {
@@ -71,11 +70,13 @@ impl Writes {
 
     pub(crate) fn doubt(&self, id: RequestId) {
         let mut highest = lock(&self.doubted);
-        *highest = highest.max(Some(id.client));
+        let RequestId { client, sequence } = highest.unwrap_or(id);
+        *highest =
+            Some(RequestId { client: client.max(id.client), sequence: sequence.max(id.sequence) });
     }
 
     pub(crate) fn doubted(&self) -> Option<RequestId> {
-        lock(&self.doubted).map(|client| RequestId { client, sequence: 0 })
+        *lock(&self.doubted)
     }
 }
 
@@ -118,13 +119,6 @@ impl Drop for Writing<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_timestamp_of_a_doubted_put_passes_to_no_other_put() {
-        let (writes, client) = (Writes::default(), ClientId(7));
-        writes.doubt(RequestId { client, sequence: 1 << 52 });
-        assert_eq!(writes.doubted(), Some(RequestId { client, sequence: 0 }));
-    }
 
     #[test]
     fn a_write_waits_only_for_slow_writes_of_its_key() {

@@ -4,7 +4,6 @@
 pub mod caller;
 pub mod socket;
 
-pub use crate::session::last_put_ms;
 pub use dynamo_shell::wire::{codec, last_session_of, scan, seal, status};
 
 /// [`dynamo_shell::wire::fragments`], with `std::time::Instant` as its type of time.
