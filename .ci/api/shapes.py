@@ -157,9 +157,9 @@ class Shapes:
             shape["offers"] |= {"dyn"} if trait["is_dyn_compatible"] else set()
         if (function := item.body("function")) and function["header"]["is_const"]:
             shape["offers"].add("const")
-        if generic := item.body("function", "struct", "enum", "trait"):
-            if generic["generics"]["params"] or generic["generics"]["where_predicates"]:
-                shape["bounds"] = self.bounds(item, generic["generics"])
+        generic = item.body("function", "struct", "enum", "trait")
+        if generic and (generic["generics"]["params"] or generic["generics"]["where_predicates"]):
+            shape["bounds"] = self.bounds(item, generic["generics"])
         if item == self.workspace.roots[item.crate]:
             package = self.workspace.packages[item.crate]
             shape["folder"] = {str(Path(package["manifest_path"]).parent.relative_to(self.workspace.folder))}

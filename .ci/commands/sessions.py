@@ -22,11 +22,11 @@ SECONDS = 600
 
 def commands(page: str) -> Iterator[str]:
     """The commands of a page. A block that the reader saves becomes a command that writes the file."""
-    for marks, language, text in re.findall(r"^((?:<!-- [^\n]*\n)*)```(\w*)\n(.*?)^```$", page, re.M | re.S):
+    for marks, language, text in re.findall(r"^((?:<!-- [^\n]*\n)*)```(\w*)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL):
         if file := re.search(r"file: (\S+)", marks):
             yield f"cat > {file[1]} <<'END'\n{text}END"
         if language == "console" and "not compared" not in marks:
-            yield from re.findall(r"^\$ (.*)", re.sub(r"\\\n *(> )?", "", text), re.M)
+            yield from re.findall(r"^\$ (.*)", re.sub(r"\\\n *(> )?", "", text), re.MULTILINE)
 
 
 def names(value: object, path: str = "") -> Iterator[str]:
