@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-latest
     # `.ci/thorough` installs Debian's packages.
     container: rust:1.95-bookworm
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v4
         with:

@@ -24,6 +24,20 @@ pub(crate) struct Mistake {
 }
 
 impl Mistake {
+    /// Whether the variables `MISTAKE` and `SHARE` select this mistake, which has this `number`.
+    /// `SHARE=3/20` selects the numbers 3, 23, 43 and so on.
+    pub(crate) fn is_selected(&self, number: usize) -> bool {
+        let wanted = std::env::var("MISTAKE").unwrap_or_default();
+        let share = std::env::var("SHARE").unwrap_or_else(|_| "1/1".into());
+        let (share, shares) = share
+            .split_once('/')
+            .and_then(|(k, n)| k.parse::<usize>().ok().zip(n.parse::<usize>().ok()))
+            .filter(|&(k, n)| (1..=n).contains(&k))
+            .expect("SHARE must be K/N, with K from 1 to N");
+        number % shares == share % shares
+            && (self.name.contains(&wanted) || self.mechanism.contains(&wanted))
+    }
+
     /// Returns the folders and files in which this mistake may be planted.
     pub(crate) fn paths(&self) -> &'static [&'static str] {
         match self.caught_by {

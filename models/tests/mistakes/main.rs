@@ -5,10 +5,11 @@
 //! own tests.
 //!
 //! ```text
-//! cargo test -p dynamo-models --test mistakes                      which entries are out of date
-//! cargo test -p dynamo-models --test mistakes -- --ignored noticed --nocapture
-//! cargo test -p dynamo-models --test mistakes -- --ignored deviates --nocapture
+//! cargo test --test mistakes                      which entries are out of date
+//! cargo test --test mistakes -- --ignored noticed --nocapture
+//! cargo test --test mistakes -- --ignored deviates --nocapture
 //! MISTAKE=hint cargo test ...        only those with "hint" in their name or mechanism
+//! SHARE=3/20 cargo test ...          only the third of twenty shares
 //! ```
 
 mod copy;
@@ -56,20 +57,19 @@ fn every_mistake_is_noticed() {
     let (workspace, all) = everything();
     let (copy, outdated) = (Copy::new(&workspace, &all), outdated(&workspace, &all));
     outdated.iter().for_each(|line| println!("OUT OF DATE {line}"));
-    let wanted = std::env::var("MISTAKE").unwrap_or_default();
-    let is_asked = |mistake: &Mistake| {
-        (mistake.name.contains(&wanted) || mistake.mechanism.contains(&wanted))
+    let is_asked = |&(number, mistake): &(usize, &Mistake)| {
+        mistake.is_selected(number)
             && !outdated.iter().any(|line| line.starts_with(&format!("{}: ", mistake.name)))
     };
     let numbered = all.iter().enumerate().map(|(place, mistake)| (place + 1, mistake));
-    let asked: Vec<_> = numbered.filter(|(_, mistake)| is_asked(mistake)).collect();
+    let asked: Vec<_> = numbered.filter(is_asked).collect();
 
     let are_for_check = asked.iter().any(|(_, mistake)| mistake.caught_by == Catcher::Check);
     if are_for_check || asked.is_empty() {
         copy.build(&RUNNER);
     }
     if asked.is_empty() {
-        return println!("no mistake has {wanted:?} in its name or mechanism; the copy is built");
+        return println!("MISTAKE and SHARE select no mistake; the copy is built");
     }
     if are_for_check {
         assert_eq!(

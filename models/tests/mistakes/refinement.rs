@@ -275,10 +275,9 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
     let refiner = ["--no-default-features", "--example", "refiner"];
     copy.build(&[&["build", "--release", "-p", "dynamo-models"], &refiner[..]].concat());
     assert_eq!(copy.refine(0, STATES_IF_ALLOWED), None, "without a mistake the core follows");
-    let wanted = std::env::var("MISTAKE").unwrap_or_default();
     let mut unexpected = Vec::new();
     for (number, mistake @ Mistake { mechanism, name, .. }) in (1..).zip(&all) {
-        if !is_within(mistake) || !(name.contains(&wanted) || mechanism.contains(&wanted)) {
+        if !is_within(mistake) || !mistake.is_selected(number) {
             continue;
         }
         let reason = ALLOWED.iter().find(|(_, names)| names.contains(&name.as_str()));
