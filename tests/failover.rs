@@ -244,18 +244,28 @@ fn a_client_that_half_closes_at_once_is_served_by_slow_nodes_too() {
     assert_eq!(node.serves(|| line.rest()), "+OK\r\n:1\r\n");
 }
 
+/// The client reads urgent data too, because a proxy may pass it on, or stop at it.
 #[test]
-fn a_client_that_half_closes_during_a_stall_is_served() {
+fn a_client_that_half_closes_during_a_stall_gets_exactly_its_replies() {
     let mut node = Mock::new();
     let (_gateway, address) = node.gateway();
-    let mut line = node.line(address);
-    line.0.write_all(b"SET k v\r\n").unwrap();
-    let read = node.request();
-    line.0.write_all(b"DEL k\r\n").unwrap();
-    assert_eq!(node.request_within(PAUSE), None);
-    line.0.shutdown(Shutdown::Write).unwrap();
-    node.answer(&read);
-    assert_eq!(node.serves(|| line.rest()), "+OK\r\n:1\r\n");
+    for (commands, replies) in [
+        ("SET k v", "+OK"),
+        ("DEL k l", ":2"),
+        ("GET k", "$1\r\nv"),
+        ("GET k\r\nSET k v", "$1\r\nv\r\n+OK"),
+        ("DYNAMO.SET k '' v", "+OK"),
+    ] {
+        let mut line = node.line(address);
+        SockRef::from(&line.0).set_out_of_band_inline(true).unwrap();
+        line.0.write_all(format!("{commands}\r\n").as_bytes()).unwrap();
+        let first = node.request();
+        line.0.write_all(b"DEL k\r\n").unwrap();
+        let others = node.missed();
+        line.0.shutdown(Shutdown::Write).unwrap();
+        [first].iter().chain(&others).for_each(|asked| node.answer(asked));
+        assert_eq!(node.serves(|| line.rest()), format!("{replies}\r\n:1\r\n"));
+    }
 }
 
 /// A TCP proxy makes a closed connection look half closed.

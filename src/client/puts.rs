@@ -165,10 +165,7 @@ impl Client {
         for (place, put) in puts.iter().enumerate().filter(|(place, _)| can_move(&outcomes[*place]))
         {
             let session = &mut self.sessions[place];
-            session.refresh();
-            put.after.iter().for_each(|id| session.pass(id.client));
-            put.after.iter().for_each(|id| session.skip_to(id.sequence));
-            self.last = session.next_id();
+            self.last = session.id_of_put(&put.after);
             let operation =
                 Operation::Put { context: put.context.clone(), value: put.value.clone() };
             let request = Request {

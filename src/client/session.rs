@@ -7,7 +7,7 @@
 //! A session's id is the time at which the session began, followed by random bits. A node that has
 //! lost its session records refuses all sessions that began before the loss.
 
-use crate::wire::now_ms;
+use crate::wire::{now_ms, now_us};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_shell::wire::{
     MAX_SESSION_LEAD_MS, SESSION_RANDOM_BITS as RANDOM_BITS, session_started_ms,
@@ -34,6 +34,10 @@ const MAX_AGE_MS: u64 = 10_000;
 /// A session skips only to sequence numbers below this one, so that it never runs out of numbers.
 const MAX_SKIP: u64 = 1 << 53;
 
+/// Gateways use timestamps as sequence numbers. A session ends if its number is further than this in
+/// the future, so that the time of a wrong clock does not pass to the puts of other keys.
+const MAX_LEAD_US: u64 = 10_000;
+
 /// A client session, which is a sequence of requests numbered from 1. A session that starts later
 /// has a higher id.
 #[derive(Clone, Copy, Debug)]
@@ -59,8 +63,20 @@ impl Session {
         self.id
     }
 
-    /// Starts a new session if this one is too old. Call it only before a put is sent.
-    pub(super) fn refresh(&mut self) {
+    /// The id of a put that must exceed the sessions and the sequence numbers of `after`.
+    pub(super) fn id_of_put(&mut self, after: &[RequestId]) -> RequestId {
+        self.refresh();
+        let needed = after.iter().map(|id| id.sequence).fold(now_us(), u64::max);
+        if self.id.sequence.saturating_sub(needed) > MAX_LEAD_US {
+            self.renew();
+        }
+        after.iter().for_each(|id| self.pass(id.client));
+        after.iter().for_each(|id| self.skip_to(id.sequence));
+        self.next_id()
+    }
+
+    /// Starts a new session if this one is too old.
+    fn refresh(&mut self) {
         if self.now_ms().saturating_sub(session_started_ms(self.id.client)) > MAX_AGE_MS {
             self.renew();
         }
@@ -99,7 +115,7 @@ impl Session {
     }
 
     /// Makes the next sequence number exceed `sequence`, if that is below [`MAX_SKIP`].
-    pub(super) fn skip_to(&mut self, sequence: u64) {
+    fn skip_to(&mut self, sequence: u64) {
         if sequence < MAX_SKIP {
             self.id.sequence = self.id.sequence.max(sequence);
         }
@@ -197,6 +213,16 @@ mod tests {
         old.refresh();
         assert_eq!(young.id, before[0]);
         assert!(old.id.client > before[1].client && old.id.sequence == 0);
+    }
+
+    #[test]
+    fn a_timestamp_in_the_future_passes_only_to_puts_that_ask_for_it() {
+        let at = |sequence| [RequestId { client: ClientId(0), sequence }];
+        let (mut session, now) = (Session::new(), now_us());
+        let ahead = at(now + 1000 * HOUR_MS);
+        let [first, second, other] = [ahead, ahead, at(now)].map(|it| session.id_of_put(&it));
+        assert_eq!(second, RequestId { sequence: first.sequence + 1, ..first });
+        assert!(other.client > second.client && other.sequence == now + 1);
     }
 
     #[test]

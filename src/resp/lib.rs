@@ -34,7 +34,7 @@ mod writes;
 use anyhow::Result;
 use commands::Connection;
 use dynamo_client::Secrets;
-use line::{Line, Stream};
+use line::{Encoding, Line, Stream};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
@@ -152,7 +152,10 @@ impl Gateway {
                 Err(error) if !is_known => return Err(error),
                 _ => break,
             }
-            line.begin_wait();
+            line.begin_wait(match self.settings.tls {
+                Some(_) => Encoding::Tls,
+                None => Encoding::Plain(connection.version),
+            });
             let most = if is_known { wire::MAX_BYTES } else { wire::MAX_BYTES_OF_STRANGER };
             let (replies, ending) = match wire::read(&mut stream, most) {
                 Ok(words) if words.is_empty() => continue,

@@ -4,10 +4,12 @@
 //! **The end of a connection.** A client that gives up closes its connection. A client such as
 //! `nc -N` closes only its sending half, and still waits for the replies. Both send a TCP FIN.
 //! If the gateway sees the FIN before the client has waited [`SLOW`], the client has not given up.
-//! Otherwise the gateway sends one byte of TCP urgent data, which is not part of the stream that the
-//! client reads. A fully closed socket answers with a reset, and only a reset counts as giving up.
+//! Otherwise only sending tells them apart: a fully closed socket answers data with a reset. So
+//! before its next put, the gateway sends the first byte of the reply that the client waits for.
+//! If that reply then becomes an error, the gateway can only close the connection.
 
 use crate::pauses::Pauses;
+use crate::wire::{Outcome, first_byte};
 use crate::writes::SLOW;
 use socket2::{SockRef, TcpKeepalive};
 use std::cell::{Cell, RefCell};
@@ -38,12 +40,27 @@ const MAX_BACKLOG: usize = 64 << 20;
 
 /// The state of the client's end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Peer {
+enum Peer {
     Open,
+    /// The client has stopped sending after a long wait, and has been sent nothing since.
+    Unknown,
+    /// The client has been sent data. If it has given up, a reset arrives by this time.
+    Probed(Instant),
     /// The client closed its sending half. It may still read replies.
     HalfClosed,
     GaveUp,
 }
+
+/// How replies are encoded on the socket.
+#[derive(Clone, Copy)]
+pub(crate) enum Encoding {
+    /// This version of the Redis protocol.
+    Plain(usize),
+    Tls,
+}
+
+/// The first byte of each record of TLS 1.3 after the handshake.
+const TLS_RECORD: u8 = 0x17;
 
 /// A shared handle to a client's TCP connection. The TLS stream owns one clone, so the code that
 /// sets deadlines needs another.
@@ -55,6 +72,11 @@ struct Shared {
     deadline: Cell<Option<Instant>>,
     is_logged_in: Cell<bool>,
     peer: Cell<Peer>,
+    encoding: Cell<Encoding>,
+    /// The first byte of the replies that are ready but not yet written.
+    ready: Cell<Option<u8>>,
+    /// The byte that was sent ahead of its reply.
+    ahead: Cell<Option<u8>>,
     /// When the client began to wait for its next reply.
     waits_since: Cell<Instant>,
     pauses: Pauses,
@@ -72,12 +94,15 @@ impl Line {
         socket.set_nodelay(true)?;
         socket.set_write_timeout(Some(BLOCKED))?;
         SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE))?;
-        let (is_logged_in, backlog) = Default::default();
+        let (is_logged_in, backlog, ready, ahead) = Default::default();
         Ok(Line(Rc::new(Shared {
             socket,
             deadline: deadline.into(),
             is_logged_in,
             peer: Peer::Open.into(),
+            encoding: Encoding::Plain(2).into(),
+            ready,
+            ahead,
             waits_since: Instant::now().into(),
             pauses,
             backlog,
@@ -97,8 +122,22 @@ impl Line {
     }
 
     /// Records that the client starts to wait for a reply.
-    pub(crate) fn begin_wait(&self) {
+    pub(crate) fn begin_wait(&self, encoding: Encoding) {
         self.0.waits_since.set(Instant::now());
+        self.0.encoding.set(encoding);
+        self.0.ready.set(None);
+    }
+
+    /// Records a result whose reply is written together with those of later commands.
+    pub(crate) fn hold_back(&self, outcome: &Outcome) {
+        self.0.ready.set(Some(self.next_byte(outcome)));
+    }
+
+    fn next_byte(&self, expected: &Outcome) -> u8 {
+        self.0.ready.get().unwrap_or(match self.0.encoding.get() {
+            Encoding::Plain(version) => first_byte(expected, version),
+            Encoding::Tls => TLS_RECORD,
+        })
     }
 
     /// Call this when a reply is ready. If the reply was slow, checks whether the client has given
@@ -107,7 +146,7 @@ impl Line {
     /// and still reads replies.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
-            self.peer();
+            self.is_open();
         }
     }
 
@@ -115,9 +154,42 @@ impl Line {
         self.0.waits_since.get().elapsed() >= SLOW
     }
 
-    /// Checks whether the client has closed the connection, and returns the state of its end.
-    pub(crate) fn peer(&self) -> Peer {
-        self.read_ahead().map_or(Peer::GaveUp, |()| self.0.peer.get())
+    /// Whether the client can still send commands.
+    pub(crate) fn is_open(&self) -> bool {
+        if self.read_ahead().is_err() {
+            self.0.peer.set(Peer::GaveUp);
+        }
+        self.0.peer.get() == Peer::Open
+    }
+
+    /// Whether the client has closed the whole connection. `expected` is the result that the first
+    /// unfinished command will have if it succeeds.
+    pub(crate) fn has_given_up(&self, expected: &Outcome) -> bool {
+        let Shared { socket, peer, ahead, .. } = &*self.0;
+        if !self.is_open() && peer.get() == Peer::Unknown {
+            let byte = self.next_byte(expected);
+            match (&*socket).write_all(&[byte]) {
+                Ok(()) => ahead.set(Some(byte)),
+                // A full send buffer needs no probe: a socket that closes with unread data resets.
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                Err(_) => peer.set(Peer::GaveUp),
+            }
+            self.has_sent();
+        }
+        while let Peer::Probed(deadline) = peer.get() {
+            match socket.take_error() {
+                Ok(None) if Instant::now() < deadline => std::thread::sleep(RESET_WITHIN / 50),
+                Ok(None) => peer.set(Peer::HalfClosed),
+                _ => peer.set(Peer::GaveUp),
+            }
+        }
+        peer.get() == Peer::GaveUp
+    }
+
+    fn has_sent(&self) {
+        if self.0.peer.get() == Peer::Unknown {
+            self.0.peer.set(Peer::Probed(Instant::now() + RESET_WITHIN));
+        }
     }
 
     /// Reads all available input into a buffer, without blocking. This is how the gateway detects a
@@ -132,7 +204,7 @@ impl Line {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => break,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Ok(0) if !self.is_slow() && !pauses.is_recent() => peer.set(Peer::HalfClosed),
-                Ok(0) => peer.set(probe(socket)),
+                Ok(0) => peer.set(Peer::Unknown),
                 Err(_) => peer.set(Peer::GaveUp),
             }
         }
@@ -152,24 +224,6 @@ impl Line {
     }
 }
 
-/// Finds out whether a client that has stopped sending still reads. Call it at most once for a
-/// connection: a second urgent byte would move the first one into the client's stream.
-fn probe(socket: &TcpStream) -> Peer {
-    // A full send buffer needs no probe, because a socket that closes with unread data resets.
-    let sent = SockRef::from(socket).send_out_of_band(b"\n");
-    if sent.is_err_and(|error| error.kind() != ErrorKind::WouldBlock) {
-        return Peer::GaveUp;
-    }
-    let deadline = Instant::now() + RESET_WITHIN;
-    while let Ok(None) = socket.take_error() {
-        if Instant::now() >= deadline {
-            return Peer::HalfClosed;
-        }
-        std::thread::sleep(RESET_WITHIN / 50);
-    }
-    Peer::GaveUp
-}
-
 impl Read for Line {
     fn read(&mut self, into: &mut [u8]) -> Result<usize> {
         let mut backlog = self.0.backlog.borrow_mut();
@@ -184,17 +238,21 @@ impl Read for Line {
 
 impl Write for Line {
     fn write(&mut self, bytes: &[u8]) -> Result<usize> {
+        let Some(&first) = bytes.first() else { return Ok(0) };
+        if let Some(ahead) = self.0.ahead.take() {
+            return if ahead == first { Ok(1) } else { Err(ErrorKind::ConnectionAborted.into()) };
+        }
         loop {
             self.left()?;
             match (&self.0.socket).write(bytes) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-                written => return written,
+                written => return written.inspect(|_| self.has_sent()),
             }
             if self.0.is_logged_in.get() {
                 // The write blocks because the client has not read its earlier replies. So the
                 // client is not waiting for the gateway: restart the measurement of its waiting
                 // time.
-                self.begin_wait();
+                self.0.waits_since.set(Instant::now());
                 self.read_ahead()?;
             }
         }

@@ -14,7 +14,7 @@
 //! only if no later write of the key has overtaken it.
 
 use crate::Gateway;
-use crate::line::{Line, Peer};
+use crate::line::Line;
 use crate::order::{Timestamp, latest};
 use crate::width::Width;
 use crate::wire::{Outcome, Reply};
@@ -76,6 +76,12 @@ struct Write {
     is_overtaken: bool,
 }
 
+impl Write {
+    fn fail(&self, why: String, outcomes: &mut [Outcome]) {
+        outcomes[self.place] = Err(self.doubt.clone().unwrap_or(why));
+    }
+}
+
 pub(crate) struct Store<'a> {
     client: Client,
     line: Line,
@@ -128,7 +134,7 @@ impl Store<'_> {
             // Check before the read whether the client has closed its sending half of the
             // connection. If the gateway noticed that only after a slow read, it would have to probe
             // the connection.
-            self.line.peer();
+            self.line.is_open();
         }
         let may_write =
             writing.as_ref().is_none_or(|it| it.wait(Instant::now() + self.persistence));
@@ -148,6 +154,7 @@ impl Store<'_> {
         if let Some(writing) = &writing {
             self.write_all(writing, writes, &mut outcomes);
         }
+        self.line.hold_back(&outcomes[0]);
         outcomes
     }
 
@@ -196,22 +203,26 @@ impl Store<'_> {
         outcomes: &mut [Outcome],
     ) {
         let mut again = self.attempts();
-        let mut fail =
-            |write: &Write, why| outcomes[write.place] = Err(write.doubt.clone().unwrap_or(why));
         while !writes.is_empty() {
             // Drop each write whose client has given up, because the client may have written the
             // key again since then. The abandoned write could hide that newer value, or replace it
             // under last-writer-wins. This holds even if the read found no value for the key.
-            let peer = self.line.peer();
-            let is_abandoned = |write: &mut Write| match peer {
-                Peer::Open => false,
-                Peer::HalfClosed => write.is_overtaken || writing.is_overtaken(&write.put.key),
-                Peer::GaveUp => true,
-            };
-            writes.extract_if(.., is_abandoned).for_each(|write| fail(&write, CLOSED.into()));
-            let doubted = self.writes.doubted();
-            writes.iter_mut().for_each(|write| write.put.after.extend(doubted));
-            let results = self.put_all(&Vec::from_iter(writes.iter().map(|write| &write.put)));
+            if !self.line.is_open() {
+                let mut abandon = |all, outcomes: &mut [Outcome]| {
+                    let is_it = |it: &mut Write| {
+                        all || it.is_overtaken || writing.is_overtaken(&it.put.key)
+                    };
+                    writes.extract_if(.., is_it).for_each(|it| it.fail(CLOSED.into(), outcomes));
+                };
+                // The probe needs the first reply, so the known errors come before it.
+                abandon(false, outcomes);
+                abandon(self.line.has_given_up(&outcomes[0]), outcomes);
+            }
+            for Write { put, .. } in &mut writes {
+                put.after.extend(self.writes.doubted(&put.key));
+            }
+            let results =
+                self.put_all(&Vec::from_iter(writes.iter().map(|it| &it.put)), &outcomes[0]);
             let mut failed = Vec::new();
             for (mut write, result) in writes.drain(..).zip(results) {
                 match result {
@@ -222,12 +233,14 @@ impl Store<'_> {
                     Err(error) if self.can_repeat(&mut write, &error) => {
                         failed.push((write, error))
                     }
-                    Err(error) => fail(&write, failure(&error)),
+                    Err(error) => write.fail(failure(&error), outcomes),
                 }
             }
             match !failed.is_empty() && again() {
                 true => writes.extend(failed.into_iter().map(|(write, _)| write)),
-                false => failed.iter().for_each(|(write, error)| fail(write, failure(error))),
+                false => {
+                    failed.iter().for_each(|(write, error)| write.fail(failure(error), outcomes))
+                }
             }
         }
     }
@@ -274,13 +287,16 @@ impl Store<'_> {
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
         let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
-        self.line.peer();
+        self.line.is_open();
         if !writing.wait(Instant::now() + self.persistence) {
             return Err(BLOCKED.into());
         }
-        after.extend(self.writes.doubted());
+        after.extend(self.writes.doubted(&key));
         let put = Put { key: key.clone(), value, context: decoded, after };
-        self.put_all(&[&put]).remove(0).map(|()| Reply::OK).map_err(|error| failure(&error))
+        self.put_all(&[&put], &Ok(Reply::OK))
+            .remove(0)
+            .map(|()| Reply::OK)
+            .map_err(|error| failure(&error))
     }
 
     fn read(&mut self, key: &Key) -> Outcome<Versions> {
@@ -311,15 +327,16 @@ impl Store<'_> {
         all
     }
 
-    fn put_all(&mut self, puts: &[&Put]) -> Vec<Result<(), PutError>> {
-        let note = |(id, result): (_, Result<_, _>)| {
+    /// Sends the puts while the client waits for the reply `expected`.
+    fn put_all(&mut self, puts: &[&Put], expected: &Outcome) -> Vec<Result<(), PutError>> {
+        let note = |((id, result), put): ((_, Result<_, _>), &&Put)| {
             if let Err(PutError::MaybeApplied(_)) = result {
-                self.writes.doubt(id);
+                self.writes.doubt(&put.key, id);
             }
             result.map(drop)
         };
-        let is_wanted = || self.line.peer() != Peer::GaveUp;
-        self.client.put_all_while(puts, &is_wanted).into_iter().map(note).collect()
+        let is_wanted = || !self.line.has_given_up(expected);
+        self.client.put_all_while(puts, &is_wanted).into_iter().zip(puts).map(note).collect()
     }
 
     /// Returns a backoff function. Each call sleeps and returns true, or returns false if no time

@@ -116,6 +116,19 @@ pub(crate) enum Reply {
     Map(Vec<(&'static str, Reply)>),
 }
 
+/// The first byte of the encoded reply, which gives its type.
+pub(crate) fn first_byte(outcome: &Outcome, version: usize) -> u8 {
+    match (outcome, version) {
+        (Err(_) | Ok(Reply::Error(_)), _) => b'-',
+        (Ok(Reply::Status(_)), _) => b'+',
+        (Ok(Reply::Number(_)), _) => b':',
+        (Ok(Reply::Nil), 3) => b'_',
+        (Ok(Reply::Map(_)), 3) => b'%',
+        (Ok(Reply::Nil | Reply::Bytes(_)), _) => b'$',
+        (Ok(Reply::List(_) | Reply::Map(_)), _) => b'*',
+    }
+}
+
 impl Reply {
     pub(crate) const OK: Reply = Reply::Status("OK");
 

@@ -7,7 +7,7 @@
 //! slow, but marks it as *overtaken*.
 
 use dynamo_client::Key;
-use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::ids::{ClientId, RequestId};
 use std::collections::HashMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,8 +20,19 @@ pub(crate) const SLOW: Duration = Duration::from_millis(100);
 pub(crate) struct Writes {
     /// The writes in progress, for each key.
     open: Mutex<HashMap<Key, Vec<Open>>>,
-    /// The highest session and the highest sequence number among puts whose outcome is unknown.
-    doubted: Mutex<Option<RequestId>>,
+    doubted: Mutex<Doubted>,
+}
+
+/// The most keys in [`Doubted`]. Above it, the half with the lowest timestamps is forgotten.
+const MAX_DOUBTED: usize = 4096;
+
+/// The puts whose outcome is unknown.
+#[derive(Default)]
+struct Doubted {
+    /// The highest of their sessions.
+    session: Option<ClientId>,
+    /// The highest timestamp for each key. One from a wrong clock must not pass to other keys.
+    timestamps: HashMap<Key, u64>,
 }
 
 struct Open {
@@ -68,15 +79,22 @@ impl Writes {
         Writing { writes: self, keys, batch, earlier }
     }
 
-    pub(crate) fn doubt(&self, id: RequestId) {
-        let mut highest = lock(&self.doubted);
-        let RequestId { client, sequence } = highest.unwrap_or(id);
-        *highest =
-            Some(RequestId { client: client.max(id.client), sequence: sequence.max(id.sequence) });
+    pub(crate) fn doubt(&self, key: &Key, id: RequestId) {
+        let Doubted { session, timestamps } = &mut *lock(&self.doubted);
+        *session = (*session).max(Some(id.client));
+        let highest = timestamps.entry(key.clone()).or_default();
+        *highest = id.sequence.max(*highest);
+        if timestamps.len() > MAX_DOUBTED {
+            let mut all = Vec::from_iter(timestamps.drain());
+            all.sort_by_key(|(_, timestamp)| *timestamp);
+            timestamps.extend(all.drain(MAX_DOUBTED / 2..));
+        }
     }
 
-    pub(crate) fn doubted(&self) -> Option<RequestId> {
-        *lock(&self.doubted)
+    /// The id that a put of `key` must exceed, to come after the puts whose outcome is unknown.
+    pub(crate) fn doubted(&self, key: &Key) -> Option<RequestId> {
+        let Doubted { session, timestamps } = &*lock(&self.doubted);
+        Some(RequestId { client: (*session)?, sequence: timestamps.get(key).copied().unwrap_or(0) })
     }
 }
 
@@ -119,6 +137,19 @@ impl Drop for Writing<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_doubted_timestamp_binds_only_its_key_and_the_lowest_are_forgotten() {
+        let (writes, most) = (Writes::default(), MAX_DOUBTED as u64);
+        let key = |number: u64| Key::from(&*number.to_string());
+        let doubt =
+            |sequence| writes.doubt(&key(sequence), RequestId { client: ClientId(1), sequence });
+        let bound = |number| writes.doubted(&key(number)).unwrap().sequence;
+        (1..=most).for_each(doubt);
+        assert_eq!([1, most, most + 1].map(bound), [1, most, 0]);
+        doubt(most + 1);
+        assert_eq!([1, most, most + 1].map(bound), [0, most, most + 1]);
+    }
 
     #[test]
     fn a_write_waits_only_for_slow_writes_of_its_key() {
