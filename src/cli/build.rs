@@ -1,9 +1,31 @@
-//! The build script. If the feature `page` is on, it compiles the WebAssembly engine of the offline
-//! web page, so that the program can embed it.
+//! The build script. It finds the commit for `--version`. If the feature `page` is on, it also compiles
+//! the WebAssembly engine of the offline web page, so that the program can embed it.
 
 use std::path::{Path, PathBuf};
 
+/// The output of a git command that has succeeded.
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = std::process::Command::new("git").args(arguments).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().into())
+}
+
+/// The commit of a published package, or the one that a clone has checked out.
+fn commit() -> Option<String> {
+    if let Ok(json) = std::fs::read_to_string(".cargo_vcs_info.json") {
+        return json.split('"').skip_while(|word| *word != "sha1").nth(2).map(Into::into);
+    }
+    // The sources may lie inside the clone of another project.
+    git(&["rev-parse", "--show-prefix"]).filter(|folder| folder == "src/cli/")?;
+    let files = ["HEAD", "logs/HEAD"].map(|name| git(&["rev-parse", "--git-path", name]));
+    for file in files.iter().flatten().filter(|file| Path::new(file).exists()) {
+        println!("cargo::rerun-if-changed={file}");
+    }
+    git(&["rev-parse", "HEAD"])
+}
+
 fn main() {
+    let commit = commit().map_or(String::new(), |commit| format!(" ({commit:.8})"));
+    println!("cargo::rustc-env=DYNAMO_VERSION={}{commit}", env!("CARGO_PKG_VERSION"));
     let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("Cargo names it"));
     if std::env::var_os("CARGO_FEATURE_PAGE").is_none() {
         let empty = folder.join("empty");

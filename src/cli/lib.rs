@@ -48,7 +48,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// Amazon's Dynamo as a Stateright model and a store: model-checked, simulated and run over UDP.
 #[derive(Parser)]
-#[command(name = "dynamo", version, max_term_width = 100)]
+#[command(name = "dynamo", version = env!("DYNAMO_VERSION"), max_term_width = 100)]
 #[command(subcommand_value_name = "VERB")]
 struct Cli {
     #[command(subcommand)]
