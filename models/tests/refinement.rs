@@ -4,10 +4,11 @@
 use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
 use dynamo_models::scenario::{Museum, Property, Scenario};
-use dynamo_protocol::door::{Effect, Input};
+use dynamo_protocol::door::{Effect, Input, Note};
 use dynamo_protocol::ids::ClientId;
 use dynamo_protocol::message::{Answer, Replicas};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 fn asking_refines(scenario: &Scenario) -> Scenario {
     let mut scenario = scenario.clone();
@@ -127,4 +128,29 @@ fn a_scenario_outside_the_model_says_why_and_cannot_ask_for_refinement() {
     assert_eq!(report.outcome(), Outcome::AsExpected);
     let error = Check::new(&asking_refines(&scenario)).run().unwrap_err().to_string();
     assert!(error.contains("the proved model has no buffered writes"), "{error}");
+}
+
+/// The gossip that ends a stage could make the coordinator repeat a request, for the replica's old role.
+#[test]
+fn no_request_of_one_stage_has_the_view_of_the_next() {
+    let happens = |choice| {
+        let text = include_str!("../scenarios/membership/join-blocking.toml");
+        let mut scenario = Scenario::parse(text, "join-blocking").unwrap();
+        assert!(scenario.cluster.policy.choose("earlier-answer", choice));
+        let found = std::sync::Arc::new(AtomicBool::new(false));
+        let seen = found.clone();
+        let check = Check::new(&scenario).variant(move |node, input| {
+            let (before, effects) = (node.view(), node.handle(input));
+            let stage = effects.0.iter().position(|it| matches!(it, Effect::Note(Note::Layout(_))));
+            for effect in &effects.0[..stage.unwrap_or(0)] {
+                if let Effect::Send { view, message, .. } = effect {
+                    seen.fetch_or(message.is_bound() && *view != before, Ordering::Relaxed);
+                }
+            }
+            effects
+        });
+        check.run().unwrap();
+        found.load(Ordering::Relaxed)
+    };
+    assert_eq!(["void", "counts"].map(happens), [false, true]);
 }

@@ -66,6 +66,15 @@ pub enum Command {
     Abort,
 }
 
+impl Command {
+    /// Tells `node` itself that its unconfirmed layout is the right one. The enum is released and
+    /// cannot grow, so this is an `Up`.
+    #[doc(hidden)]
+    pub fn confirm(node: NodeId) -> Command {
+        Command::Up(node)
+    }
+}
+
 /// Why a node refuses a [`Command`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

@@ -1,13 +1,13 @@
 //! The messages between nodes; those between clients and nodes are in `client.rs`.
 //!
-//! To add a message between nodes, add a variant to [`SameLayout`] or [`AnyLayout`]. Compiler
-//! errors then point to the three places to extend: the enum's `subject` method, the text in
-//! `display.rs`, and the dispatch in `node/mod.rs`.
+//! The enums here are released and cannot grow. A new message goes into `extension.rs`.
 
 mod client;
 mod display;
+mod extension;
 
 pub use client::{Answer, Operation, Refusal, Replicas, Request};
+pub(crate) use extension::Extension;
 
 use crate::ids::{Key, NodeId, RequestId};
 use crate::membership::{LayoutHash, Membership};
@@ -336,6 +336,9 @@ impl SameLayout {
             }
             SameLayout::RefillPage { after, objects, next, .. } => {
                 Subject { keys: [None, after.as_ref(), next.as_ref()], objects, ..nothing }
+            }
+            SameLayout::Reap { tombstones } if Extension::carried_by(tombstones).is_some() => {
+                nothing
             }
             SameLayout::ReapAsk { tombstones, .. }
             | SameLayout::ReapYes { tombstones, .. }

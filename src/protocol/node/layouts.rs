@@ -9,7 +9,7 @@ use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::{Command, LayoutHash, Membership, Phase, View};
 use crate::message::AnyLayout;
-use crate::policy::Wrong;
+use crate::policy::{Flaw, Wrong};
 use crate::store::{Durability, Record, RecordKey};
 use alloc::sync::Arc;
 
@@ -62,7 +62,11 @@ impl Node {
                 change.vouch(base, from, true);
             }
             change.confirm(base, from, done);
-            Coordinator { requests, base }.ask_again(from);
+            // The next stage restarts all requests, so an answer to a repetition would be void.
+            let restarts = self.next_stage().is_some_and(|next| next.view() != mine);
+            if !restarts || self.base.policy().has_flaw(Flaw::EarlierAnswerCounts) {
+                self.coordinator().ask_again(from);
+            }
             if asks {
                 self.send_gossip(from, false);
             }
@@ -141,12 +145,16 @@ impl Node {
     /// Enters the next stage of a layout change, if all required nodes have finished the current
     /// one.
     pub(super) fn advance_change(&mut self) {
-        if self.base.rings.awaited.is_empty() {
-            return;
-        }
-        if let Some(next) = self.change.next_stage(&self.base, self.has_done()) {
+        if let Some(next) = self.next_stage() {
             self.adopt(next);
         }
+    }
+
+    fn next_stage(&self) -> Option<Membership> {
+        if self.base.rings.awaited.is_empty() {
+            return None;
+        }
+        self.change.next_stage(&self.base, self.has_done())
     }
 
     /// Switches to a new membership.

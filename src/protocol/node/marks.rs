@@ -26,6 +26,7 @@
 //!
 //! A node with a new disk continues above the counters of its neighbours only. So a node that
 //! becomes a neighbour again resets the counter that it has stored, which may be of a lost disk.
+//! Like a new neighbour, it cannot recognise a backup until the counters are raised again.
 //!
 //! The check cannot detect a backup that was made after the counters were last raised. So the node
 //! raises them when the content of its disk changes.
@@ -35,7 +36,7 @@ use super::base::{Base, Flag, Rings};
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::membership::View;
-use crate::message::{AnyLayout, Message, SameLayout};
+use crate::message::{AnyLayout, Message};
 use crate::ring::Ring;
 use crate::store::{Durability, Record, RecordKey};
 use crate::versions::Incarnation;
@@ -313,8 +314,7 @@ fn is_about_marks(message: &Message) -> bool {
 fn is_without_copies(message: &Message) -> bool {
     let is_of_layouts =
         matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)));
-    let tells_of_reaping = matches!(message, Message::SameLayout(SameLayout::Reap { tombstones }) if tombstones.is_empty());
-    is_of_layouts || tells_of_reaping || is_about_marks(message)
+    is_of_layouts || message.extension().is_some() || is_about_marks(message)
 }
 
 fn number(base: &Base, name: &RecordKey) -> u64 {

@@ -32,6 +32,7 @@ mod requests;
 mod start;
 
 #[doc(hidden)]
+pub use base::Flag;
 pub use progress::{Layouts, OpenRequest, Progress};
 
 use crate::config::Config;
@@ -39,11 +40,11 @@ use crate::door::{Ambient, Delay, Effects, Ignored, Input, Timer};
 use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::View;
-use crate::message::{AnyLayout, Message, SameLayout};
+use crate::message::{AnyLayout, Extension, Message, SameLayout};
 use crate::policy::Flaw;
 use crate::store::Store;
 use alloc::sync::Arc;
-use base::{Base, Flag, Volatile};
+use base::{Base, Volatile};
 use change::{Change, confirmation};
 use core::ops::{Deref, DerefMut};
 use marks::Check;
@@ -263,9 +264,10 @@ impl Node {
         {
             return self.base.ignore(Ignored::Stale);
         }
-        match message {
-            Message::SameLayout(message) => self.same_layout(from, message),
-            Message::AnyLayout(message) => self.any_layout((from, view), message, ambient),
+        match (message.extension(), message) {
+            (Some(Extension::HasReaped), _) => self.base.learn_of_reaping(),
+            (None, Message::SameLayout(message)) => self.same_layout(from, message),
+            (None, Message::AnyLayout(message)) => self.any_layout((from, view), message, ambient),
         }
     }
 

@@ -2,9 +2,8 @@
 //! command line has them as flags.
 //!
 //! [`SETTINGS`] describes each setting once: its key, its values, its help text, how to read it and
-//! how to print it. Parsers, printers, help texts and error messages use this table. To add a
-//! setting, add a field to [`Settings`] with its default in [`Settings::new`], and an entry to
-//! [`SETTINGS`].
+//! how to print it. Parsers, printers, help texts and error messages use this table. [`Settings`] is
+//! released and cannot grow; CONTRIBUTING.md says where a new setting goes.
 
 mod given;
 mod promises;

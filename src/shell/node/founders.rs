@@ -94,7 +94,7 @@ impl Shell {
                      disks, and no other node has called (if the cluster has other members, check the network)",
                     me.name
                 );
-                self.step(Input::Operator(Command::Up(self.me.id)));
+                self.step(Input::Operator(Command::confirm(self.me.id)));
             }
             Some(silent) if *quiet_rounds == QUIET_ROUNDS => tracing::warn!(
                 "{} refuses requests until a member confirms its layout; start {}, or, if the layout has not \

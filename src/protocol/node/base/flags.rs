@@ -8,7 +8,9 @@ use crate::ids::NodeId;
 use crate::store::{Durability, Record, RecordKey, Store};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flag {
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum Flag {
     /// No member has confirmed this node's layout since the node lost its disk
     /// (`change/confirmation.rs`).
     Unconfirmed,
@@ -19,7 +21,8 @@ pub(crate) enum Flag {
 }
 
 impl Flag {
-    fn name(self, node: NodeId) -> RecordKey {
+    /// The record that exists while the flag is set at `node`.
+    pub fn name(self, node: NodeId) -> RecordKey {
         match self {
             Flag::Unconfirmed => RecordKey::MarkOf(node),
             Flag::Unfetched => RecordKey::MarkFor(node),

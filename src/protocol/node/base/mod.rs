@@ -12,15 +12,15 @@ mod rings;
 mod targets;
 
 pub(crate) use copies::Place;
-pub(crate) use flags::Flag;
+pub use flags::Flag;
 pub(crate) use rings::{Rings, suffice};
 
 use crate::config::{Config, DurabilityMode};
 use crate::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
-use crate::membership::{Membership, View};
+use crate::membership::Membership;
 use crate::message::{Answer, Message};
-use crate::policy::Policy;
+use crate::policy::{Flaw, Policy};
 use crate::store::{Durability, Indexes, Record, RecordKey, Store};
 use crate::versions::Incarnation;
 use alloc::collections::BTreeSet;
@@ -83,7 +83,7 @@ impl Base {
 
     /// False only with the museum bug E20, which the replay of a released trace may need.
     pub(crate) fn heals_splits(&self) -> bool {
-        !self.policy().has_flaw(crate::policy::Flaw::RivalLayoutsStay)
+        !self.policy().has_flaw(Flaw::RivalLayoutsStay)
     }
 
     /// Whether this node owns `key` in the current layout or, during a change, in the next one.
@@ -142,9 +142,7 @@ impl Base {
 /// Methods that collect the effects of the current input. [`Base::finish`] returns these effects.
 impl<S: ?Sized> Base<S> {
     pub(crate) fn send(&mut self, to: NodeId, message: impl Into<Message>) {
-        // Use a placeholder for the view, which identifies the sender's layouts. The current input
-        // may still change the layouts, so `finish` fills in the real view.
-        let (view, message) = (View::default(), message.into());
+        let (view, message) = (self.rings.view, message.into());
         self.effects.0.push(Effect::Send { to, view, message });
     }
 
@@ -168,12 +166,16 @@ impl<S: ?Sized> Base<S> {
         self.note(Note::Ignored(why));
     }
 
-    /// Finishes handling the current input, and returns its effects. Labels each outgoing message
-    /// with the layouts that the node uses now.
+    /// Finishes handling the current input, and returns its effects. Gossip and the like get the
+    /// view that the node has now. A request or an answer keeps the view in which it was made.
+    /// Otherwise a replica's answer for its old role would count for its new one.
     pub(crate) fn finish(&mut self) -> Effects {
         let mut effects = core::mem::take(&mut self.effects);
+        let relabels_all = self.config.policy().has_flaw(Flaw::EarlierAnswerCounts);
         for effect in &mut effects.0 {
-            if let Effect::Send { view, .. } = effect {
+            if let Effect::Send { view, message, .. } = effect
+                && (relabels_all || !(message.is_bound() || message.is_answer()))
+            {
                 *view = self.rings.view;
             }
         }

@@ -2,14 +2,12 @@
 //!
 //! Old copies can bring deleted values back even after `reap` is turned off. So a node sets
 //! [`Flag::Reaped`] when it starts without the setting on a disk that had it. Joiners and nodes with
-//! a new disk learn the flag from their peers, as a `Reap` message without tombstones. Earlier
-//! releases ignore that message.
+//! a new disk learn the flag from their peers ([`Extension::HasReaped`]).
 
 use super::{Base, Flag};
 use crate::ids::NodeId;
-use crate::message::{AnyLayout, Message, SameLayout};
+use crate::message::{AnyLayout, Extension, Message, SameLayout};
 use crate::store::{Record, RecordKey};
-use alloc::vec::Vec;
 
 impl Base {
     /// Whether tombstones may have been removed, now or at any earlier time.
@@ -28,8 +26,18 @@ impl Base {
         }
     }
 
-    /// Learns the flag from a peer's message, or tells the peer in reply to its first or periodic
-    /// questions. The peer must have the same view.
+    pub(crate) fn learn_of_reaping(&mut self) {
+        if self.may_have_reaped() {
+            return;
+        }
+        // One member may have confirmed the layout already, which is not enough any more.
+        if self.has_lost_its_disk() && self.config.gossips() {
+            self.set_flag(Flag::Unconfirmed, true);
+        }
+        self.set_flag(Flag::Reaped, true);
+    }
+
+    /// Tells a peer with the same view of the flag, in reply to its first or periodic questions.
     pub(crate) fn share_reaping(&mut self, peer: NodeId, message: &Message) {
         match message {
             // This node may be a removed one, whose file alone still has the setting. A peer with a
@@ -37,15 +45,7 @@ impl Base {
             Message::AnyLayout(AnyLayout::AskMark { .. })
                 if self.config.gossips() && self.may_have_reaped() =>
             {
-                self.send(peer, SameLayout::Reap { tombstones: Vec::new() });
-            }
-            _ if self.config.settings().reap => {}
-            Message::SameLayout(SameLayout::Reap { tombstones }) if tombstones.is_empty() => {
-                // One member may have confirmed the layout already, which is not enough any more.
-                if !self.is(Flag::Reaped) && self.has_lost_its_disk() && self.config.gossips() {
-                    self.set_flag(Flag::Unconfirmed, true);
-                }
-                self.set_flag(Flag::Reaped, true);
+                self.send(peer, Extension::HasReaped);
             }
             Message::AnyLayout(AnyLayout::News(_) | AnyLayout::Gossip { asks: true, .. })
             | Message::SameLayout(SameLayout::RefillAsk { .. }) => self.tell_of_reaping(peer),
@@ -55,7 +55,7 @@ impl Base {
 
     pub(crate) fn tell_of_reaping(&mut self, peer: NodeId) {
         if !self.config.settings().reap && self.is(Flag::Reaped) {
-            self.send(peer, SameLayout::Reap { tombstones: Vec::new() });
+            self.send(peer, Extension::HasReaped);
         }
     }
 }

@@ -68,5 +68,5 @@ pub(crate) fn confirm(base: &mut Base) {
 }
 
 pub(super) fn is_guess(base: &Base, command: &Command) -> bool {
-    base.is(Flag::Unconfirmed) && *command == Command::Up(base.id)
+    base.is(Flag::Unconfirmed) && *command == Command::confirm(base.id)
 }
