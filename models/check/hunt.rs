@@ -27,7 +27,7 @@ pub(super) struct Hunt {
     pub(super) limits: Limits,
 }
 
-/// What the hunts on one model have shown, apart from their counterexamples.
+/// The results of the hunts on one model, apart from their counterexamples.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hunted {
     /// For each property that is not refuted, the most delays with which a search has ended.
@@ -46,15 +46,16 @@ impl Hunt {
         if asked.is_empty() || !Gap::Heartbeats.applies(model.scenario()) {
             return Runs::new();
         }
+        let began = Instant::now();
         let (mut runs, mut open) = (self.selected(model, asked), asked.to_vec());
         open.retain(|it| self.every_way || runs.iter().all(|(refuted, _)| refuted != it));
         let Some(checking) = self.checks_disks.then(|| model.checking_disks()).flatten() else {
-            return [runs, self.bounded(model, &open, log)].concat();
+            return [runs, self.bounded(model, &open, began, log)].concat();
         };
-        let found = self.bounded(&checking, &open, log);
+        let found = self.bounded(&checking, &open, began, log);
         let refuted = Vec::from_iter(found.iter().map(|(property, _)| *property));
         // A run of the scenario as it was written is easier to understand.
-        runs.extend(self.bounded(model, &refuted, &mut Hunted::default()));
+        runs.extend(self.bounded(model, &refuted, began, &mut Hunted::default()));
         for (property, run) in found {
             if runs.iter().all(|(plain, _)| *plain != property) {
                 log.models.push((property, checking.clone()));
@@ -68,8 +69,10 @@ impl Hunt {
     /// can need more delays than the bounded search affords.
     fn selected(self, model: &ClusterModel, asked: &[Property]) -> Runs {
         let mut open =
-            Vec::from_iter(asked.iter().copied().filter(|it| it.subject() == Subject::Answer));
-        let Some(_) = open.first() else { return Runs::new() };
+            Vec::from_iter(asked.iter().copied().filter(|it| Class::of(*it) == Class::Safety));
+        if open.is_empty() {
+            return Runs::new();
+        }
         let scenario = model.scenario();
         // If all nodes own the key, a request has no other node to turn to.
         let effort =
@@ -88,9 +91,19 @@ impl Hunt {
         found.map(|(property, run)| (property, shortened(model, property, run, &|| true))).collect()
     }
 
-    fn bounded(self, model: &ClusterModel, asked: &[Property], log: &mut Hunted) -> Runs {
+    /// Searches with more and more delays. The limit of time counts from `began`.
+    fn bounded(
+        self,
+        model: &ClusterModel,
+        asked: &[Property],
+        began: Instant,
+        log: &mut Hunted,
+    ) -> Runs {
+        if asked.is_empty() {
+            return Runs::new();
+        }
         let (whole, mut runs) = (model.clone().with_heartbeats().packed(), Runs::new());
-        let (scenario, began) = (model.scenario(), Instant::now());
+        let scenario = model.scenario();
         let has_fallbacks = scenario.cluster.nodes > scenario.cluster.n && scenario.asks_sloppily();
         for class in [Class::Safety, Class::Convergence] {
             let mut open =
