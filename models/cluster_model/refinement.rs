@@ -24,6 +24,17 @@ impl ClusterModel {
             && scenario.expect.iter().all(|(asked, _)| *asked != Property::Refines)
     }
 
+    /// Whether searches check `refines`, and a step of the setup violates it.
+    #[doc(hidden)]
+    pub fn deviates_in_setup(&self) -> bool {
+        let follows = |state: State, action| {
+            self.deviation(&state, action).is_none().then(|| self.step(&state, action))
+        };
+        !self.setup().is_empty()
+            && self.watches_refinement()
+            && self.setup().iter().try_fold(self.founded(), follows).is_none()
+    }
+
     /// Runs the refinement check on `action`. Returns how the step deviates from the proved
     /// abstract model, or `None` if that model allows the step.
     pub(crate) fn deviation(&self, before: &State, action: &Action) -> Option<Deviation> {
@@ -41,8 +52,9 @@ impl ClusterModel {
         event: &Event,
         handled: &Handled,
     ) -> Option<Deviation> {
-        // Skip events that give the node no input, such as a crash or a flush.
-        let (node, [input]) = (handled.host.up()?, <[_; 1]>::try_from(event.inputs()).ok()?);
+        // Skip events that give the node no input, such as a crash or a flush. The commands before
+        // a commit only write the plan, which no model has.
+        let (node, input) = (handled.host.up()?, event.inputs().pop()?);
         let memory =
             |host: &Host| host.up().map(|it| it.progress(it.pending())).unwrap_or_default();
         // The model simulates a backup by marking all writes after the backup as buffered. A real

@@ -13,6 +13,7 @@ use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{
     Answer, AnyLayout, Message, Operation, RefillId, Request, SameLayout,
 };
+use dynamo_protocol::node::Flag;
 use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Position;
 use dynamo_protocol::store::{Record, RecordKey};
@@ -40,9 +41,7 @@ pub(super) fn is_on_disk(name: &RecordKey, node: NodeId, key: &Key) -> bool {
             true
         }
         RecordKey::Membership => true,
-        // The node's flags.
-        RecordKey::MarkOf(of) | RecordKey::MarkFor(of) => *of == node,
-        _ => false,
+        other => [Flag::Unconfirmed, Flag::Unfetched].iter().any(|flag| flag.name(node) == *other),
     }
 }
 

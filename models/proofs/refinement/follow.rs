@@ -8,6 +8,7 @@ use super::Step;
 use super::facts::{Facts, Side};
 use super::state::{ANY, Fact, Followed, State};
 use super::universe::{DYNAMO, NOTHING, Universe};
+use super::watcher::weak_level;
 use crate::ivy::Element;
 use dynamo_protocol::door::{Effect, Input, Note, Start};
 use dynamo_protocol::ids::{Key, RequestId};
@@ -17,13 +18,15 @@ use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{Actor, Context, Dot, Object, Written};
 use std::collections::BTreeSet;
 
-/// The facts that do not depend on the owners. Only these are followed once the layout has changed.
-/// Each put then counts as a sloppy put at a new fallback, which is enough for theorems 3a and 3b.
+/// The facts that do not depend on the owners. Only these are followed once the layout has changed,
+/// or if it can change and a request has a weak level. Each put then counts as a sloppy put at a new fallback, which is enough for theorems 3a and 3b.
 const OF_VERSIONS: [&str; 4] = ["known", "last", "disk", "forwarding"];
 
 /// Checks that the abstract model allows what `step` does to `key`. The error says why it does not.
 pub(super) fn follow(step: &Step<'_>, path: &[Layouts], key: &Key) -> Followed {
-    let is_fixed = path.iter().all(|it| it.is_founding);
+    let is_fixed = path.is_empty()
+        || path.iter().all(|it| it.is_founding)
+            && weak_level(step.settings, step.input, step.memory).is_none();
     let is_followed = |fact: &Fact| is_fixed || OF_VERSIONS.contains(&fact.name);
     let owners = step.node.ring().preference_list(key);
     // The model's axioms about quorums assume that a key has N distinct owners.

@@ -7,7 +7,7 @@ use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{AnyLayout, Message, Operation, Request, SameLayout};
-use dynamo_protocol::node::{Layouts, Node, OpenRequest, Progress};
+use dynamo_protocol::node::{Flag, Layouts, Node, OpenRequest, Progress};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Record, RecordKey};
 use serde::{Deserialize, Serialize};
@@ -90,7 +90,10 @@ impl Watcher {
         self.memory.requests.retain(|(id, _)| ids.contains(id));
         let (settings, after) = (config.settings(), node.progress(ids));
         let (memory, keys) = ([&self.memory, &after], &[][..]);
-        if let Some(outside) = weak_level(settings, input, memory) {
+        // The models of changes describe weak levels too.
+        if let Some(outside) = weak_level(settings, input, memory)
+            && self.layouts.iter().chain(&node.layouts()).all(|it| it.is_founding)
+        {
             return Verdict::Outside(outside);
         }
         let step = Step { settings, node, input, effects, memory, records, writes, buffered, keys };
@@ -122,7 +125,11 @@ fn outside(config: &Config, observed: &Observed<'_>) -> Option<Outside> {
 
 /// Returns [`Outside::Levels`] if the node is coordinating or forwarding a request that may wait
 /// for fewer replicas than the cluster's R or W.
-fn weak_level(settings: &Settings, input: &Input, memory: [&Progress; 2]) -> Option<Outside> {
+pub(super) fn weak_level(
+    settings: &Settings,
+    input: &Input,
+    memory: [&Progress; 2],
+) -> Option<Outside> {
     let of =
         |it: &Request| Outside::of_request(settings, it.operation != Operation::Get, it.quorum);
     let arrived = match input {
@@ -144,7 +151,7 @@ fn affects_all_keys(step: &Step<'_>) -> bool {
     let is_page = |it: &Message| matches!(it, Message::SameLayout(SameLayout::RefillPage { .. }));
     let is_done =
         |it: &Message| matches!(it, Message::AnyLayout(AnyLayout::Gossip { done: true, .. }));
-    let records = [RecordKey::Refill, RecordKey::Membership, RecordKey::MarkFor(step.node.id())];
+    let records = [RecordKey::Refill, RecordKey::Membership, Flag::Unfetched.name(step.node.id())];
     matches!(step.input, Input::Start(_))
         || step.writes.iter().any(|(name, _)| records.contains(name))
         || step.node.view().phase != Phase::Settled && step.sent().any(|it| is_done(it.1))

@@ -15,7 +15,7 @@ use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::membership::{Membership, Phase};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
-use dynamo_protocol::node::{Layouts, OpenRequest};
+use dynamo_protocol::node::{Flag, Layouts, OpenRequest};
 use dynamo_protocol::quorum::Tally;
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
@@ -136,8 +136,7 @@ impl<'a> Facts<'a> {
             };
             self.facts.extend([(models, In(copy), fact), (models, NotIn(copy), fact.is(false))]);
         }
-        // The core stores `Flag::Unfetched` under this name.
-        let is_unfetched = step.record(side, &RecordKey::MarkFor(step.node.id())).is_some();
+        let is_unfetched = step.record(side, &Flag::Unfetched.name(step.node.id())).is_some();
         self.facts.push((Handover, All, Fact::new("unfetched", &[ME]).is(is_unfetched)));
         if !layouts.is_unconfirmed {
             self.add(Changes, All, "confirmed", &[ME]);
@@ -317,6 +316,12 @@ impl<'a> Facts<'a> {
             }
             Answer::Found { context, .. } | Answer::NotFound { context, .. } => {
                 let (get, copy) = (self.line.gets.of(id), self.versions.context(Some(context)));
+                // A get that ends in its first step has read this node's copy, whatever its level.
+                let view = self.line.views.0[0];
+                if self.step.open(Side::Before, id).is_none() && self.line.is_owner(view.read(), ME)
+                {
+                    self.add(Changes, NotIn(copy), "missed", &[get, ME, view.id]);
+                }
                 self.add(Changes, NotIn(copy), "decided", &[get]);
             }
             _ => {}
@@ -326,14 +331,7 @@ impl<'a> Facts<'a> {
 
     /// Whether the request must wait for at least `size` owners in each layout.
     fn is_strict(&self, id: RequestId, size: fn(Replication) -> u8) -> bool {
-        let usual = self.step.settings.quorum;
-        let quorum = match self.step.open(Side::Before, id) {
-            Some(OpenRequest::Put { quorum, .. } | OpenRequest::Get { quorum, .. }) => *quorum,
-            _ => {
-                let asked = self.step.requests().find(|it| it.id == id).and_then(|it| it.quorum);
-                asked.unwrap_or(usual).in_cluster(usual)
-            }
-        };
+        let quorum = self.step.quorum_of(id);
         let is_weak = |it: Replication| {
             quorum.level().is_some_and(|level| level.can_be_below(size(it), it.n))
         };

@@ -12,7 +12,6 @@ use crate::refinement::facts::Side;
 use crate::refinement::state::{ANY, Fact, Followed, State};
 use dynamo_protocol::door::{Effect, Input, Note, Start};
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::membership::Command;
 use dynamo_protocol::message::{Answer, AnyLayout, Message};
 use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Replication;
@@ -25,10 +24,14 @@ pub(in crate::refinement) fn follow(
     path: &[Layouts],
     key: &Key,
 ) -> Result<(), (&'static str, String)> {
+    if let Some(reason) = step.broken_premise(path, key) {
+        return Err(("changes", reason.into()));
+    }
     let mut facts = Facts::new(step, path, key);
     let (given, mut claims) = (facts.given(), facts.claims().map_err(|why| ("changes", why))?);
     let Facts { line, versions, .. } = facts;
-    let is_eventful = line.has_new_view() || step.loses_disk() || step.accepts();
+    let is_eventful =
+        line.has_new_view() || step.loses_disk() || step.accepts() || step.must_doubt(path);
     if !is_eventful && claims.iter().all(|claim| given.contains(claim)) {
         return Ok(());
     }
@@ -140,6 +143,9 @@ impl Follower<'_> {
         if self.model == Models::Changes && self.step.accepts() {
             self.state.take("accept", &[ME])?;
         }
+        if self.model == Models::Handover && self.step.must_doubt(self.path) {
+            self.state.take("doubt", &[ME])?;
+        }
         let mut refusals = vec![None; claims.len()];
         for (place, layouts) in self.path.iter().enumerate() {
             self.enter(self.state.universe.views.0[place])?;
@@ -216,7 +222,9 @@ impl Follower<'_> {
             ("handed_off", _) => self.state.take("take_hint", &[ME]),
             ("unfetched", true) => self.state.take("doubt", &[ME]),
             ("unfetched", false) => self.state.take("end_doubt", &[ME]),
-            ("confirmed", _) if self.is_confirmation() => self.state.take("confirm", &[ME]),
+            ("confirmed", _) if self.step.is_confirmation(&self.path[0]) => {
+                self.state.take("confirm", &[ME])
+            }
             ("asked", _) => self.state.take("ask", &[ME]),
             ("empty_page", _) => self.take("send_page", &[ME, a, b, d], &[ME, b]),
             ("fetched", _) => self.fetch(b),
@@ -236,17 +244,6 @@ impl Follower<'_> {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Whether the input is one that `confirm` stands for: a peer has the same membership, or the
-    /// node is told to guess.
-    fn is_confirmation(&self) -> bool {
-        let digest = match self.step.received() {
-            Some((_, Message::AnyLayout(AnyLayout::Gossip { digest, .. }))) => Some(*digest),
-            _ => self.step.news().map(|theirs| theirs.digest()),
-        };
-        digest == Some(self.path[0].membership.digest())
-            || *self.step.input == Input::Operator(Command::Up(self.step.node.id()))
     }
 
     fn fetch(&mut self, owner: Element) -> Followed {

@@ -4,11 +4,13 @@
 //! that the input brings, and the next stage. `agreement.rs` follows that path once. `changes.ivy`
 //! and `handover.ivy` describe one write, so they are followed for each key and each dot of the step:
 //! `line.rs` has their universe, `facts.rs` the translation, and `follow.rs` chooses the actions.
+//! `premises.rs` checks what these models assume about one node.
 
 pub(super) mod agreement;
 mod facts;
 pub(super) mod follow;
 pub(super) mod line;
+mod premises;
 
 use super::Step;
 use dynamo_protocol::door::Input;

@@ -1,0 +1,124 @@
+//! Checks what the models of changes take for granted about a single node.
+//!
+//! The translation reads the view, the owners and each request's quorum from the node's memory. Without
+//! these checks, a node could change one of them unnoticed.
+
+use crate::refinement::Step;
+use crate::refinement::facts::Side;
+use dynamo_protocol::config::Quorum;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::membership::{Command, Phase};
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::node::{Flag, Layouts, OpenRequest};
+use dynamo_protocol::ring::Ring;
+use dynamo_protocol::store::{Missing, Record, RecordKey};
+
+impl Step<'_> {
+    /// Returns the first assumption that the step breaks.
+    pub(super) fn broken_premise(&self, path: &[Layouts], key: &Key) -> Option<&'static str> {
+        let (before, after) = (path.first()?, path.last()?);
+        let owners = |ring: &Ring| {
+            (ring.preference_list(key).primaries().to_vec(), ring.replication(self.settings))
+        };
+        let skips_a_quorum = |ring: &Ring| {
+            let (owners, replication) = owners(ring);
+            owners.iter().filter(|it| after.down.contains(it)).count() >= replication.w.into()
+        };
+        let has_ended = before.view.phase != Phase::Settled
+            && after.view.version > before.view.version
+            && before
+                .membership
+                .change()
+                .is_some_and(|it| it.layout == *after.membership.current());
+        let gossips =
+            self.sent().any(|it| matches!(it.1, Message::AnyLayout(AnyLayout::Gossip { .. })));
+        let may_not_vouch = |it: &Layouts| it.is_unconfirmed && it.membership.has(self.node.id());
+        let broken = [
+            (
+                !self.is_stored(before, after),
+                "the layout or its confirmation differs from the disk",
+            ),
+            (
+                self.weakens_a_request(),
+                "an open request has another quorum than its client asked for",
+            ),
+            (gossips && path.iter().all(may_not_vouch), "an unconfirmed member confirms a layout"),
+            (
+                !after.down.is_empty() && after.rings.iter().any(|it| skips_a_quorum(it)),
+                "the change skips W owners, against P1",
+            ),
+            (
+                has_ended && owners(&before.rings[1]) != owners(&after.rings[0]),
+                "the change ends with other owners than it has moved the data to",
+            ),
+        ];
+        broken.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
+    }
+
+    fn has(&self, flag: Flag) -> bool {
+        self.record(Side::After, &flag.name(self.node.id())).is_some()
+    }
+
+    /// Whether a restart would keep the node's view and its confirmation.
+    fn is_stored(&self, before: &Layouts, after: &Layouts) -> bool {
+        let may_differ = matches!(self.input, Input::Start(_))
+            || before.membership != after.membership
+            || self.writes.iter().any(|(name, _)| *name == RecordKey::Membership);
+        let has_membership = || match self.record(Side::After, &RecordKey::Membership) {
+            Some(Record::Membership(stored)) => stored == after.membership,
+            _ => after.is_founding,
+        };
+        self.has(Flag::Unconfirmed) == after.is_unconfirmed && (!may_differ || has_membership())
+    }
+
+    /// The quorum that the request had before the step, or with which it arrives.
+    pub(super) fn quorum_of(&self, id: RequestId) -> Quorum {
+        let usual = self.settings.quorum;
+        match self.open(Side::Before, id) {
+            Some(OpenRequest::Put { quorum, .. } | OpenRequest::Get { quorum, .. }) => *quorum,
+            _ => {
+                let asked = self.requests().find(|it| it.id == id).and_then(|it| it.quorum);
+                asked.unwrap_or(usual).in_cluster(usual)
+            }
+        }
+    }
+
+    fn weakens_a_request(&self) -> bool {
+        self.memory[1].requests.iter().any(|(id, open)| match open {
+            OpenRequest::Put { quorum, .. } | OpenRequest::Get { quorum, .. } => {
+                *quorum != self.quorum_of(*id)
+            }
+            OpenRequest::Forward(_) => false,
+        })
+    }
+
+    /// Whether the input is one that the action `confirm` stands for: a member gossips the same
+    /// membership, or the node is told to guess. After reaping, the node waits for several members, and
+    /// the last one may be unconfirmed too.
+    pub(super) fn is_confirmation(&self, before: &Layouts) -> bool {
+        let digest = match self.received() {
+            Some((from, _)) if !before.membership.has(from) => None,
+            Some((_, Message::AnyLayout(AnyLayout::Gossip { digest, .. }))) => Some(*digest),
+            _ => self.news().filter(|_| self.has(Flag::Reaped)).map(|theirs| theirs.digest()),
+        };
+        digest == Some(before.membership.digest())
+            || *self.input == Input::Operator(Command::confirm(self.node.id()))
+    }
+
+    /// P5: whether the node learns that the new owners may have passed it over. The guard of `adopt`
+    /// covers a skipped stage.
+    pub(super) fn must_doubt(&self, path: &[Layouts]) -> bool {
+        let ([before, .., after], me) = (path, self.node.id()) else { return false };
+        let change = after.membership.change();
+        let has_lost_its_disk = || {
+            let refill = self.record(Side::Before, &RecordKey::Refill);
+            matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All)
+                && before.rings.iter().any(|ring| ring.contains(me))
+        };
+        let is_declared = change.is_some_and(|it| it.declared.contains_key(&me));
+        let hears_news = self.news().is_some() && before.membership != after.membership;
+        hears_news && (is_declared || has_lost_its_disk())
+            || change.is_some() && before.is_unconfirmed && !after.is_unconfirmed
+    }
+}
