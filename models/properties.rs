@@ -211,7 +211,7 @@ impl<'a> Snapshot<'a> {
     /// run; its answer belongs to an extra, last client. Writes from the scenario's `[past]` have
     /// no answers here.
     pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
-        let answers = self.state.actors.history.answers.iter().flatten();
+        let answers = self.state.history.answers.iter().flatten();
         answers.map(|(id, answer)| (client_of(id.client), answer))
     }
 

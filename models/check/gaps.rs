@@ -2,7 +2,7 @@
 
 use super::{Report, with_delays};
 use crate::cluster_model::Class;
-use crate::scenario::{Fault, Property, Scenario};
+use crate::scenario::{Fault, FaultMode, Property, Scenario};
 
 /// One known difference between real nodes and the model. `src/sim/tests/conformance/` and
 /// `models/tests/inputs.rs` look for differences that this list lacks.
@@ -48,7 +48,7 @@ impl Gap {
         let forgets = may(Fault::DiskLoss) || (faults.restored_disks && restarts);
         match self {
             Gap::Heartbeats | Gap::LateMessages => has_peers && is_silent,
-            Gap::DiskCheck => restarts && !faults.unnoticed,
+            Gap::DiskCheck => restarts && !faults.has(FaultMode::DiskCheck),
             Gap::Confirmation => forgets && scenario.membership.is_none(),
             Gap::Repeats => has_peers && (is_silent || may(Fault::Drop) || may(Fault::Timeout)),
             Gap::OtherInputs => true,

@@ -3,7 +3,7 @@
 use super::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Batches, Fault, Membership, Property, Versioning};
+use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, Versioning};
 
 const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
     read. Cassandra takes a clock as it is, so there a later write can lose where it wins here";
@@ -49,8 +49,7 @@ impl Report {
         let faults = self.model.scenario().faults;
         let mut text = self.budgets_left();
         text += match (faults.restored_disks, faults.unnoticed) {
-            (false, false) => "",
-            (false, true) => ", a restarted node checks its disk",
+            (false, _) => "",
             (true, false) => ", a crash may take a disk back to an earlier state",
             (true, true) => ", a crash takes a disk back to its backup, and nobody tells the node",
         };
@@ -64,12 +63,14 @@ impl Report {
             text += &format!(", disks are lost only in zone {zone}");
         }
         text.extend(self.model.scenario().expiry.keys().map(|key| format!(", {key} expire")));
-        if faults.skewed_clocks {
-            text += match self.model.scenario().cluster.versioning.has_stamps() {
-                true => ", the clocks that stamp versions disagree",
-                false => {
-                    ", clocks that disagree (these versions have no stamps, so it changes nothing)"
+        let has_stamps = self.model.scenario().cluster.versioning.has_stamps();
+        for mode in faults.modes() {
+            text += ", ";
+            text += match mode == FaultMode::SkewedClocks && !has_stamps {
+                true => {
+                    "clocks that disagree (these versions have no stamps, so it changes nothing)"
                 }
+                false => mode.meaning(),
             };
         }
         text

@@ -6,7 +6,7 @@
 use super::{Judgement, Method, Report, Verdict, asking, decide};
 use crate::cluster_model::DEVIATED;
 use crate::scenario::{Expectation, Property};
-use crate::search::{Limits, Progress, Space as _};
+use crate::search::{Limits, Progress};
 pub use dynamo_proofs::refinement::Outside;
 use std::fmt;
 
@@ -66,7 +66,7 @@ impl Report {
         self.model.forget_steps();
         let violations = [
             (Property::OnlyMerges, self.model.is_broken(self.marks())),
-            (Property::Refines, self.marks().has(DEVIATED)),
+            (Property::Refines, self.marks().has(DEVIATED) || self.model.deviates_in_setup()),
         ];
         for (property, _) in violations.into_iter().filter(|(_, is_violated)| *is_violated) {
             let Ok(model) = asking(&self.model, property) else { continue };

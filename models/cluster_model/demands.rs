@@ -3,7 +3,7 @@
 
 use crate::client::Answered;
 use crate::{Action, ClusterModel, Kind, Premise, State};
-use dynamo_scenario::{Durability, Edit, Fault, Mechanism, Property, Scenario};
+use dynamo_scenario::{Durability, Edit, Fault, FaultMode, Mechanism, Property, Scenario};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
@@ -49,7 +49,7 @@ const SWITCHES: [Switch; 7] = [
         absence: "no disk is ever restored",
     },
     Switch {
-        is_on: |it| it.faults.unnoticed && !it.faults.restored_disks,
+        is_on: |it| it.faults.has(FaultMode::DiskCheck) && !it.faults.restored_disks,
         kind: Kind::Recover,
         mechanism: None,
         takes_effect: |_, step| Kind::of(step.action) == Kind::Recover,

@@ -2,28 +2,33 @@
 //! `ActorModel`.
 
 use crate::memo::{Event, Handled};
-use crate::{ClusterModel, State};
+use crate::{ClusterModel, Host, State};
 use dynamo_proofs::refinement::Deviation;
 use dynamo_protocol::door::Effects;
 use dynamo_protocol::ids::NodeId;
 use std::sync::Arc;
 
-/// Runs nodes outside the cluster model, for example as Stateright actors.
-#[doc(hidden)]
-pub trait Hosts {
-    /// The result of an event at a node; `None` if the event is impossible.
-    fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled>;
-}
+/// Runs nodes outside the cluster model, for example as Stateright actors. Returns the result of an
+/// event at a node, or `None` if the event is impossible.
+pub(crate) type Runner<'a> = dyn FnMut(NodeId, &Event) -> Option<Arc<Handled>> + 'a;
 
 pub(crate) struct Driver<'a> {
     /// The external nodes; `None` to run nodes through the model's cache.
-    pub(crate) hosts: Option<&'a mut dyn Hosts>,
+    pub(crate) hosts: Option<&'a mut Runner<'a>>,
     /// Receives the effects of each node that takes part in the step.
     pub(crate) watch: &'a mut dyn FnMut(NodeId, &Effects),
     pub(crate) checks_refinement: bool,
     /// The first node step that the proved abstract model does not allow, if the refinement check
     /// has found one.
     pub(crate) deviation: Option<Deviation>,
+}
+
+impl ClusterModel {
+    /// The result of a step of an external node. It shares its parts with equal ones of this model.
+    #[doc(hidden)]
+    pub fn interned(&self, host: Host, effects: Effects) -> Handled {
+        self.memo.interned(host, effects)
+    }
 }
 
 impl<'a> Driver<'a> {
@@ -40,7 +45,7 @@ impl<'a> Driver<'a> {
     ) -> Option<Arc<Handled>> {
         let handled = match &mut self.hosts {
             None => model.handled(state.host(node), event),
-            Some(hosts) => hosts.handle(node, event).map(Arc::new),
+            Some(hosts) => hosts(node, event),
         }?;
         if self.checks_refinement && self.deviation.is_none() {
             let check = || model.refine(state.host(node), event, &handled).map(Box::new);

@@ -17,7 +17,7 @@ use dynamo_protocol::ids::{ClientId, NodeId};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store::Store;
 use dynamo_protocol::versions::Incarnation;
-use dynamo_scenario::Fault;
+use dynamo_scenario::{Fault, FaultMode};
 
 impl ClusterModel {
     pub(crate) fn node_actions(&self, state: &State, actions: &mut Vec<Action>) {
@@ -166,7 +166,7 @@ impl ClusterModel {
     /// unless the scenario has `disk-check`, or disks that are restored unnoticed.
     pub(crate) fn verify(&self, state: &State) -> Option<Event> {
         self.faults()
-            .unnoticed
+            .has(FaultMode::DiskCheck)
             .then(|| Event::Verify(next_incarnation(state), latest_session(state)))
     }
 
@@ -186,12 +186,12 @@ impl ClusterModel {
         // Each new identity (incarnation) of a node needs a unique number, so count the faults that
         // can create one. Lost disks always count. Crashes count too if they can restore a backup.
         let restored = if disk.goes_back() { state.spent[Fault::Crash] } else { 0 };
-        let incarnation = match self.faults().unnoticed {
+        let incarnation = match self.faults().has(FaultMode::DiskCheck) {
             true => next_incarnation(state),
             false => Incarnation(u64::from(state.spent[Fault::DiskLoss] + restored)),
         };
         match disk.next(None) {
-            Some(_) if disk.is_older() && !self.faults().unnoticed => {
+            Some(_) if disk.is_older() && !self.faults().has(FaultMode::DiskCheck) => {
                 Start::Restored { incarnation, latest }
             }
             Some(_) => Start::Restart { latest },

@@ -18,7 +18,7 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use dynamo_protocol::versions::{
     Actor, Dot, Epoch, Incarnation, NewVersion, Object, Stamp, Written,
 };
-use dynamo_scenario::{Batches, FaultCounts, PastWrite};
+use dynamo_scenario::{Batches, FaultCounts, FaultMode, PastWrite};
 use smallvec::smallvec;
 use std::collections::BTreeSet;
 
@@ -59,7 +59,7 @@ impl ClusterModel {
         if has_past {
             self.judge_past(&mut state);
         }
-        if self.faults().unnoticed {
+        if self.faults().has(FaultMode::DiskCheck) {
             (0..nodes).map(NodeId).for_each(|node| self.back_up(&mut state, node));
         }
         state

@@ -6,7 +6,7 @@
 use crate::{Action, ClusterModel, Kind, State};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
-use dynamo_scenario::{Durability, Fault};
+use dynamo_scenario::{Durability, Fault, FaultMode};
 
 impl ClusterModel {
     /// Offers correct suspicions. They come last, so all other actions keep their positions.
@@ -22,7 +22,8 @@ impl ClusterModel {
     #[doc(hidden)]
     pub fn checking_disks(&self) -> Option<ClusterModel> {
         let mut scenario = self.scenario().clone();
-        let is_new = !std::mem::replace(&mut scenario.faults.unnoticed, true);
+        let is_new = !scenario.faults.has(FaultMode::DiskCheck);
+        scenario.faults.turn_on(FaultMode::DiskCheck);
         let is_same = !scenario.faults.restored_disks && self.reached.is_none();
         // Each flush raises a rollback counter, which multiplies the states after each restart.
         let is_small = scenario.cluster.durability == Durability::Durable;

@@ -69,8 +69,6 @@ pub(crate) use action::names_of;
 pub use describe::write_node;
 pub use disk::Disk;
 #[doc(hidden)]
-pub use driver::Hosts;
-#[doc(hidden)]
 pub use dynamo_judge::small::{Ghost, Operation, Phase, Puts};
 pub use dynamo_scenario::Kind;
 #[doc(hidden)]
@@ -95,5 +93,7 @@ pub use state::{
 };
 #[doc(hidden)]
 pub use variant::Variant;
+#[doc(hidden)]
+pub use {compat::Hosts, table::Table};
 #[doc(hidden)]
 pub use {demands::Demand, premise::Premise, witness::Unmet};

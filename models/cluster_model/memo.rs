@@ -9,7 +9,7 @@ use crate::expiry::expire;
 use crate::hashed::{Hashed, fingerprint, mixed};
 use crate::network;
 use crate::state::{Envelope, Host, Process};
-use crate::table::{Table, shared};
+use crate::table::Table;
 use crate::variant::Variant;
 use dynamo_proofs::refinement::Deviation;
 use dynamo_protocol::config::Config;
@@ -107,11 +107,15 @@ impl Memo {
 
     fn work_out(&self, config: &Arc<Config>, host: &Host, event: &Event) -> Option<Handled> {
         let (host, effects) = host.after_in(&self.variant, config, event)?;
+        Some(self.interned(host, effects))
+    }
+
+    pub(crate) fn interned(&self, host: Host, effects: Effects) -> Handled {
         let from = host.up().map(|node| node.id());
         let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
-        let sent = sent.map(|hashed| shared(&self.envelopes, hashed)).collect();
-        let host = shared(&self.hosts, Hashed::new(host));
-        Some(Handled { host, effects, sent, deviation: OnceLock::new() })
+        let sent = sent.map(|hashed| self.envelopes.intern(hashed)).collect();
+        let host = self.hosts.intern(Hashed::new(host));
+        Handled { host, effects, sent, deviation: OnceLock::new() }
     }
 
     /// Returns a copy of `sent` with the `orphan` flag set, which says that the sender has crashed.

@@ -34,7 +34,7 @@ use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::ring::{LayoutError, Ring};
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
-use dynamo_scenario::{Faults, Problem, Property, Scenario, Schedule, Subject};
+use dynamo_scenario::{FaultMode, Faults, Problem, Property, Scenario, Schedule, Subject};
 use std::sync::{Arc, OnceLock};
 
 /// A scenario as a transition system. `Check` searches it; to step through
@@ -270,7 +270,10 @@ impl ClusterModel {
             None => Answers::new(),
         };
         self.judge_answers(after, &answers);
-        if self.seeks_outcome() && before.run.clients != after.run.clients {
+        if self.seeks_outcome()
+            && !self.seeks_condition()
+            && before.run.clients != after.run.clients
+        {
             self.judge_outcome(after);
         }
         if let Action::GiveUp { .. } = action {
@@ -329,7 +332,7 @@ impl ClusterModel {
                 // If the scenario restores backups without telling the node, a flush also takes a
                 // backup. The node then raises its rollback counter, so a later restore can be
                 // detected.
-                return self.faults().unnoticed.then_some((*node, Event::Mark));
+                return self.faults().has(FaultMode::DiskCheck).then_some((*node, Event::Mark));
             }
             Action::Fill(node) => {
                 self.apply_machine_event(after, *node, &Event::Full(true), driver)

@@ -5,7 +5,7 @@ use crate::disk::Disk;
 use crate::hashed::{Hashed, mixed};
 use crate::members::Roster;
 use crate::state::{Envelope, Host, State, Violated};
-use crate::table::{Table, shared};
+use crate::table::Table;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::store::{Record, RecordKey};
@@ -94,7 +94,7 @@ impl ClusterModel {
                     is_outside: is_outside(host),
                     roster: Roster::of(host.disk()),
                 };
-                (host.clone(), shared(&self.views.shown, Hashed::new(shown)))
+                (host.clone(), self.views.shown.intern(Hashed::new(shown)))
             },
         )
     }

@@ -4,7 +4,7 @@
 use crate::ClusterModel;
 use crate::Kind;
 use crate::action::Action;
-use crate::driver::{Driver, Hosts};
+use crate::driver::{Driver, Runner};
 use crate::duties;
 use crate::properties::availability::looks_ahead;
 use crate::search::{self, Duty, Goal, Known, Marks, Space, Spent};
@@ -137,9 +137,9 @@ impl ClusterModel {
     /// Takes one step, but lets `hosts` (for example, Stateright actors) run the nodes. `watch`
     /// receives the nodes' effects.
     #[doc(hidden)]
-    pub fn step_on(
+    pub fn step_with(
         &self,
-        hosts: &mut dyn Hosts,
+        hosts: &mut Runner<'_>,
         before: &State,
         action: &Action,
         marks: &mut Marks,
@@ -159,7 +159,7 @@ impl ClusterModel {
         state: &State,
         action: &Action,
         marks: &mut Marks,
-        hosts: Option<&mut dyn Hosts>,
+        hosts: Option<&mut Runner<'_>>,
         watch: &mut dyn FnMut(&Effect),
     ) {
         if let Action::Crash(node) | Action::LoseDisk(node) = action
@@ -176,7 +176,7 @@ impl ClusterModel {
             effects.0.iter().for_each(&mut *watch);
             effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
         };
-        let hosts = hosts.map(|hosts| hosts as &mut dyn Hosts);
+        let hosts = hosts.map(|hosts| hosts as &mut Runner<'_>);
         let checks_refinement = self.watches_refinement();
         let mut driver = Driver { hosts, watch, checks_refinement, deviation: None };
         self.act(state, action, after, &mut driver);

@@ -8,7 +8,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A concurrent cache from keys `Q` to values `A`. A key is found by its hash and then compared in
 /// full, so a collision costs time but never gives a wrong value.
-pub(crate) struct Table<Q, A> {
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Table<Q, A> {
     shards: [Mutex<Shard<Q, A>>; SHARDS],
 }
 
@@ -24,7 +26,7 @@ impl<Q, A: Clone> Table<Q, A> {
     /// Looks up a value by the `hash` of its key. `same` must tell whether a stored key equals the
     /// wanted key. On a miss, `work_out` computes the key and the value. Two threads may compute
     /// the same entry at the same time.
-    pub(crate) fn answer(
+    pub fn answer(
         &self,
         hash: u64,
         same: impl Fn(&Q) -> bool,
@@ -68,13 +70,15 @@ impl<Q, A: Clone> Table<Q, A> {
     }
 }
 
-/// Interns a value: returns the stored equal one, so that equal values share memory and compare by
-/// pointer.
-pub(crate) fn shared<T: Hash + Eq>(
-    table: &Table<Hashed<T>, Hashed<T>>,
-    hashed: Hashed<T>,
-) -> Hashed<T> {
-    table.answer(hashed.short_hash(), |other| *other == hashed, || (hashed.clone(), hashed.clone()))
+impl<T: Hash + PartialEq> Table<Hashed<T>, Hashed<T>> {
+    /// Returns the stored equal value, so that equal values share memory and compare by pointer.
+    pub fn intern(&self, hashed: Hashed<T>) -> Hashed<T> {
+        self.answer(
+            hashed.short_hash(),
+            |other| *other == hashed,
+            || (hashed.clone(), hashed.clone()),
+        )
+    }
 }
 
 /// Ignores poisoning: a shard is valid even if a thread has panicked while it held the lock.

@@ -4,7 +4,7 @@
 //! is interned, and lives as long as the process.
 
 use super::table::{Table, wrong_type};
-use super::{ClientOutcome, Problem, Property, Scenario, ScenarioError};
+use super::{ClientOutcome, Condition, Problem, Property, Scenario, ScenarioError};
 use dynamo_protocol::names::unknown;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -117,6 +117,16 @@ impl Scenario {
     #[doc(hidden)]
     pub fn sought(&self) -> Option<Sought> {
         self.claims().sought
+    }
+
+    /// The conditions of the sought line. [`Scenario::seeks`] judges only its answers.
+    #[doc(hidden)]
+    #[inline]
+    pub fn sought_conditions(&self) -> &[Condition] {
+        match self.sought() {
+            Some(Sought::Line(index)) => &self.outcomes()[index].outcome.conditions,
+            _ => &[],
+        }
     }
 
     /// Whether all requests have ended in `outcome`.

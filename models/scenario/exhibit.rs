@@ -61,8 +61,8 @@ pub struct Museum {
 impl Museum {
     pub fn load(folder: impl AsRef<Path>) -> Result<Museum, ScenarioError> {
         let mut museum = Museum::default();
-        for path in super::files(folder.as_ref())? {
-            let (text, file) = super::read(&path)?;
+        for path in super::files::files(folder.as_ref())? {
+            let (text, file) = super::files::read(&path)?;
             museum.add(&text, &file)?;
         }
         Ok(museum)

@@ -1,20 +1,9 @@
 //! The kinds of fault, and the budget of each: how often it may happen in a scenario.
 //!
-//! To add a kind of fault:
-//! 1. Add a variant to [`Fault`]. The compiler asks for its names in [`Fault::words`].
-//! 2. Add an `Action` and its `Kind`, and map the kind to the fault in
-//!    `Kind::fault`. Compile errors then show where to add the action's effect and its text.
-//! 3. Make the action possible while the fault's budget is not used up. Do this in `node_actions`
-//!    (`cluster_model/faults.rs`) or in `network_actions`.
-//! 4. Add the action to the over-approximating model too
-//!    (`cluster_model/reductions/abstraction/steps.rs`), or make `Abstraction::refusal` reject scenarios with
-//!    this fault.
-//! 5. Write a scenario with the fault. The test `every_fault_is_an_action` reports a fault that has
-//!    no action. The test `coverage_adds_up_and_keeps_to_the_budgets` reports an action that occurs
-//!    in no scenario.
+//! These types are released and cannot grow. A new fault goes into `modes.rs`.
 
 use super::zones::{self, ZoneFaults};
-use super::{Cluster, MAX_BUDGET, Problem};
+use super::{Cluster, FaultMode, MAX_BUDGET, Problem};
 use dynamo_protocol::named;
 use dynamo_protocol::words::listed;
 use serde::{Deserialize, Serialize};
@@ -120,8 +109,7 @@ impl Fault {
     }
 
     /// Whether a scenario's content hash includes this fault's budget even if the budget is 0.
-    /// Return false for every new kind of fault. Otherwise the hashes of existing scenarios change,
-    /// and saved traces no longer match their scenarios.
+    /// Saved traces depend on these hashes.
     pub(super) const fn is_always_printed(self) -> bool {
         matches!(self, Fault::Crash | Fault::Drop | Fault::Duplicate | Fault::Timeout)
     }
@@ -133,17 +121,20 @@ impl Fault {
 }
 
 pub(super) const KEYS: &[&str] = &{
-    let mut keys = ["total"; Fault::ALL.len() + 6];
+    let mut keys = ["total"; Fault::ALL.len() + FaultMode::ALL.len() + 4];
     let mut place = 0;
     while place < Fault::ALL.len() {
         keys[place] = Fault::ALL[place].budget();
         place += 1;
     }
     keys[place] = "restored-disks";
-    keys[place + 1] = "skewed-clocks";
-    keys[place + 2] = zones::CUTS;
-    keys[place + 3] = zones::LOSS;
-    keys[place + 4] = "disk-check";
+    keys[place + 1] = zones::CUTS;
+    keys[place + 2] = zones::LOSS;
+    let mut mode = 0;
+    while mode < FaultMode::ALL.len() {
+        keys[place + 3 + mode] = FaultMode::ALL[mode].name();
+        mode += 1;
+    }
     keys
 };
 
@@ -244,8 +235,7 @@ pub struct Faults {
     pub restored_disks: bool,
     /// If true, the node is not told that its disk was restored, and must find out from its
     /// neighbours. The backup is then the disk as it was when the cluster was created, or at a
-    /// `flush` step of the setup. Without `restored_disks`, a node makes the same check
-    /// of a disk that is intact (`disk-check = "on"`).
+    /// `flush` step of the setup. Without `restored_disks`, see [`FaultMode::DiskCheck`].
     pub unnoticed: bool,
     /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.

@@ -1,6 +1,7 @@
 //! Finds and reads scenario files.
 
-use super::{MAX_FILE_BYTES, Problem, ScenarioError, limits};
+use super::{MAX_FILE_BYTES, Problem, Scenario, ScenarioError, limits};
+use dynamo_protocol::names::nearest;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -38,4 +39,50 @@ pub(super) fn read(path: &Path) -> Result<(String, String), ScenarioError> {
     let text = String::from_utf8(bytes)
         .map_err(|_| fail("is not UTF-8 text".into(), "save it as UTF-8"))?;
     Ok((text, file))
+}
+
+impl Scenario {
+    /// Reads and parses a scenario file.
+    pub fn load(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
+        let (text, file) = read(path.as_ref())?;
+        Self::parse(&text, &file)
+    }
+
+    /// Reads all scenarios at a path, in the order of [`Self::files`]. Each comes with its name:
+    /// the file name without the extension.
+    pub fn load_all(path: impl AsRef<Path>) -> Result<Vec<(String, Self)>, ScenarioError> {
+        let load = |file: PathBuf| Ok((Self::name_of(&file), Self::load(&file)?));
+        Self::files(path)?.into_iter().map(load).collect()
+    }
+
+    /// The name of the scenario in a file: the file name without the extension.
+    #[doc(hidden)]
+    pub fn name_of(file: &Path) -> String {
+        file.file_stem().unwrap_or(file.as_os_str()).to_string_lossy().into_owned()
+    }
+
+    /// Finds the file of the scenario called `name`, in a folder or its subfolders.
+    #[doc(hidden)]
+    pub fn find(folder: impl AsRef<Path>, name: &str) -> Result<PathBuf, ScenarioError> {
+        let folder = folder.as_ref();
+        let mut files = files(folder)?;
+        if let Some(place) = files.iter().position(|file| Self::name_of(file) == name) {
+            return Ok(files.swap_remove(place));
+        }
+        let names: Vec<String> = files.iter().map(|file| Self::name_of(file)).collect();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let help = match nearest(name, &names) {
+            Some(name) => format!("did you mean `{name}`?"),
+            None => format!("the scenarios are in {}", folder.display()),
+        };
+        let problem = Problem::new(format!("holds no scenario `{name}`"), help);
+        Err(ScenarioError::of_file(&folder.display().to_string(), problem))
+    }
+
+    /// The scenario files at a path: the file itself, or all TOML files of the folder and its
+    /// subfolders, sorted by path.
+    pub fn files(path: impl AsRef<Path>) -> Result<Vec<PathBuf>, ScenarioError> {
+        let path = path.as_ref();
+        if path.is_dir() { files(path) } else { Ok(vec![path.into()]) }
+    }
 }

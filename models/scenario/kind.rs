@@ -1,6 +1,6 @@
 //! The kinds of action, and their names in trace files. Each type of timer has its own action kind.
 
-use super::{Durability, Fault, Faults, ReadRepair, Scenario};
+use super::{Durability, Fault, FaultMode, Faults, ReadRepair, Scenario};
 use dynamo_protocol::named;
 use std::ops::Deref;
 
@@ -164,7 +164,7 @@ impl Kind {
                 (cluster.durability != Durability::Durable || faults.restored_disks)
                     && !faults.hides_restores()
             }
-            Kind::Verify => faults.unnoticed && goes_down,
+            Kind::Verify => faults.has(FaultMode::DiskCheck) && goes_down,
             Kind::Partition => may(Fault::Partition),
             Kind::OneWayPartition => may(Fault::OneWayPartition),
             Kind::Heal => splits,

@@ -80,6 +80,7 @@ mod claims;
 mod clocks;
 mod cluster;
 mod compat;
+mod condition;
 mod error;
 mod exhibit;
 mod expiry;
@@ -90,6 +91,7 @@ mod levels;
 mod limits;
 mod mechanism;
 mod membership;
+mod modes;
 mod outcome;
 mod parse;
 mod part;
@@ -106,6 +108,7 @@ mod zones;
 pub use cart::Edit;
 pub use claims::{OutcomeClaim, Sought};
 pub use cluster::{Cluster, Switch};
+pub use condition::Condition;
 pub use dynamo_judge::{Property, Subject};
 pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRepair, Settings};
@@ -118,6 +121,7 @@ pub use kind::{HasKind, Kind};
 pub use limits::*;
 pub use mechanism::Mechanism;
 pub use membership::{Gossip, MAX_OPERATORS, Membership, Move, Order};
+pub use modes::FaultMode;
 pub use outcome::{ClientOutcome, Ending};
 pub use part::{Feature, Part};
 pub use past::PastWrite;
@@ -125,10 +129,8 @@ pub use placement::{MAX_WEIGHT, Placement};
 pub use setup::{MAX_SETUP, SetupStep};
 pub use steps::{Op, Put, Step, stem};
 
-use dynamo_protocol::{named, names::nearest};
-use files::{files, read};
+use dynamo_protocol::named;
 use print::Style;
-use std::path::{Path, PathBuf};
 
 /// The version of the file format that this crate reads and prints.
 pub const FORMAT: u8 = 1;
@@ -257,50 +259,6 @@ impl Scenario {
             root.only(parse::ROOT_KEYS)?;
             parse::of_root(root, None)
         })
-    }
-
-    /// Reads and parses a scenario file.
-    pub fn load(path: impl AsRef<Path>) -> Result<Self, ScenarioError> {
-        let (text, file) = read(path.as_ref())?;
-        Self::parse(&text, &file)
-    }
-
-    /// Reads all scenarios at a path, in the order of [`Self::files`]. Each comes with its name:
-    /// the file name without the extension.
-    pub fn load_all(path: impl AsRef<Path>) -> Result<Vec<(String, Self)>, ScenarioError> {
-        let load = |file: PathBuf| Ok((Self::name_of(&file), Self::load(&file)?));
-        Self::files(path)?.into_iter().map(load).collect()
-    }
-
-    /// The name of the scenario in a file: the file name without the extension.
-    #[doc(hidden)]
-    pub fn name_of(file: &Path) -> String {
-        file.file_stem().unwrap_or(file.as_os_str()).to_string_lossy().into_owned()
-    }
-
-    /// Finds the file of the scenario called `name`, in a folder or its subfolders.
-    #[doc(hidden)]
-    pub fn find(folder: impl AsRef<Path>, name: &str) -> Result<PathBuf, ScenarioError> {
-        let folder = folder.as_ref();
-        let mut files = files(folder)?;
-        if let Some(place) = files.iter().position(|file| Self::name_of(file) == name) {
-            return Ok(files.swap_remove(place));
-        }
-        let names: Vec<String> = files.iter().map(|file| Self::name_of(file)).collect();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let help = match nearest(name, &names) {
-            Some(name) => format!("did you mean `{name}`?"),
-            None => format!("the scenarios are in {}", folder.display()),
-        };
-        let problem = Problem::new(format!("holds no scenario `{name}`"), help);
-        Err(ScenarioError::of_file(&folder.display().to_string(), problem))
-    }
-
-    /// The scenario files at a path: the file itself, or all TOML files of the folder and its
-    /// subfolders, sorted by path.
-    pub fn files(path: impl AsRef<Path>) -> Result<Vec<PathBuf>, ScenarioError> {
-        let path = path.as_ref();
-        if path.is_dir() { files(path) } else { Ok(vec![path.into()]) }
     }
 
     /// Prints the scenario as a file: complete, in a fixed order, with aligned comments. Parsing

@@ -2,13 +2,7 @@
 //! then requires some run to use each of them. This prevents vacuous results, where a property
 //! holds only because the mechanism never ran.
 //!
-//! To add a mechanism:
-//! 1. Add a variant to [`Mechanism`]. The compiler asks [`Mechanism::check`] which settings rule it
-//!    out.
-//! 2. Make the protocol code report the mechanism (`Note` in `src/protocol/door.rs`). A compile
-//!    error then leads to `reached` in `cluster_model/space.rs`, which maps notes to mechanisms.
-//! 3. List the mechanism in `reaches` in at least two scenarios. A test checks this.
-//! 4. Add its row to the table in `docs/scenarios.md`.
+//! [`Mechanism`] is released and cannot grow. A new mechanism goes into `condition.rs`.
 //!
 //! Faults and other actions of the environment are not mechanisms. They are `Kind`s of action
 //! (`scenario/kind.rs`).

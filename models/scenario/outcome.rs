@@ -1,6 +1,6 @@
 //! What the clients see of a run, in the notation `c0.1 = stored, c1.1 = v1|v3`.
 
-use super::{Op, Problem, Scenario, Step};
+use super::{Condition, Op, Problem, Scenario, Step};
 use dynamo_judge::small::Puts;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -26,13 +26,19 @@ pub struct ClientOutcome {
     /// By the indexes of the client and of its step.
     #[doc(hidden)]
     pub endings: BTreeMap<(usize, usize), Ending>,
+    /// What the nodes must meet in a state with these answers.
+    pub(crate) conditions: Vec<Condition>,
 }
 
 impl ClientOutcome {
     /// Parses `c0.1 = stored, c1.1 = v1`. Fails if `scenario` has no such request or value.
     pub fn parse(text: &str, scenario: &Scenario) -> Result<ClientOutcome, Problem> {
-        let mut endings = BTreeMap::new();
+        let (mut endings, mut conditions) = (BTreeMap::new(), Vec::new());
         for part in text.split(',').map(str::trim) {
+            if let Ok(condition) = part.parse() {
+                conditions.push(condition);
+                continue;
+            }
             let Some((name, answer)) = part.split_once('=').map(|it| (it.0.trim(), it.1.trim()))
             else {
                 let help = "write `c0.1 = stored, c0.2 = v1`, with quotes around the whole outcome";
@@ -50,7 +56,7 @@ impl ClientOutcome {
                 ));
             }
         }
-        Ok(ClientOutcome { endings })
+        Ok(ClientOutcome { endings, conditions })
     }
 
     /// Whether this outcome has all answers of `part`.
@@ -106,6 +112,7 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
 impl fmt::Display for ClientOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = self.endings.iter().map(|(request, it)| format!("{} = {it}", name(*request)));
+        let parts = parts.chain(self.conditions.iter().map(Condition::to_string));
         f.write_str(&Vec::from_iter(parts).join(", "))
     }
 }

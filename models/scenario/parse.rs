@@ -1,10 +1,10 @@
 //! Parses the text of a scenario file into a [`Scenario`].
 
 use super::{
-    Batches, Cluster, Expectation, FORMAT, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS, MAX_NODES,
-    MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership, Merge, Order,
-    Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch, Tier, exhibit,
-    expiry,
+    Batches, Cluster, Expectation, FORMAT, FaultMode, Faults, Gossip, MAX_BUDGET, MAX_CLIENTS,
+    MAX_NODES, MAX_NOTE_CHARS, MAX_OPERATORS, MAX_STEPS, MAX_TITLE_CHARS, Mechanism, Membership,
+    Merge, Order, Placement, Problem, Property, Scenario, ScenarioError, Schedule, Step, Switch,
+    Tier, exhibit, expiry,
     faults::{self, Fault, FaultCounts},
     levels, past, scope, setup,
     table::{Source, Table, wrong_type},
@@ -285,20 +285,23 @@ fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> 
     let budget =
         |&fault: &Fault| Ok((fault, table.bounded(fault.budget(), 0, MAX_BUDGET)?.unwrap_or(0)));
     let restored = table.name_or("restored-disks", Restored::Off)?;
-    let checks = table.name_or("disk-check", Switch::Off)?.is_on();
-    if checks && restored == Restored::On {
+    let mut faults = Faults {
+        budgets: Fault::ALL.iter().map(budget).collect::<Result<FaultCounts, ScenarioError>>()?,
+        total: table.bounded("total", 0, MAX_BUDGET)?,
+        restored_disks: restored != Restored::Off,
+        unnoticed: restored == Restored::Unnoticed,
+        ..Faults::default()
+    };
+    for &mode in FaultMode::ALL {
+        if table.name_or(mode.name(), Switch::Off)?.is_on() {
+            faults.turn_on(mode);
+        }
+    }
+    if faults.has(FaultMode::DiskCheck) && restored == Restored::On {
         let message = "disk-check is `on`, but restored-disks = `on` tells a node about its disk";
         let problem = Problem::new(message, "set restored-disks to `unnoticed`");
         return Err(table.problem_with("disk-check", problem));
     }
-    let faults = Faults {
-        budgets: Fault::ALL.iter().map(budget).collect::<Result<FaultCounts, ScenarioError>>()?,
-        total: table.bounded("total", 0, MAX_BUDGET)?,
-        restored_disks: restored != Restored::Off,
-        unnoticed: checks || restored == Restored::Unnoticed,
-        skewed_clocks: table.name_or("skewed-clocks", Switch::Off)?.is_on(),
-        ..Faults::default()
-    };
     faults.check(cluster).map_err(|problem| table.problem_with("partitions", problem))?;
     Ok(faults)
 }

@@ -182,11 +182,7 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     };
     let restored =
         restored.map(|(choice, what)| line(format!("restored-disks = \"{choice}\""), what));
-    let checks = || line("disk-check = \"on\"", "a restarted node asks whether its disk is old");
-    let restored = restored.or_else(|| faults.unnoticed.then(checks));
-    let skewed = faults
-        .skewed_clocks
-        .then(|| line("skewed-clocks = \"on\"", "the clocks that stamp versions disagree"));
+    let modes = faults.modes().map(|mode| line(format!("{mode} = \"on\""), mode.meaning()));
     let lost = scenario.lost_zone();
     let lost =
         lost.map(|zone| line(format!("zone-loss = \"{zone}\""), "no other zone loses disks"));
@@ -194,7 +190,7 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     // Omit newer kinds of fault whose budget is 0, so that earlier versions can read the file.
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
     let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
-    head.chain(budgets).chain(restored).chain(skewed).chain(lost).chain(total).collect()
+    head.chain(budgets).chain(restored).chain(modes).chain(lost).chain(total).collect()
 }
 
 fn expiry(scenario: &Scenario) -> Vec<Line> {

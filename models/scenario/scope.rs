@@ -1,7 +1,7 @@
 //! The `[search]` table, which limits the runs that a check covers.
 //!
 //! [`Scenario`] and its tables are released with public fields only, so they cannot get a new one.
-//! The values are therefore stored in a private field of `faults.zones`. Only this file uses it.
+//! The values are therefore stored in a private field of `faults.zones`. Methods hide it from other crates.
 
 use super::claims::Claims;
 use super::clocks::{self, Clocks};
@@ -19,6 +19,8 @@ pub(crate) struct Scope {
     clocks: Option<Clocks>,
     has_old_numbering: bool,
     claims: Claims,
+    /// One bit for each mode of `modes.rs`.
+    pub(super) modes: u32,
 }
 
 named! {
@@ -46,7 +48,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
         pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
         clocks: clocks::read(&table, scenario)?,
         has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
-        claims: scenario.claims(),
+        ..scenario.faults.zones.scope
     };
     Ok(())
 }

@@ -8,7 +8,7 @@ use crate::clock::Instant;
 use crate::cluster_model::Violated;
 use crate::cluster_model::stateright::{Judged, properties, with_dummy};
 use crate::scenario::{Property as Question, Scenario, Switch};
-use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
+use crate::search::{Exploration, Limits, Marks, Progress, Stopped};
 use ::stateright::{Checker, Expectation, Model, Property};
 use std::collections::HashMap;
 use std::panic::resume_unwind;

@@ -11,6 +11,7 @@ pub(crate) mod history;
 pub mod json;
 pub(crate) mod numbered;
 mod passes;
+pub(crate) mod steps;
 
 pub use crate::actor::{LocalEvent, NodeActor, NodeState};
 pub use crate::actor_model::{ActorCluster, ActorState};

@@ -8,7 +8,7 @@ use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report,
 use dynamo_models::cluster_model::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::search::Limits;
-use dynamo_models::search::{self, Marks, Space};
+use dynamo_models::search::{self, Marks};
 use dynamo_models::stateright::{ActorCluster, Order, json, run};
 use dynamo_protocol::door::{Effect, Effects, Input};
 use dynamo_protocol::ids::NodeId;

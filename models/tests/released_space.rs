@@ -28,3 +28,19 @@ fn both_traits_give_the_same_search() {
     agree(&ActorCluster::new(model));
     let _compiles: fn(&Abstraction) = agree;
 }
+
+#[test]
+#[allow(unused_imports, reason = "these imports must not make the calls ambiguous")]
+fn a_module_can_import_both_traits() {
+    use dynamo_engine::Space as _;
+    use dynamo_models::explore::Space as _;
+    let (_, scenario) = crate::suite_up_to(1_000).swap_remove(0);
+    let model = ClusterModel::new(&scenario).unwrap();
+    let (packed, marks) = (model.packed(), &mut Default::default());
+    let (first, action) = (packed.initial(), packed.actions(&packed.initial())[0]);
+    assert_ne!(
+        packed.fingerprint(&packed.step(&first, &action, marks)),
+        packed.fingerprint(&first)
+    );
+    assert_eq!(packed.wanted(), model.wanted());
+}

@@ -1,4 +1,6 @@
 //! The properties that the checker and the simulator evaluate, with their names and table headings.
+//!
+//! [`Property`] is released and cannot grow. A new invariant goes into `models/scenario/condition.rs`.
 
 use dynamo_protocol::named;
 

@@ -2,7 +2,7 @@
 //! faults. These rules share no code with the protocol.
 
 use crate::scenario::{
-    Durability, Expectation, Fault, Property, Quorum, ReadRepair, Scenario, Versioning,
+    Durability, Expectation, Fault, FaultMode, Property, Quorum, ReadRepair, Scenario, Versioning,
 };
 
 /// Makes the scenario expect `holds` for each property that its settings guarantee. Also sets `f`,
@@ -31,7 +31,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     // a node may fail to detect that its disk was rolled back.
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
-        && (!faults.unnoticed || is_told);
+        && (!faults.has(FaultMode::DiskCheck) || is_told);
     let is_strict = cluster.quorum == Quorum::Strict;
     let overlaps =
         is_strict && cluster.r + cluster.w > cluster.n && knows_its_losses && losses < cluster.w;

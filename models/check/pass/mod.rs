@@ -12,7 +12,7 @@ use super::{CheckError, Runs};
 use crate::clock::Instant;
 use crate::cluster_model::{Abstraction, Action, Class, ClusterModel, Orders, Packed};
 use crate::scenario::{FaultCounts, Property};
-use crate::search::{Exploration, Limits, Progress, Space as _, Stopped};
+use crate::search::{Exploration, Limits, Progress, Stopped};
 use candidates::Search;
 use std::sync::Arc;
 

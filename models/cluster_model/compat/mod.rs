@@ -4,11 +4,13 @@
 pub(crate) mod encoding;
 #[cfg(feature = "stateright")]
 pub(crate) mod participant;
+mod space;
 
 use crate::trace::{Step, Trace};
-use crate::{Action, ClusterModel, Plan, client_of, request_id};
-use dynamo_protocol::door::Timer;
-use dynamo_protocol::ids::RequestId;
+use crate::{Action, ClusterModel, Event, Handled, Plan, State, client_of, request_id};
+use dynamo_engine::Marks;
+use dynamo_protocol::door::{Effect, Timer};
+use dynamo_protocol::ids::{NodeId, RequestId};
 
 #[deprecated(note = "read `TraceFile::core_version`")]
 pub const CORE_VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -18,8 +20,27 @@ pub fn definitions() -> String {
     format!("<style>{}</style>\n{}", crate::trace::svg::STYLE, crate::trace::svg::heads())
 }
 
+/// The nodes of [`ClusterModel::step_on`].
+#[doc(hidden)]
+pub trait Hosts {
+    fn handle(&mut self, node: NodeId, event: &Event) -> Option<Handled>;
+}
+
 #[doc(hidden)]
 impl ClusterModel {
+    #[deprecated(note = "use `step_with`")]
+    pub fn step_on(
+        &self,
+        hosts: &mut dyn Hosts,
+        before: &State,
+        action: &Action,
+        marks: &mut Marks,
+        watch: &mut dyn FnMut(&Effect),
+    ) -> State {
+        let hosts = &mut |node, event: &Event| hosts.handle(node, event).map(Into::into);
+        self.step_with(hosts, before, action, marks, watch)
+    }
+
     #[deprecated(note = "has no effect: `check::decide` reduces by itself")]
     #[must_use]
     pub fn reduced(self) -> ClusterModel {
@@ -75,7 +96,7 @@ impl Trace {
 #[doc(hidden)]
 impl Step {
     #[deprecated(note = "match on `Step::action`")]
-    pub fn call(&self, trace: &Trace) -> Option<(usize, dynamo_protocol::ids::NodeId)> {
+    pub fn call(&self, trace: &Trace) -> Option<(usize, NodeId)> {
         self.client_call(trace).map(|(client, node, _)| (client, node))
     }
 

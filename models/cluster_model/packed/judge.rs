@@ -8,6 +8,11 @@ use dynamo_scenario::{Property, Subject};
 
 impl Packed {
     pub(crate) fn false_of_stores(&self, caches: &mut Caches, state: &PackedState) -> Violated {
+        if self.model.seeks_condition() {
+            let mut whole = self.unpack(state);
+            self.model.judge_outcome(&mut whole);
+            return whole.violated;
+        }
         let judge = |is_judged: &dyn Fn(Property) -> bool| {
             let mut whole = self.unpack(state);
             whole.violated = Violated::default();

@@ -5,7 +5,7 @@ use super::parts::Packet;
 use super::reads::Watch;
 use super::{Packed, PackedAction, PackedState};
 use crate::reductions::pruning::is_of_finished_request;
-use crate::search::{Marks, Space as _};
+use crate::search::Marks;
 use crate::{DEVIATED, Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;

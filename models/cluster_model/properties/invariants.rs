@@ -94,6 +94,9 @@ impl ClusterModel {
     /// save time, skips the invariants that this step cannot affect. Take care when you change the
     /// `match` below: if it skips a property wrongly, violations are found late or never.
     pub(crate) fn judge_stores(&self, before: &State, after: &mut State) {
+        if self.seeks_condition() {
+            return self.judge_outcome(after);
+        }
         let (wrote, may_lose) = (has_written(before, after), may_lose(before, after));
         let may_have_changed = |property: &Property| match property {
             Property::NoLostWrite | Property::DurableF => may_lose,

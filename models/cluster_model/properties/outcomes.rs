@@ -8,6 +8,11 @@ impl ClusterModel {
         self.scenario().sought().is_some()
     }
 
+    /// Whether the sought line reads the nodes too. It is then judged in each state, without a cache.
+    pub(crate) fn seeks_condition(&self) -> bool {
+        !self.scenario().sought_conditions().is_empty()
+    }
+
     /// The requests that have ended in `state`, which must have a history.
     #[doc(hidden)]
     pub fn outcome(&self, state: &State) -> ClientOutcome {
@@ -43,7 +48,10 @@ impl ClusterModel {
 
     pub(crate) fn judge_outcome(&self, state: &mut State) {
         if self.seeks_outcome() && self.has_history() {
-            let is_sought = self.scenario().seeks(&self.outcome(state));
+            let nodes =
+                || Vec::from_iter(state.nodes.iter().filter_map(|host| Some(&**host.up()?)));
+            let is_sought = self.scenario().seeks(&self.outcome(state))
+                && self.scenario().sought_conditions().iter().all(|it| it.is_met(&nodes()));
             state.violated.judge(Property::Linearizable, !is_sought);
         }
     }

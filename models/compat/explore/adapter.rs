@@ -4,6 +4,8 @@ use super::{Agreement, Space};
 use crate::cluster_model::{self as model, Violated};
 use crate::scenario::{Fault, FaultCounts, Property};
 use crate::search::{self, Duty, Goal, Known, Marks, Spent};
+#[cfg(feature = "stateright")]
+use crate::stateright::{ActorCluster, ActorState};
 use dynamo_engine as engine;
 
 /// Forwards the methods that both traits share to `$To`, whose receiver is `$to(self)`.
@@ -116,4 +118,11 @@ released!(model::ClusterModel, model::State, model::Action);
 released!(model::Packed, model::PackedState, model::PackedAction);
 released!(model::Abstraction, model::AbstractState, model::AbstractStep);
 #[cfg(feature = "stateright")]
-released!(crate::stateright::ActorCluster, crate::stateright::ActorState, model::Action);
+released!(ActorCluster, ActorState, model::Action);
+
+// An inherent `actions` would hide that of Stateright's `Model`.
+#[cfg(feature = "stateright")]
+model::inherent_space! { ActorCluster, ActorState, model::Action;
+    initial() -> ActorState;
+    step(state: &ActorState, action: &model::Action, marks: &mut Marks) -> ActorState;
+}

@@ -120,3 +120,26 @@ fn the_outcomes_are_those_of_the_unreduced_model() {
     }
     assert!(2 * by_abstraction > wanted, "{by_abstraction}");
 }
+
+#[test]
+fn a_condition_is_judged_in_every_state_with_and_without_reductions() {
+    let scenario = |orders: &str, verdict: &str| {
+        let text = format!(
+            "format = 1\ntitle = 'n0 forgets a join'\n\
+             setup = ['crash 2', 'order 0', 'settled', 'crash 1', 'lose-disk 0', 'recover 0', 'recover 2', 'order 0']\n\
+             cluster = {{ nodes = 3, n = 1, r = 1, w = 1, anti-entropy = 'off', partitions = 64 }}\n\
+             membership = {{ founders = 1, operators = [['join 1@0', 'up 0@0'{orders}]] }}\n\
+             client = [{{ steps = ['get a@0'] }}]\nfaults = {{ crashes = 2, disk-losses = 1 }}\n\
+             search = {{ keys = 'pinned', delays = 1 }}\noutcomes = {{ split = '{verdict}' }}"
+        );
+        Scenario::parse(&text, "it").unwrap()
+    };
+    for (orders, verdict) in [(", 'join 2@0'", "possible"), ("", "never")] {
+        let scenario = scenario(orders, verdict);
+        assert_eq!(Scenario::parse(&scenario.to_toml(), "it").unwrap(), scenario);
+        for reductions in [Switch::On, Switch::Off] {
+            let report = Check::new(&scenario).reductions(reductions).run().unwrap();
+            assert_eq!(report.outcomes()[0].name(), verdict);
+        }
+    }
+}

@@ -11,6 +11,7 @@ use super::stage::{self, Output};
 use crate::torture::damage::{Files, add_files, read_files};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_models::cluster_model::{Disk, State};
+use dynamo_models::scenario::FaultMode;
 use dynamo_models::trace::Trace;
 use dynamo_node::disk::{Disk as RealDisk, Sabotage};
 use dynamo_node::local::NodeProcess;
@@ -91,7 +92,7 @@ impl Cluster {
             folder: folder.context("cannot make a folder for the data")?,
             scenario: scenario.to_toml(),
             goes_back: scenario.faults.restored_disks,
-            backed_up: if scenario.faults.unnoticed { "" } else { STORE },
+            backed_up: if scenario.faults.has(FaultMode::DiskCheck) { "" } else { STORE },
             machines: (0..trace.nodes()).map(machine).collect::<Result<_>>()?,
             sabotage: None,
             clients: socket()?,

@@ -44,7 +44,9 @@ use crate::search::{Goal, Known, Marks, Space, Spent, name};
 use crate::{Action, ClusterModel, State, Violated};
 use dynamo_engine as engine;
 use dynamo_protocol::policy::Wrong;
-use dynamo_scenario::{Batches, Durability, Fault, FaultCounts, Property, ReadRepair, Scenario};
+use dynamo_scenario::{
+    Batches, Durability, Fault, FaultCounts, FaultMode, Property, ReadRepair, Scenario,
+};
 use losses::Lossy;
 use met::Met;
 use silent::Objects;
@@ -137,7 +139,12 @@ impl Abstraction {
             (scenario.cluster.reap, "tombstones are reaped"),
             (scenario.expiry.is_on(), "tombstones or hints expire"),
             (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
-            (scenario.faults.unnoticed, "restarted nodes check their disks"),
+            (scenario.faults.has(FaultMode::DiskCheck), "restarted nodes check their disks"),
+            (
+                scenario.faults.modes().any(|it| it != FaultMode::SkewedClocks),
+                "a fault has a special mode",
+            ),
+            (!scenario.sought_conditions().is_empty(), "a condition reads the state of the nodes"),
             (scenario.batches == Batches::Small, "batches are small"),
             (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
             (!scenario.setup.is_empty(), "the scenario has a setup"),

@@ -13,7 +13,7 @@ use super::{Bound, Bounded, BoundedAction, BoundedState, Class};
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
 use crate::packed::{PackedAction, PackedState};
-use crate::search::{Marks, Space as _};
+use crate::search::Marks;
 use crate::state::is_cut_off;
 use crate::{Action, Kind};
 use dynamo_protocol::door::Timer;
@@ -95,10 +95,11 @@ impl Bounded<'_> {
         let clients = || &self.whole.parts.scenes[at.state.scene].run.clients;
         let model = &self.whole.model;
         if model.seeks_outcome() {
-            return clients()
-                .iter()
-                .zip(&model.scenario().clients)
-                .all(|(it, steps)| usize::from(it.done) == steps.len());
+            return !model.seeks_condition()
+                && clients()
+                    .iter()
+                    .zip(&model.scenario().clients)
+                    .all(|(it, steps)| usize::from(it.done) == steps.len());
         }
         model.has_history()
             && clients().last().is_some_and(|reader| reader.done > 0 && reader.waiting.is_none())

@@ -4,7 +4,7 @@ use super::{CheckArgs, commands};
 use clap::Args;
 use dynamo_models::check::{Gap, Report, Status};
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
-use dynamo_models::scenario::{Fault, MAX_BUDGET, Membership, Part, Problem, Scenario};
+use dynamo_models::scenario::{Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario};
 use dynamo_protocol::names::unknown;
 use std::str::FromStr;
 
@@ -57,7 +57,7 @@ impl Extra {
                 faults.budgets[fault] += 1;
                 faults.total = faults.total.map(|total| total + 1);
             }
-            Extra::DiskCheck => faults.unnoticed = true,
+            Extra::DiskCheck => faults.turn_on(FaultMode::DiskCheck),
             Extra::Confirmation => {
                 let (founders, operators, gossips) =
                     (scenario.cluster.nodes, Vec::new(), Vec::new());

@@ -1,0 +1,29 @@
+//! Named conditions on the state of the nodes, which a line of `[outcomes]` can ask for.
+//!
+//! `Property` and `Mechanism` are released and cannot grow. A new invariant is a condition that is
+//! `never` met, and a new mechanism is one that is `possible`.
+
+use dynamo_protocol::named;
+use dynamo_protocol::node::Node;
+
+named! {
+    /// A condition on the memory and the stores of the nodes that are up.
+    #[non_exhaustive]
+    pub enum Condition: "condition" {
+        /// Two nodes have different layouts with one version.
+        Split = "split",
+    }
+}
+
+impl Condition {
+    /// Whether these nodes meet the condition.
+    #[doc(hidden)]
+    pub fn is_met(self, nodes: &[&Node]) -> bool {
+        match self {
+            Condition::Split => {
+                let layouts = || nodes.iter().filter_map(|node| node.membership());
+                layouts().any(|one| layouts().any(|other| one.is_rival_of(other)))
+            }
+        }
+    }
+}

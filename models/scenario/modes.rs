@@ -1,0 +1,48 @@
+//! The switches of `[faults]`. [`Fault`](super::Fault) is released and cannot grow, so a new fault is a
+//! mode: it changes what a fault of an existing kind does, and spends that kind's budget.
+//!
+//! Two modes are stored in released fields of [`Faults`]. Only this file relies on that.
+
+use super::Faults;
+use dynamo_protocol::named;
+
+named! {
+    /// A key of `[faults]` that is `on` or `off`. The text of each variant is printed with the bounds.
+    #[non_exhaustive]
+    pub enum FaultMode: "fault mode" {
+        /// a restarted node checks its disk
+        DiskCheck = "disk-check",
+        /// the clocks that stamp versions disagree
+        SkewedClocks = "skewed-clocks",
+    }
+}
+
+impl FaultMode {
+    /// What happens with this mode, as a clause.
+    pub fn meaning(self) -> &'static str {
+        FaultMode::NAMES[self as usize].1
+    }
+}
+
+impl Faults {
+    /// Whether `mode` is on.
+    #[inline]
+    pub fn has(&self, mode: FaultMode) -> bool {
+        let released = u32::from(self.unnoticed) | u32::from(self.skewed_clocks) << 1;
+        (released | self.zones.scope.modes) >> mode as u32 & 1 == 1
+    }
+
+    /// Turns `mode` on.
+    pub fn turn_on(&mut self, mode: FaultMode) {
+        match [&mut self.unnoticed, &mut self.skewed_clocks].get_mut(mode as usize) {
+            Some(released) => **released = true,
+            None => self.zones.scope.modes |= 1 << mode as u32,
+        }
+    }
+
+    /// The modes that are on, without one that `restored-disks` implies.
+    pub fn modes(self) -> impl Iterator<Item = FaultMode> {
+        let is_implied = move |mode| mode == FaultMode::DiskCheck && self.restored_disks;
+        FaultMode::ALL.iter().copied().filter(move |&mode| self.has(mode) && !is_implied(mode))
+    }
+}
