@@ -4,7 +4,7 @@
 //! is interned, and lives as long as the process.
 
 use super::table::{Table, wrong_type};
-use super::{ClientOutcome, Condition, Problem, Property, Scenario, ScenarioError};
+use super::{ClientOutcome, NodeCondition, Problem, Property, Scenario, ScenarioError};
 use dynamo_protocol::names::unknown;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -122,7 +122,7 @@ impl Scenario {
     /// The conditions of the sought line. [`Scenario::seeks`] judges only its answers.
     #[doc(hidden)]
     #[inline]
-    pub fn sought_conditions(&self) -> &[Condition] {
+    pub fn sought_conditions(&self) -> &[NodeCondition] {
         match self.sought() {
             Some(Sought::Line(index)) => &self.outcomes()[index].outcome.conditions,
             _ => &[],

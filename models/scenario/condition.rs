@@ -9,18 +9,18 @@ use dynamo_protocol::node::Node;
 named! {
     /// A condition on the memory and the stores of the nodes that are up.
     #[non_exhaustive]
-    pub enum Condition: "condition" {
+    pub enum NodeCondition: "condition" {
         /// Two nodes have different layouts with one version.
         Split = "split",
     }
 }
 
-impl Condition {
+impl NodeCondition {
     /// Whether these nodes meet the condition.
     #[doc(hidden)]
     pub fn is_met(self, nodes: &[&Node]) -> bool {
         match self {
-            Condition::Split => {
+            NodeCondition::Split => {
                 let layouts = || nodes.iter().filter_map(|node| node.membership());
                 layouts().any(|one| layouts().any(|other| one.is_rival_of(other)))
             }

@@ -108,7 +108,7 @@ mod zones;
 pub use cart::Edit;
 pub use claims::{OutcomeClaim, Sought};
 pub use cluster::{Cluster, Switch};
-pub use condition::Condition;
+pub use condition::NodeCondition;
 pub use dynamo_judge::{Property, Subject};
 pub use dynamo_protocol::cart::Merge;
 pub use dynamo_protocol::settings::{DurabilityMode as Durability, Quorum, ReadRepair, Settings};

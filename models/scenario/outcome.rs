@@ -1,7 +1,8 @@
 //! What the clients see of a run, in the notation `c0.1 = stored, c1.1 = v1|v3`.
 
-use super::{Condition, Op, Problem, Scenario, Step};
+use super::{NodeCondition, Op, Problem, Scenario, Step};
 use dynamo_judge::small::Puts;
+use dynamo_protocol::names::{nearest, unknown};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -27,7 +28,7 @@ pub struct ClientOutcome {
     #[doc(hidden)]
     pub endings: BTreeMap<(usize, usize), Ending>,
     /// What the nodes must meet in a state with these answers.
-    pub(crate) conditions: Vec<Condition>,
+    pub(crate) conditions: Vec<NodeCondition>,
 }
 
 impl ClientOutcome {
@@ -41,6 +42,10 @@ impl ClientOutcome {
             }
             let Some((name, answer)) = part.split_once('=').map(|it| (it.0.trim(), it.1.trim()))
             else {
+                let names = Vec::from_iter(NodeCondition::ALL.iter().map(|it| it.name()));
+                if nearest(part, &names).is_some() {
+                    return Err(unknown("condition", part, &names));
+                }
                 let help = "write `c0.1 = stored, c0.2 = v1`, with quotes around the whole outcome";
                 return Err(Problem::new(
                     format!("`{part}` is not a request with its answer"),
@@ -112,7 +117,7 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
 impl fmt::Display for ClientOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = self.endings.iter().map(|(request, it)| format!("{} = {it}", name(*request)));
-        let parts = parts.chain(self.conditions.iter().map(Condition::to_string));
+        let parts = parts.chain(self.conditions.iter().map(NodeCondition::to_string));
         f.write_str(&Vec::from_iter(parts).join(", "))
     }
 }

@@ -9,7 +9,7 @@ use crate::search::Marks;
 use crate::{DEVIATED, Kind, Violated};
 use dynamo_protocol::door::{Effect, Note, Timer};
 use dynamo_protocol::ids::NodeId;
-use dynamo_scenario::{Property, Subject};
+use dynamo_scenario::{FaultMode, Property, Subject};
 use smallvec::SmallVec;
 use std::sync::atomic::Ordering;
 
@@ -265,8 +265,10 @@ impl Packed {
     ) -> (Reads, Change) {
         let before = self.unpack_without_network(state);
         let (mut after, mut marks, mut reads) = (before.clone(), Marks::default(), Reads::Host);
-        if action.kind == Kind::Expire {
-            // Tombstones expire on several hosts in the same step, so the step cannot be cached.
+        // Tombstones expire on several hosts in one step, and a further mode may give an action any
+        // effect. So these steps cannot be cached.
+        let is_known = |mode| matches!(mode, FaultMode::DiskCheck | FaultMode::SkewedClocks);
+        if action.kind == Kind::Expire || !self.model.faults().modes().all(is_known) {
             reads = Reads::All;
         }
         let mut watch = |effect: &Effect| match effect {

@@ -1,7 +1,7 @@
 //! Reads the clients' answers off a state, and finds the runs that `Scenario::seeking` asks for.
 
 use crate::{Action, ClusterModel, Phase, Puts, State};
-use dynamo_scenario::{ClientOutcome, Ending, Op, Property};
+use dynamo_scenario::{ClientOutcome, Ending, NodeCondition, Op, Property};
 
 impl ClusterModel {
     pub(crate) fn seeks_outcome(&self) -> bool {
@@ -48,11 +48,15 @@ impl ClusterModel {
 
     pub(crate) fn judge_outcome(&self, state: &mut State) {
         if self.seeks_outcome() && self.has_history() {
-            let nodes =
-                || Vec::from_iter(state.nodes.iter().filter_map(|host| Some(&**host.up()?)));
             let is_sought = self.scenario().seeks(&self.outcome(state))
-                && self.scenario().sought_conditions().iter().all(|it| it.is_met(&nodes()));
+                && self.scenario().sought_conditions().iter().all(|it| state.meets(*it));
             state.violated.judge(Property::Linearizable, !is_sought);
         }
+    }
+}
+
+impl State {
+    pub(crate) fn meets(&self, condition: NodeCondition) -> bool {
+        condition.is_met(&Vec::from_iter(self.nodes.iter().filter_map(|host| Some(&**host.up()?))))
     }
 }

@@ -5,7 +5,7 @@ use super::{Event, Step, Trace};
 use crate::shown::objects;
 use crate::{Action, Host, Puts, State};
 use dynamo_protocol::store::{Record, RecordKey};
-use dynamo_scenario::{Fault, Property};
+use dynamo_scenario::{Fault, NodeCondition, Property};
 
 impl Trace {
     /// Returns the closing lines of a trace. They list each node's copies, the acknowledged writes,
@@ -13,7 +13,11 @@ impl Trace {
     pub fn summary(&self) -> Vec<String> {
         let mut lines = self.situation(self.last());
         if !self.model.scenario().outcomes().is_empty() {
-            lines.push(format!("outcome: {}", self.outcome()));
+            let met = NodeCondition::ALL.iter().filter(|it| self.last().meets(**it));
+            let mut parts = vec![self.outcome().to_string()];
+            parts.retain(|answers| !answers.is_empty());
+            parts.extend(met.map(ToString::to_string));
+            lines.push(format!("outcome: {}", parts.join(", ")));
         }
         let deciding = self.marked_steps().next().map(|(step, _)| step);
         lines

@@ -32,8 +32,10 @@ mod requests;
 mod start;
 
 #[doc(hidden)]
-pub use base::Flag;
-pub use progress::{Layouts, OpenRequest, Progress};
+pub use {
+    base::Flag,
+    progress::{Layouts, OpenRequest, Progress},
+};
 
 use crate::config::Config;
 use crate::door::{Ambient, Delay, Effects, Ignored, Input, Timer};

@@ -60,16 +60,18 @@ impl Step<'_> {
         self.record(Side::After, &flag.name(self.node.id())).is_some()
     }
 
-    /// Whether a restart would keep the node's view and its confirmation.
+    /// Whether a restart would keep the node's view and its confirmation. An audit does not know all
+    /// records, so a missing one counts only if the step had to write it, or has removed it.
     fn is_stored(&self, before: &Layouts, after: &Layouts) -> bool {
-        let may_differ = matches!(self.input, Input::Start(_))
-            || before.membership != after.membership
-            || self.writes.iter().any(|(name, _)| *name == RecordKey::Membership);
+        let writes = |name: RecordKey| self.writes.iter().any(|(other, _)| *other == name);
+        let moves = before.membership != after.membership || writes(RecordKey::Membership);
         let has_membership = || match self.record(Side::After, &RecordKey::Membership) {
             Some(Record::Membership(stored)) => stored == after.membership,
-            _ => after.is_founding,
+            _ => !moves,
         };
-        self.has(Flag::Unconfirmed) == after.is_unconfirmed && (!may_differ || has_membership())
+        let keeps_flag = before.is_unconfirmed && !writes(Flag::Unconfirmed.name(self.node.id()));
+        after.is_unconfirmed == (keeps_flag || self.has(Flag::Unconfirmed))
+            && (!moves && !matches!(self.input, Input::Start(_)) || has_membership())
     }
 
     /// The quorum that the request had before the step, or with which it arrives.
