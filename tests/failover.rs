@@ -183,7 +183,10 @@ fn a_put_without_an_answer_goes_to_no_second_node() {
 
 #[test]
 fn a_client_fails_over_between_ipv4_and_ipv6() {
-    let Ok(six) = Caller::bind("[::1]:0".parse().unwrap()) else { return };
+    let Ok(six) = Caller::bind("[::1]:0".parse().unwrap()) else {
+        // The test harness would hide the output of `eprintln!`.
+        return writeln!(std::io::stderr(), "skipped: this machine has no IPv6").unwrap();
+    };
     let mut nodes = [Mock::new(), Mock(six)];
     for _ in 0..2 {
         let client = Client::connect(&[nodes[0].address(), nodes[1].address()]);

@@ -13,9 +13,9 @@ const STATES: u64 = 5_000;
 /// bug. The limit is low because such a bug is tried in every scenario.
 const STATES_IF_ALLOWED: u64 = 300;
 
-/// The mechanisms that the model of a fixed layout does not describe. Bugs planted in these
+/// The mechanisms that the proved models do not describe. Bugs planted in these
 /// mechanisms are skipped.
-const OUTSIDE: [&str; 4] = ["gossip", "layout", "reaping", "resize"];
+const OUTSIDE: [&str; 1] = ["reaping"];
 
 /// The planted bugs that the property `refines` misses, although the proved model describes their
 /// mechanism. They are grouped by the reason.
@@ -41,38 +41,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "refill-progress-is-durable-before-its-pages",
             "counters-go-on-after-a-lost-buffer",
             "sessions-go-on-after-a-lost-buffer",
-        ],
-    ),
-    (
-        "it shows only when the layout changes",
-        &[
-            "a-leaving-node-coordinates",
-            "a-node-that-is-to-join-serves-clients",
-            "a-put-that-comes-home-is-refused",
-            "a-forward-begins-anew-in-a-new-layout",
-            "confirmations-of-either-layout-count",
-            "only-who-was-read-confirms",
-            "an-owner-that-loses-the-key-takes-hints",
-            "a-renewed-put-is-not-sent-again",
-            "a-change-ends-what-a-lost-disk-misses",
-            "who-gains-keys-serves-no-reads",
-            "the-owners-of-one-layout-are-enough-to-fetch-from",
-            "a-start-does-not-look-for-leftovers",
-            "a-home-outlives-the-layout",
-            "one-quorum-is-enough-once-reads-have-moved",
-            "the-best-quorum-counts",
-            "a-fallback-that-became-an-owner-counts-twice",
-            "a-renewed-put-has-the-kind-of-the-cluster",
-            "a-restarted-get-loses-its-level",
-            "a-level-reads-the-old-owners",
-            "a-level-reads-the-next-owners",
-            "a-level-reads-both-layouts",
-            "a-get-is-admitted-like-a-put",
-            "a-level-writes-to-the-old-owners",
-            "a-level-writes-to-the-next-owners",
-            "a-level-writes-to-the-layout-of-reads",
-            "a-level-confirms-in-one-layout",
-            "a-joining-node-has-no-zone",
         ],
     ),
     (
@@ -108,6 +76,14 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "an exchange, a repair, a handoff or a refill never happens, or never ends",
         &[
+            "a-leaving-node-coordinates",
+            "a-leaver-takes-its-hints-along",
+            "only-present-owners-are-neighbours",
+            "trees-are-rebuilt-while-layouts-are-cut-differently",
+            "a-rehomed-hint-stays-a-hint",
+            "a-start-does-not-look-for-leftovers",
+            "declared-up-not-asked-again",
+            "copies-of-former-owners-are-not-waited-for",
             "ranges-that-only-the-other-has-are-skipped",
             "missing-keys-are-not-asked-for",
             "a-swap-answers-only-who-has-nothing",
@@ -136,6 +112,18 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a request fails or waits although it could succeed",
         &[
+            "a-put-that-comes-home-is-refused",
+            "who-has-caught-up-is-not-asked-again",
+            "an-old-copy-goes-although-its-put-is-open",
+            "a-node-that-has-left-is-not-heard",
+            "a-change-ends-under-a-put",
+            "a-get-is-admitted-like-a-put",
+            "a-level-reads-both-layouts",
+            "a-renewed-put-is-not-sent-again",
+            "who-gains-keys-serves-no-reads",
+            "the-larger-w-holds-in-both-layouts",
+            "old-copies-do-not-count-during-the-fetch",
+            "each-stage-fetches-again",
             "suspects-are-forwarded-to",
             "a-silent-coordinator-is-not-suspected",
             "who-has-refused-is-asked-again",
@@ -169,6 +157,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a refused put takes effect, or one request has two coordinators",
         &[
+            "a-forward-begins-anew-in-a-new-layout",
             "a-failed-put-is-tried-elsewhere",
             "any-node-may-answer-a-forward",
             "a-forgotten-session-is-a-refusal",
@@ -181,6 +170,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it concerns monotonic reads or sloppy reads, which no theorem is about",
         &[
+            "confirmations-of-either-layout-count",
+            "only-who-was-read-confirms",
+            "a-level-confirms-in-one-layout",
+            "a-get-confirms-for-one-r",
+            "a-get-confirms-for-the-configured-r",
             "any-copy-confirms",
             "r-replicas-confirm",
             "replicas-with-an-older-copy-hold-the-result",
@@ -229,6 +223,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a request misses its consistency level, but the proved model knows only R and W",
         &[
+            "a-fallback-that-became-an-owner-counts-twice",
+            "a-level-reads-the-next-owners",
+            "a-level-reads-the-old-owners",
+            "a-level-writes-to-the-old-owners",
+            "a-joining-node-has-no-zone",
             "pw-alone-is-not-a-level",
             "a-missing-count-ends-the-conditions",
             "the-largest-condition-decides",
@@ -251,6 +250,30 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "each-quorum-skips-the-local-zone",
             "each-quorum-counts-two-zones",
             "a-node-without-a-zone-is-its-own-zone",
+        ],
+    ),
+    (
+        "a change is refused, never ends, or leads to another layout than was asked for",
+        &[
+            "the-last-declaration-heard-wins",
+            "a-member-declared-down-still-holds-up-its-heirs",
+            "r-limits-every-declaration",
+            "a-join-forgets-r-and-w",
+            "a-peer-s-layout-must-have-the-configured-n",
+            "r-and-w-may-exceed-n",
+        ],
+    ),
+    (
+        "it breaks the premise P2, which concerns several nodes",
+        &["r-owners-may-be-declared-down", "declarations-use-the-configured-quorums"],
+    ),
+    (
+        "the searched scenarios have no step in which it does harm",
+        &[
+            "a-withdrawal-does-not-wait-for-members-declared-down",
+            "a-joiner-starts-to-move-beside-a-rival",
+            "the-two-quorum-sizes-are-swapped",
+            "a-home-outlives-the-layout",
         ],
     ),
 ];
@@ -288,7 +311,7 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
             (None, None) => println!("{mechanism}/{name}: MISSED"),
         }
         // A crash or a timeout of the program does not count as a deviation from the proved model.
-        let deviates = found.as_ref().is_some_and(|said| said.contains("dynamo.ivy"));
+        let deviates = found.as_ref().is_some_and(|said| said.contains(".ivy"));
         if deviates == reason.is_some() || found.is_some() != deviates {
             unexpected.push(name);
         }

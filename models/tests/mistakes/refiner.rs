@@ -1,6 +1,6 @@
 //! Checks that nodes follow the proved model (the property `refines`), and fails at the first step
 //! that does not. It uses the scenarios in `scenarios/`, and those of the default suite that the
-//! model of a fixed layout describes. The smallest scenarios run first. The argument limits the
+//! proved models describe. The smallest scenarios run first. The argument limits the
 //! states of one scenario.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
@@ -20,7 +20,7 @@ fn main() -> ExitCode {
     scenarios.extend(load("tests/mistakes/scenarios").expect("scenarios can be read"));
     scenarios.retain(|(_, it)| {
         let is_shipped = it.cluster.policy.unsafe_choices().next().is_none();
-        it.tier == Tier::Default && is_shipped && it.membership.is_none() && it.outside_the_proof().is_none()
+        it.tier == Tier::Default && is_shipped && it.outside_the_proof().is_none()
     });
     scenarios.sort_by_cached_key(|(name, _)| size(name));
     for (name, mut scenario) in scenarios {
@@ -30,7 +30,7 @@ fn main() -> ExitCode {
         let Ok(report) = check(&scenario, &Options::from(limits), &mut |_| true) else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);
-            let of_setup = || "a step of the setup is not one of models/proofs/dynamo.ivy".into();
+            let of_setup = || "a step of the setup is not one of models/proofs/*.ivy".into();
             println!("{name}: {}", trace.and_then(|trace| trace.why()).unwrap_or_else(of_setup));
             return ExitCode::FAILURE;
         }

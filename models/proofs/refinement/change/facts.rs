@@ -316,12 +316,6 @@ impl<'a> Facts<'a> {
             }
             Answer::Found { context, .. } | Answer::NotFound { context, .. } => {
                 let (get, copy) = (self.line.gets.of(id), self.versions.context(Some(context)));
-                // A get that ends in its first step has read this node's copy, whatever its level.
-                let view = self.line.views.0[0];
-                if self.step.open(Side::Before, id).is_none() && self.line.is_owner(view.read(), ME)
-                {
-                    self.add(Changes, NotIn(copy), "missed", &[get, ME, view.id]);
-                }
                 self.add(Changes, NotIn(copy), "decided", &[get]);
             }
             _ => {}

@@ -237,7 +237,11 @@ impl Follower<'_> {
             ("acknowledged", _) => self.acknowledge(),
             ("missed", _) if b == ME => self.serve(a, c),
             ("decided", _) => {
-                self.serve(a, view.id).ok();
+                // A get that ends in its first step has read this node's copy, whatever its level.
+                let line = &self.state.universe;
+                let is_local = line.is_owner(view.read(), ME)
+                    && self.step.open(Side::Before, *line.gets.get(a)).is_none();
+                self.serve(a, view.id).or_else(|why| if is_local { Err(why) } else { Ok(()) })?;
                 let missed = |node| Fact::new("missed", &[a, node, view.id]);
                 let readers = self.quorum(view.read(), |it| it.r, missed);
                 self.state.take("decide", &[a, ME, readers])

@@ -52,6 +52,12 @@ impl Step<'_> {
                 has_ended && owners(&before.rings[1]) != owners(&after.rings[0]),
                 "the change ends with other owners than it has moved the data to",
             ),
+            (
+                self.must_doubt(path)
+                    && after.view.phase != Phase::Settled
+                    && !self.has(Flag::Unfetched),
+                "the node trusts that the new owners fetch from it, against P5",
+            ),
         ];
         broken.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
     }
