@@ -63,15 +63,11 @@ fn every_mistake_is_noticed() {
     };
     let numbered = all.iter().enumerate().map(|(place, mistake)| (place + 1, mistake));
     let asked: Vec<_> = numbered.filter(is_asked).collect();
+    assert!(!asked.is_empty(), "MISTAKE and SHARE select no mistake");
 
     let are_for_check = asked.iter().any(|(_, mistake)| mistake.caught_by == Catcher::Check);
-    if are_for_check || asked.is_empty() {
-        copy.build(&RUNNER);
-    }
-    if asked.is_empty() {
-        return println!("MISTAKE and SHARE select no mistake; the copy is built");
-    }
     if are_for_check {
+        copy.build(&RUNNER);
         assert_eq!(
             copy.check(0, &Mistake::default()),
             None,

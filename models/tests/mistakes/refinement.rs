@@ -298,11 +298,11 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
     let refiner = ["--no-default-features", "--example", "refiner"];
     copy.build(&[&["build", "--release", "-p", "dynamo-models"], &refiner[..]].concat());
     assert_eq!(copy.refine(0, STATES_IF_ALLOWED), None, "without a mistake the core follows");
+    let is_asked = |&(number, it): &(usize, &Mistake)| is_within(it) && it.is_selected(number);
+    let asked = Vec::from_iter((1..).zip(&all).filter(is_asked));
+    assert!(!asked.is_empty(), "MISTAKE and SHARE select no mistake");
     let mut unexpected = Vec::new();
-    for (number, mistake @ Mistake { mechanism, name, .. }) in (1..).zip(&all) {
-        if !is_within(mistake) || !mistake.is_selected(number) {
-            continue;
-        }
+    for (number, Mistake { mechanism, name, .. }) in asked {
         let reason = ALLOWED.iter().find(|(_, names)| names.contains(&name.as_str()));
         let found = copy.refine(number, if reason.is_some() { STATES_IF_ALLOWED } else { STATES });
         match (&found, reason) {
