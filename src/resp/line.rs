@@ -146,7 +146,7 @@ impl Line {
     /// and still reads replies.
     pub(crate) fn end_wait(&self) {
         if self.is_slow() {
-            self.is_open();
+            self.poll();
         }
     }
 
@@ -154,11 +154,16 @@ impl Line {
         self.0.waits_since.get().elapsed() >= SLOW
     }
 
-    /// Whether the client can still send commands.
-    pub(crate) fn is_open(&self) -> bool {
+    /// Takes note if the client has closed the connection.
+    pub(crate) fn poll(&self) {
         if self.read_ahead().is_err() {
             self.0.peer.set(Peer::GaveUp);
         }
+    }
+
+    /// Whether the client can still send commands.
+    pub(crate) fn is_open(&self) -> bool {
+        self.poll();
         self.0.peer.get() == Peer::Open
     }
 

@@ -134,7 +134,7 @@ impl Store<'_> {
             // Check before the read whether the client has closed its sending half of the
             // connection. If the gateway noticed that only after a slow read, it would have to probe
             // the connection.
-            self.line.is_open();
+            self.line.poll();
         }
         let may_write =
             writing.as_ref().is_none_or(|it| it.wait(Instant::now() + self.persistence));
@@ -287,7 +287,7 @@ impl Store<'_> {
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
         let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
-        self.line.is_open();
+        self.line.poll();
         if !writing.wait(Instant::now() + self.persistence) {
             return Err(BLOCKED.into());
         }

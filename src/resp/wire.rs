@@ -194,6 +194,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_first_byte_is_that_of_the_encoded_reply() {
+        use Reply::{Error, List, Map, Nil, Number};
+        for version in [2, 3] {
+            let (error, text) = (Error("ERR".into()), Reply::text(""));
+            for reply in [Reply::OK, error, Number(1), text, Nil, List(vec![]), Map(vec![])] {
+                let outcome = Ok(reply);
+                let first = first_byte(&outcome, version);
+                assert_eq!(first, outcome.unwrap().encode(version).unwrap()[0]);
+            }
+        }
+    }
+
+    #[test]
     fn an_inline_command_has_the_quotes_of_redis() {
         let words = inline_words(br#" a\n "b c" '' d"'\"\x41\xg\n" '\'\n"' "#).unwrap();
         assert_eq!(words, ["a\\n", "b c", "", "d'\"Axg\n", "'\\n\""].map(str::as_bytes));
