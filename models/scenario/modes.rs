@@ -1,7 +1,8 @@
 //! The switches of `[faults]`. [`Fault`](super::Fault) is released and cannot grow, so a new fault is a
 //! mode: it changes what a fault of an existing kind does, and spends that kind's budget.
 //!
-//! Two modes are stored in released fields of [`Faults`]. Only this file relies on that.
+//! Two modes are stored in released fields of [`Faults`]. Only this file knows that `unnoticed` also
+//! stores `disk-check`.
 
 use super::Faults;
 use dynamo_protocol::named;
@@ -18,11 +19,14 @@ named! {
 }
 
 impl FaultMode {
-    /// What happens with this mode, as a clause.
+    /// The clause that describes this mode in the bounds of a verdict.
     pub fn meaning(self) -> &'static str {
         FaultMode::NAMES[self as usize].1
     }
 }
+
+// `has` and `turn_on` find the released fields at these two places. Add a new mode at the end.
+const _: () = assert!(FaultMode::DiskCheck as u8 == 0 && FaultMode::SkewedClocks as u8 == 1);
 
 impl Faults {
     /// Whether `mode` is on.

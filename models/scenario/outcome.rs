@@ -27,7 +27,7 @@ pub struct ClientOutcome {
     /// By the indexes of the client and of its step.
     #[doc(hidden)]
     pub endings: BTreeMap<(usize, usize), Ending>,
-    /// What the nodes must meet in a state with these answers.
+    /// The conditions that the nodes must meet in a state with these answers.
     pub(crate) conditions: Vec<NodeCondition>,
 }
 
@@ -64,7 +64,7 @@ impl ClientOutcome {
         Ok(ClientOutcome { endings, conditions })
     }
 
-    /// Whether this outcome has all answers of `part`.
+    /// Whether this outcome has all answers of `part`. Conditions such as `split` are not compared.
     pub fn includes(&self, part: &ClientOutcome) -> bool {
         part.endings.iter().all(|(request, ending)| self.endings.get(request) == Some(ending))
     }

@@ -44,6 +44,8 @@ macro_rules! decisions {
     };
 }
 
+const _: () = assert!(Policy::WRONG.len() <= 64, "a `Policy` has one bit for each bug");
+
 impl Flaw {
     /// Flaws take the bits of a [`Policy`] from the top, and [`Wrong`] takes them from the bottom.
     const fn bit(self) -> u64 {

@@ -119,7 +119,7 @@ fn write(
         Some(value) => client.put(&name, value, context),
         None => client.delete(&name, context),
     };
-    if let Err(PutError::Refused(Refusal::Busy)) = written
+    if let Err(PutError::Refused(Refusal::UNCONFIRMED)) = written
         && let Some(why) = connect.why_busy(client.node())
     {
         return not_applied(connect, &why);

@@ -144,3 +144,10 @@ pub enum Refusal {
     )]
     NoLevels,
 }
+
+impl Refusal {
+    /// The refusal of a node whose layout is unconfirmed. Released clients know no such variant, so
+    /// it equals `Busy`, and only the node's status tells the two apart.
+    #[doc(hidden)]
+    pub const UNCONFIRMED: Refusal = Refusal::Busy;
+}

@@ -198,7 +198,7 @@ impl ConnectArgs {
     /// Reads a key. The error of an unconfirmed node says what the node waits for.
     pub(super) fn get(&self, client: &mut Client, key: &Key) -> Result<Read> {
         client.get(key).map_err(|error| {
-            let is_busy = matches!(error, ClientError::Refused(Refusal::Busy));
+            let is_busy = matches!(error, ClientError::Refused(Refusal::UNCONFIRMED));
             let why = is_busy.then(|| self.why_busy(client.node())).flatten();
             why.map_or_else(|| error.into(), |why| anyhow!("refused: {why}"))
         })

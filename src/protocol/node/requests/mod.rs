@@ -142,7 +142,7 @@ impl Coordinator<'_> {
             return Some(Refusal::NotAMember);
         }
         if self.base.is(Flag::Unconfirmed) {
-            return Some(Refusal::Busy);
+            return Some(Refusal::UNCONFIRMED);
         }
         if request.key.0.len() > limits::MAX_KEY_BYTES {
             return Some(Refusal::KeyTooLong);
