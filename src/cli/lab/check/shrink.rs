@@ -69,16 +69,22 @@ pub(super) fn answerable<'a>(
     }
     answerable.was_searched = true;
     let left = args.timeout.map_or(LONGEST, |timeout| timeout.saturating_sub(began.elapsed()));
-    let time = report.elapsed().clamp(SHORTEST, LONGEST).min(left) / 2;
+    let left = left.min(LONGEST);
+    let time = report.elapsed().max(SHORTEST).min(left) / 2;
+    // The first candidate is the smallest, and nothing is suggested if it fails. If a limit on states
+    // ends it anyway, it gets all the time, so that a busy machine makes a suggestion too.
+    let mut first_time = (report.limited_by() == Some(Stopped::States.reason())).then_some(left);
     let spinner = ProgressBar::new_spinner();
+    let end = Instant::now() + left;
     for keep in [Keep::Steps, Keep::Features] {
-        let began = Instant::now();
+        let end = end.min(Instant::now() + time);
         let mut explore = |scenario: &Scenario| {
-            let left = time.saturating_sub(began.elapsed());
+            let share = end.saturating_duration_since(Instant::now()).min(time / TRIALS);
+            let left = first_time.take().unwrap_or(share);
             if left.is_zero() || is_interrupted() {
                 return Ok(Tried::TimeIsUp);
             }
-            let limits = Limits { time: Some(left.min(time / TRIALS)), ..args.limits(1, 1) };
+            let limits = Limits { time: Some(left), ..args.limits(1, 1) };
             let mut show = |progress: &Progress| {
                 let states = grouped(progress.unique);
                 spinner.set_message(format!("looking for what makes it large: {states} states"));
