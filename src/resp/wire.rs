@@ -198,8 +198,8 @@ mod tests {
         use Reply::{Error, List, Map, Nil, Number};
         for version in [2, 3] {
             let (error, text) = (Error("ERR".into()), Reply::text(""));
-            for reply in [Reply::OK, error, Number(1), text, Nil, List(vec![]), Map(vec![])] {
-                let outcome = Ok(reply);
+            let replies = [Reply::OK, error, Number(1), text, Nil, List(vec![]), Map(vec![])];
+            for outcome in replies.map(Ok) {
                 let first = first_byte(&outcome, version);
                 assert_eq!(first, outcome.unwrap().encode(version).unwrap()[0]);
             }
