@@ -230,7 +230,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-joining-node-has-no-zone",
             "pw-alone-is-not-a-level",
             "a-missing-count-ends-the-conditions",
-            "the-largest-condition-decides",
             "a-number-means-one",
             "all-spares-one-replica",
             "half-is-a-quorum",
