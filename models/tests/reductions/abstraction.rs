@@ -7,7 +7,7 @@ use super::{passes, random, world};
 use crate::is_whole;
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{Abstraction, State};
-use dynamo_models::scenario::{FaultCounts, Scenario};
+use dynamo_models::scenario::{FaultCounts, Property, Scenario};
 use dynamo_models::search::{Marks, Space, Threads};
 use dynamo_protocol::store::RecordKey;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -52,7 +52,10 @@ fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
 /// observable states, or `None` if the scenario has more than `most` states.
 fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     let [_, model] = passes(scenario);
-    let (whole, abstraction) = (model.packed(), Abstraction::of(&model).expect("it is covered"));
+    let whole = model.packed();
+    let mut abstraction = Abstraction::of(&model).expect("it is covered");
+    // While `regular` is open, the abstraction must keep the final read after faults too.
+    abstraction.judge_only(&[Property::Regular]);
     let (mut real, mut allowed) = (Observed::new(), Observed::new());
     states(&whole, most)?.iter().for_each(|state| observe(&mut real, &whole.unpack(state)));
     for state in states(&abstraction, usize::MAX)? {

@@ -250,3 +250,17 @@ fn a_rival_from_a_member_that_is_declared_down_does_not_split_the_cluster() {
         assert_eq!(BTreeSet::from_iter(moving).len(), 1);
     }
 }
+
+/// A rival change need not wait for n2, and would not notice its decision.
+#[test]
+fn a_member_that_is_declared_down_does_not_start_to_move_data() {
+    for (asker, phase) in [(2, Phase::Settled), (1, Phase::Moving)] {
+        let mut town = Town::new((3, 2, 2), 3, 4);
+        town.order(0, vec![Step::Join(member(3))]);
+        town.take(0, Input::Operator(down(2)));
+        for peer in [0, 1, 3].repeat(2).into_iter().filter(|it| *it != asker) {
+            town.gossip(asker, peer);
+        }
+        assert_eq!(town.at(asker), (0, phase));
+    }
+}
