@@ -114,6 +114,16 @@ fn faulty_join(key: &str, search: &str) -> Scenario {
     scenario("", "nodes=2 n=1 r=1 w=1 partitions=64", &format!("put {key}@0,get {key}@1"), &rest)
 }
 
+/// The canary of `put-through-two-changes`, which tries only one placement.
+#[test]
+fn the_pinned_key_of_two_changes_loses_its_put_with_bug_e1() {
+    let text = include_str!("../scenarios/membership/put-through-two-changes.toml");
+    let faulty = format!("{text}[policy]\nput-quorum = 'present-layout'");
+    let report = checked(&Scenario::parse(&faulty, "faulty.toml").expect("a scenario"));
+    let run = report.finding("no-lost-write").and_then(|it| it.trace).expect("a counterexample");
+    replay_on_core(&TraceFile::of(&run)).expect("the trace replays");
+}
+
 #[test]
 fn the_name_of_a_key_decides_no_verdict_of_a_change() {
     let mut staying = 0;

@@ -270,7 +270,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "the searched scenarios have no step in which it does harm",
         &[
             "a-withdrawal-does-not-wait-for-members-declared-down",
-            "a-joiner-starts-to-move-beside-a-rival",
+            "a-down-member-starts-to-move-beside-a-rival",
             "the-two-quorum-sizes-are-swapped",
             "a-home-outlives-the-layout",
         ],
