@@ -1,9 +1,8 @@
-//! Joins the runs of several nodes into one sequence of steps, in which every message is sent
-//! before it is received.
+//! Joins the runs of several nodes into one sequence of steps.
 //!
 //! The clocks of the nodes need not agree. A step that receives a message is placed after the step
 //! that sent that message. Of the steps that are ready, the one with the earliest local timestamp
-//! comes first.
+//! comes first. The exception is gossip that the shell may have sent: only its timestamp places it.
 
 use crate::format::encode;
 use crate::known::{LEAST, RecordCache};
@@ -12,7 +11,7 @@ use crate::run::Event;
 use dynamo_protocol::door::{Effect, Input, Start};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::View;
-use dynamo_protocol::message::Message;
+use dynamo_protocol::message::{AnyLayout, Message};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The join remembers at least this many recently sent messages, so that it can match each received
@@ -81,7 +80,9 @@ impl<R: Iterator<Item = Event>> Node<R> {
     fn advance(&mut self) -> Option<Event> {
         let event = std::mem::replace(&mut self.head, self.run.next());
         self.awaits = match &self.head {
-            Some(Event::Step(Step { input: Input::Peer { from, view, message, .. }, .. })) => {
+            Some(Event::Step(Step { input: Input::Peer { from, view, message, .. }, .. }))
+                if !may_be_from_the_shell(message) =>
+            {
                 Some((hash(*from, self.id, view, message), *from))
             }
             _ => None,
@@ -122,6 +123,12 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
     }
 }
 
+/// The shell sends this gossip to the founders without a step of the core, so the sender's journal
+/// may not have it. Waiting for it would let the other nodes run ahead by seconds.
+fn may_be_from_the_shell(message: &Message) -> bool {
+    matches!(message, Message::AnyLayout(AnyLayout::Gossip { done: false, asks: false, .. }))
+}
+
 fn hash(from: NodeId, to: NodeId, view: &View, message: &Message) -> u64 {
     let mut bytes = Vec::new();
     encode(&(from, to, view, message), &mut bytes);
@@ -133,7 +140,6 @@ mod tests {
     use super::*;
     use dynamo_protocol::door::{Ambient, Effects, Timer};
     use dynamo_protocol::ids::{ClientId, RequestId};
-    use dynamo_protocol::message::AnyLayout;
 
     fn message(sequence: u64) -> (View, Message) {
         let id = RequestId { client: ClientId(1), sequence };
@@ -180,6 +186,23 @@ mod tests {
         let zero = vec![step(1, None, None), Event::Step(start)];
         let one = vec![step(3, Some((0, 7)), None), step(4, None, None)];
         assert_eq!(order(vec![(0, zero), (1, one)]), [0, 1, 1, 0]);
+    }
+
+    #[test]
+    fn the_shells_gossip_to_a_founder_does_not_delay_its_receiver() {
+        let order_with = |done, asks| {
+            let (view, ambient) = (View::default(), Ambient::default());
+            let message = AnyLayout::Gossip { digest: view.layout, done, asks }.into();
+            let input = Input::Peer { from: NodeId(0), view, message, ambient };
+            let effects = Effects::default();
+            let hears = Step { number: 0, time_us: 2, input, effects, writes: Vec::new() };
+            let zero = vec![step(1, None, None), step(3, None, None)];
+            order(vec![(0, zero), (1, vec![Event::Step(hears)])])
+        };
+        assert_eq!(order_with(false, false), [0, 1, 0]);
+        // Only the core sends these, so the receiver waits for the sending step.
+        assert_eq!(order_with(true, false), [0, 0, 1]);
+        assert_eq!(order_with(false, true), [0, 0, 1]);
     }
 
     #[test]

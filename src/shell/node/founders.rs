@@ -107,6 +107,7 @@ impl Shell {
         }
     }
 
+    /// No journal records this send, so `src/journal/join.rs` must recognise the message.
     fn call_founders(&mut self) {
         let (Some(known), Some(founding)) = (self.node.membership(), self.config.founding()) else {
             return;

@@ -10,7 +10,7 @@ use dynamo_models::analyses::promises::words::broken;
 use dynamo_models::analyses::promises::{Promise, known};
 use dynamo_models::scenario::{Fault, Op, Property};
 use dynamo_node::client::{context_name, value_name};
-use dynamo_protocol::door::{Effect, Input, Start};
+use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation as Asked, Refusal, Request};
 use dynamo_protocol::settings::Settings;
@@ -66,10 +66,11 @@ pub(super) struct ClientVerdicts {
 
 impl ClientVerdicts {
     pub(super) fn text(&self) -> String {
-        let end = self.end.as_ref().map(|end| format!(" After them, {end}.")).unwrap_or_default();
         if self.operations == 0 {
-            return format!("No answer to a client was judged.{end}");
+            let why = self.end.as_ref().map(|end| format!(": {end}")).unwrap_or_default();
+            return format!("No answer to a client was judged{why}.");
         }
+        let end = self.end.as_ref().map(|end| format!(" After them, {end}.")).unwrap_or_default();
         let mut text = format!(
             "Judged operations of clients: {}.{end}\n\n{}",
             HumanCount(self.operations),
@@ -187,9 +188,7 @@ impl Clients {
             Input::Import { .. } => {
                 return Err(format!("{name} imported values, which no client has written"));
             }
-            // A non-member exchanges few messages, so the merge can place its steps too early. Its
-            // refusal would then make the client's earlier requests look outdated.
-            Input::Client { .. } if step.effects.0.iter().any(is_refusal_of_non_member) => {}
+            Input::Client { .. } | Input::Overload(_) if step.effects.0.iter().any(is_no_call) => {}
             Input::Client { request, .. } | Input::Overload(request) => self.call(request)?,
             Input::Peer { from, .. } if !self.nodes.contains_key(from) => {
                 return Err(format!("the journal of {from} is missing"));
@@ -286,13 +285,21 @@ impl Clients {
     }
 }
 
-fn is_refusal_of_non_member(effect: &Effect) -> bool {
-    matches!(effect, Effect::Reply { answer: Answer::Refused(Refusal::NotAMember), .. })
+/// Whether the effect shows that its request does not belong in the history: a duplicate, or a
+/// request to a non-member. A non-member exchanges few messages, so a slow clock places its steps
+/// too early. The client's earlier requests would then look outdated.
+fn is_no_call(effect: &Effect) -> bool {
+    matches!(
+        effect,
+        Effect::Reply { answer: Answer::Refused(Refusal::NotAMember), .. }
+            | Effect::Note(Note::Ignored(Ignored::Duplicate))
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use dynamo_protocol::door::{Ambient, Effects};
     use dynamo_protocol::message::Replicas;
     use dynamo_protocol::versions::{Context, Written};
 
@@ -330,6 +337,25 @@ mod tests {
     #[test]
     fn a_late_duplicate_is_not_a_gap() {
         assert_eq!(regular(&[("a", 1), ("b", 2), ("a", 1)], &[("a", 1)]), Verdict::Holds);
+    }
+
+    #[test]
+    fn a_non_members_refusal_and_its_duplicate_leave_no_gap() {
+        let mut clients = Clients::new(&[], false);
+        clients.nodes.insert(NodeId(0), true);
+        let refusal = Effect::Reply { id: id(1, 2), answer: Answer::Refused(Refusal::NotAMember) };
+        let duplicate = Effect::Note(Note::Ignored(Ignored::Duplicate));
+        // The refusal is placed too early, and its duplicate arrives late.
+        for (put, effects) in [(2, vec![refusal]), (1, vec![]), (3, vec![]), (2, vec![duplicate])] {
+            let operation = Asked::Put { value: None, context: None };
+            let request = Request { id: id(1, put), key: "a".into(), operation, quorum: None };
+            let input = Input::Client { request, ambient: Ambient::default() };
+            let effects = Effects(effects);
+            let step = Step { number: 0, time_us: 0, input, effects, writes: Vec::new() };
+            clients.step((NodeId(0), "n0"), &step).unwrap();
+        }
+        assert_eq!(clients.gaps, BTreeMap::new());
+        assert_eq!(clients.puts, BTreeSet::from([id(1, 1), id(1, 3)]));
     }
 
     #[test]

@@ -144,7 +144,7 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
     Ok(nodes.into_values().collect())
 }
 
-/// Merges the events of all journals, ordered so that each message is sent before it is received.
+/// Merges the events of all journals, in the order of [`Joined`].
 /// Each event is paired with its node's index in `journals`. Shows a progress bar.
 ///
 /// `refiners` compare the steps with the proved model. Pass one for each journal, or none.

@@ -38,8 +38,7 @@ pub(crate) struct AuditArgs {
     /// Journals of nodes: files, or folders with such files
     #[arg(value_name = "JOURNAL", required_unless_present = "history")]
     journals: Vec<PathBuf>,
-    /// First print every step of all nodes, ordered so that each message is sent before it is
-    /// received
+    /// First print every step of all nodes, ordered by their messages and then by their clocks
     #[arg(long, conflicts_with_all = ["json", "history"])]
     steps: bool,
     /// Do not compare the steps with the proved model; the audit is then several times faster
