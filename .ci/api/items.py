@@ -123,7 +123,7 @@ def parts(item: Item) -> list[Item]:
 
 @cache
 def members(item: Item | None) -> list[tuple[str, Item | None]]:
-    """What can follow `item::`, as pairs of a label and an item."""
+    """What can follow `item::`, as pairs of a label and an item. A module named `internal` is not an API."""
     found = []
     for part in parts(item.unaliased()) if item else []:
         if use := part.body("use"):
@@ -131,4 +131,5 @@ def members(item: Item | None) -> list[tuple[str, Item | None]]:
             found += members(target) if use["is_glob"] else [(label(use["name"], target), target)]
         elif name := part.entry["name"]:
             found.append((label(name, part), part))
-    return sorted(found, key=lambda member: member[0])
+    offered = [(name, it) for name, it in found if not (name == "internal" and it and it.body("module"))]
+    return sorted(offered, key=lambda member: member[0])
