@@ -47,7 +47,7 @@ impl Hunt {
             return Runs::new();
         }
         let began = Instant::now();
-        let (mut runs, mut open) = (self.selected(model, asked), asked.to_vec());
+        let (mut runs, mut open) = (self.selected(model, asked, log), asked.to_vec());
         open.retain(|it| self.every_way || runs.iter().all(|(refuted, _)| refuted != it));
         let Some(checking) = self.checks_disks.then(|| model.checking_disks()).flatten() else {
             return [runs, self.bounded(model, &open, began, log)].concat();
@@ -67,7 +67,7 @@ impl Hunt {
 
     /// Searches the runs in which any request between nodes may be late, but no response. A stale read
     /// can need more delays than the bounded search affords.
-    fn selected(self, model: &ClusterModel, asked: &[Property]) -> Runs {
+    fn selected(self, model: &ClusterModel, asked: &[Property], log: &mut Hunted) -> Runs {
         let mut open =
             Vec::from_iter(asked.iter().copied().filter(|it| Class::of(*it) == Class::Safety));
         if open.is_empty() {
@@ -84,9 +84,13 @@ impl Hunt {
         let part = Narrowed { whole: &whole, orders: Orders::Prompt, calls: None, faults };
         let mut done = part.in_memory(&open, self.every_way, limits, &mut |_| true);
         open.retain(|it| done.trace(*it).is_none());
-        if !open.is_empty() && done.hit_limit() {
-            done.refuted.extend(part.walk(&open, effort, limits, &mut |_| true).refuted);
+        if !open.is_empty() && done.stopped == Some(Stopped::States) {
+            let walked = part.walk(&open, effort, limits, &mut |_| true);
+            open.retain(|it| walked.trace(*it).is_none());
+            done.refuted.extend(walked.refuted);
+            done.stopped = walked.stopped;
         }
+        log.note_limit(&open, done.stopped);
         let found = whole.unpacked(done).refuted.into_iter();
         found.map(|(property, run)| (property, shortened(model, property, run, &|| true))).collect()
     }
@@ -136,9 +140,7 @@ impl Hunt {
                     log.delays.extend(is_doubtful.then_some((property, ended)));
                     !is_doubtful && (self.every_way || runs.len() == before)
                 });
-                if let Some(limit @ (Stopped::Time | Stopped::Interrupted)) = done.stopped {
-                    log.stopped.extend(open.iter().map(|property| (*property, limit)));
-                }
+                log.note_limit(&open, done.stopped);
                 ended = if done.hit_limit() { ended } else { Some(delays) };
                 if done.hit_limit() || done.progress.unique > SMALL_STATES {
                     break;
@@ -179,6 +181,14 @@ impl From<Limits> for Hunt {
 }
 
 impl Hunted {
+    fn note_limit(&mut self, open: &[Property], stopped: Option<Stopped>) {
+        if let Some(limit) =
+            stopped.filter(|it| !matches!(it, Stopped::States | Stopped::AllRefuted))
+        {
+            self.stopped.extend(open.iter().map(|property| (*property, limit)));
+        }
+    }
+
     pub(super) fn model_of(&self, property: Property) -> Option<&ClusterModel> {
         self.models.iter().find(|(refuted, _)| *refuted == property).map(|(_, model)| model)
     }
