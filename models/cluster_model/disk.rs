@@ -1,7 +1,8 @@
 //! The disk of a node in the model. Its records are in persistent maps, so that states share the
 //! records that did not change.
 
-use dynamo_protocol::merkle::LEAF_MAX;
+use dynamo_protocol::merkle::{LEAF_MAX, Path};
+use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use std::hash::{Hash, Hasher};
 use std::ops::Bound;
@@ -134,6 +135,12 @@ impl Disk {
 impl Store for Disk {
     fn leaf_keys(&self) -> usize {
         if self.has_small_leaves { 1 } else { LEAF_MAX }
+    }
+
+    fn next_tree(&self, from: RangeId) -> Option<RangeId> {
+        let (name, _) =
+            self.visible.get_next(&RecordKey::Tree { range: from, path: Path::ROOT })?;
+        if let RecordKey::Tree { range, .. } = name { Some(*range) } else { None }
     }
 
     fn is_full(&self) -> bool {

@@ -33,6 +33,8 @@ mod founding;
 pub mod hashed;
 mod heartbeats;
 mod inputs;
+#[doc(hidden)]
+pub mod internal;
 mod members;
 mod memo;
 mod model;

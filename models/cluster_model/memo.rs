@@ -99,22 +99,31 @@ impl Memo {
         host: &Hashed<Host>,
         event: &Event,
     ) -> Option<Arc<Handled>> {
+        let timeless = event.without_clock().filter(|_| self.variant.is_shipped());
+        let event = timeless.as_ref().unwrap_or(event);
         let same = |other: &(Hashed<Host>, Event)| other.0 == *host && other.1 == *event;
         self.steps.answer(mixed([host.short_hash(), event.hash()]), same, || {
             ((host.clone(), event.clone()), self.work_out(config, host, event).map(Arc::new))
         })
     }
 
-    fn work_out(&self, config: &Arc<Config>, host: &Host, event: &Event) -> Option<Handled> {
-        let (host, effects) = host.after_in(&self.variant, config, event)?;
-        Some(self.interned(host, effects))
+    fn work_out(&self, config: &Arc<Config>, old: &Hashed<Host>, event: &Event) -> Option<Handled> {
+        let (host, effects) = old.after_in(&self.variant, config, event)?;
+        // Most steps change nothing, and a comparison is cheaper than a hash.
+        Some(match host.disk().untouched_since(old.disk()) && host == **old {
+            true => self.with_messages(old.clone(), effects),
+            false => self.interned(host, effects),
+        })
     }
 
     pub(crate) fn interned(&self, host: Host, effects: Effects) -> Handled {
+        self.with_messages(self.hosts.intern(Hashed::new(host)), effects)
+    }
+
+    fn with_messages(&self, host: Hashed<Host>, effects: Effects) -> Handled {
         let from = host.up().map(|node| node.id());
         let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
         let sent = sent.map(|hashed| self.envelopes.intern(hashed)).collect();
-        let host = self.hosts.intern(Hashed::new(host));
         Handled { host, effects, sent, deviation: OnceLock::new() }
     }
 
@@ -260,6 +269,13 @@ impl Event {
             },
             _ => None,
         }
+    }
+
+    /// This message at time zero, unless it can start a request. The core reads the clock for no other
+    /// message (`models/tests/inputs.rs`), so one cached step serves all times.
+    fn without_clock(&self) -> Option<Event> {
+        let Event::Message(envelope, _) = self else { return None };
+        self.request().is_none().then(|| Event::Message(envelope.clone(), Ambient::default()))
     }
 
     /// Returns this event with its timestamp increased by one. Only requests and messages carry a

@@ -12,6 +12,7 @@
 //! A component that starves no duty has a fair cycle through all its states. Otherwise the states
 //! that enable a starved duty are removed, and the rest is split again.
 
+use crate::internal::HIDES_STATES_NAME;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
@@ -95,6 +96,13 @@ impl Graph {
         self.edges_of(state).iter().all(|edge| edge.to == HELD_BACK)
     }
 
+    /// See [`crate::internal::HIDES_STATES`].
+    fn hides_states(&self, component: &[u32]) -> bool {
+        let hiding =
+            |&duty| component.iter().filter(|it| is_pending(self.edges_of(**it), duty)).count();
+        component.len() > 1 && self.numbers.get(&HIDES_STATES_NAME).map_or(0, hiding) > 1
+    }
+
     /// Finds the liveness violations. Each result is a sorted set of states in which a fair run can
     /// stay for ever, and which contains a non-goal state. Call this only after all states are
     /// expanded.
@@ -103,10 +111,13 @@ impl Graph {
         let (mut work, mut found) = (vec![Vec::from_iter(0..self.ends.len() as u32)], Vec::new());
         while let Some(states) = work.pop() {
             components.split(&states, &mut |component| {
+                component.sort_unstable();
+                if self.hides_states(component) {
+                    return found.push(component.to_vec());
+                }
                 if component.iter().all(|&state| self.at_goal[state as usize]) {
                     return;
                 }
-                component.sort_unstable();
                 let all = || component.iter().map(|&state| self.edges_of(state));
                 let is_within = |edge: &&Edge| component.binary_search(&edge.to).is_ok();
                 let taken =
@@ -131,7 +142,7 @@ impl Graph {
     /// must be one of the sets from [`Graph::diverging`]. If `start` enables no action that
     /// fairness requires, the run ends there, and the result is empty.
     pub(crate) fn cycle(&self, component: &[u32], start: u32) -> Vec<Edge> {
-        if self.is_final(start) {
+        if self.is_final(start) || self.hides_states(component) {
             return Vec::new();
         }
         let mut path = self.way(component, start, &|edge| {

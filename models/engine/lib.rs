@@ -43,6 +43,8 @@ mod expand;
 mod exploration;
 mod fairness;
 mod hash;
+#[doc(hidden)]
+pub mod internal;
 mod known;
 mod lasso;
 mod ledger;

@@ -4,6 +4,7 @@ use crate::verdicts::scenario;
 use crate::{SCENARIOS, named, suite_up_to, thinned};
 use dynamo_models::check::{Check, Method, Outcome, Runs, Verdict, refutes};
 use dynamo_models::cluster_model::hashed::fingerprint;
+use dynamo_models::cluster_model::internal::search_in_single_steps;
 use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel, Violated};
 use dynamo_models::scenario::{Expectation, Museum, Property, Scenario, Subject};
 use dynamo_models::search::{Limits, Marks, Space};
@@ -69,6 +70,33 @@ fn each_bounded_run_is_a_run_of_the_full_model() {
         }
     }
     assert!(holding > 50 && refuted > 10, "{holding} hold, {refuted} are refuted");
+}
+
+#[test]
+fn joined_steps_hide_no_violation_of_convergence_or_safety() {
+    let museum = Museum::load(format!("{SCENARIOS}/../museum")).unwrap().worlds.into_iter();
+    let museum =
+        museum.filter(|it| it.property.is_about_convergence()).map(|it| (it.bug, it.broken));
+    let (mut diverging, mut smaller) = (0, 0);
+    for (name, scenario) in thinned(suite_up_to(5_000)).chain(museum) {
+        let model = model_for(&scenario, Some(Property::Converges)).unwrap();
+        let safety = model.asked().filter(|it| !it.is_about_continuations());
+        let (asked, packed) = (Vec::from_iter(safety.chain([Property::Converges])), model.packed());
+        for space in [0, 1].map(|delays| Bounded::new(&packed, Bound::Delays(delays))) {
+            let joined = space.search(&asked, Limits::default(), &mut |_| true);
+            let single = search_in_single_steps(space, &asked);
+            for &property in &asked {
+                let run = joined.trace(property);
+                assert_eq!(run.is_some(), single.trace(property).is_some(), "{name}: {property}");
+                assert!(run.is_none_or(|run| refutes(&model, property, run)), "{name}: {property}");
+            }
+            let [ours, theirs] = [&joined, &single].map(|it| it.trace(Property::CanConverge));
+            assert!(ours.is_some() || theirs.is_none(), "{name}");
+            diverging += usize::from(joined.trace(Property::Converges).is_some());
+            smaller += usize::from(joined.progress.unique < single.progress.unique);
+        }
+    }
+    assert!(diverging > 20 && smaller > 20, "{diverging} diverge, {smaller} are smaller");
 }
 
 #[test]

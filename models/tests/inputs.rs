@@ -3,6 +3,9 @@
 use dynamo_models::check::Gap;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
+use dynamo_protocol::door::{Ambient, Input};
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::versions::{Epoch, Stamp};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -46,6 +49,36 @@ fn each_input_is_given_by_the_model_or_named_as_a_gap() {
         assert!(given.insert(name.into()), "the model gives {name}");
     }
     assert_eq!(given, variants(), "give a new input in `models/cluster_model/`");
+}
+
+/// The model's cache of steps relies on this.
+#[test]
+fn only_a_message_that_starts_a_request_reads_the_clock() {
+    let (mut rng, mut reading) = (StdRng::seed_from_u64(1), 0);
+    for (name, scenario) in Scenario::load_all(crate::SCENARIOS).unwrap() {
+        let model = ClusterModel::new(&scenario).unwrap();
+        let mut state = model.initial();
+        for _ in 0..150 {
+            let Some(action) = model.actions(&state).choose(&mut rng).cloned() else { break };
+            for (to, input) in model.inputs(&state, &action) {
+                let Input::Peer { from, view, message, .. } = input else { continue };
+                let at = |time| {
+                    let (mut node, message) = (state.up(to).unwrap().clone(), message.clone());
+                    let ambient = Ambient { stamp: Stamp(time), epoch: Epoch(time) };
+                    (node.handle(Input::Peer { from, view, message, ambient }), node)
+                };
+                if at(0) != at(99) {
+                    use AnyLayout::{Forward, Forwarded};
+                    let starts =
+                        matches!(message, Message::AnyLayout(Forward(_) | Forwarded { .. }));
+                    assert!(starts, "{name}: {message}");
+                    reading += 1;
+                }
+            }
+            state = model.step(&state, &action);
+        }
+    }
+    assert!(reading > 0);
 }
 
 #[test]

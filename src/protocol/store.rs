@@ -225,6 +225,12 @@ pub trait Store: 'static {
         merkle::root(self, range)
     }
 
+    /// The first range at or after `from` whose Merkle tree may have keys. Anti-entropy skips the
+    /// ranges in between, which saves time in a store with few keys.
+    fn next_tree(&self, from: RangeId) -> Option<RangeId> {
+        Some(from)
+    }
+
     /// A hook that runs before the node handles `input`. A store that keeps a journal of inputs
     /// records the input here.
     fn begins(&mut self, _input: &Input) {}

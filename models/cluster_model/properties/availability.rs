@@ -11,7 +11,7 @@
 //! them, so many states have the same configuration.
 //!
 //! A configuration is available if an available configuration can be reached from it. The search
-//! uses this fact to save work. It first follows a single path, preferring message deliveries. The
+//! uses this fact to save work. It first follows a single path, losses first, then deliveries. The
 //! path ends at a configuration that is known to be available, or that has no successor. In the
 //! second case, the search tries all actions from there. If a request then succeeds, the whole path
 //! is cached as available. Otherwise the search tries all actions from the start of the path.
@@ -201,7 +201,9 @@ impl ClusterModel {
         let mut walked = vec![self.name_of(&start)];
         let mut here = start.clone();
         while !known.has(walked[walked.len() - 1]) {
-            let arrival = self.arrivals(&here).into_iter().next();
+            let mut arrivals = self.arrivals(&here);
+            let loss = arrivals.pop_if(|last| matches!(last, Action::Lose(_)));
+            let arrival = loss.or_else(|| arrivals.into_iter().next());
             let next = arrival.or_else(|| self.free_actions(&here).into_iter().next());
             let next = next.map(|action| self.go_on(&here, &action).0);
             let next = next.map(|next| (self.name_of(&next), next));

@@ -40,7 +40,9 @@ fn shared_roots(
     ranges: RangeInclusive<RangeId>,
 ) -> impl Iterator<Item = (RangeId, Hash)> + '_ {
     let exists = |range: &RangeId| base.rings.current.preference_list_of(*range).is_some();
-    let asked = (ranges.start().0..=ranges.end().0).map(RangeId).take_while(exists);
+    let next = |range: &RangeId| base.store.next_tree(RangeId(range.0.checked_add(1)?));
+    let trees = core::iter::successors(base.store.next_tree(*ranges.start()), next);
+    let asked = trees.take_while(move |range| ranges.contains(range)).take_while(exists);
     let shared = asked.filter(move |&range| share(base, range, peer));
     let roots = shared.map(|range| (range, base.store.root(range)));
     roots.filter(|(_, root)| *root != Hash::EMPTY)

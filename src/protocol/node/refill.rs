@@ -168,7 +168,9 @@ fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
     };
     let current = |position| owned_by(base.rings.current.preference_list_at(position));
     let mine = |position: &Position| base.rings.owns_at(base.id, *position);
-    let positions = || base.rings.positions().chain(before.positions()).filter(mine);
+    let is_recut = !(before.cut_alike && before.current.has_ranges_of(&base.rings.current));
+    let earlier = || before.positions().take_while(|_| is_recut);
+    let positions = || base.rings.positions().chain(earlier()).filter(mine);
     let begins_to_resize =
         base.rings.resizes && after.layout != then.layout && base.rings.contains(base.id);
     if known.is_none() && !begins_to_resize && positions().all(had) {

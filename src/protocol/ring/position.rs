@@ -53,6 +53,9 @@ impl EqualPartitions {
 
     /// The first position of `partition`, for `partition <= Q`.
     fn start(self, partition: u32) -> Position {
+        if self.0.is_power_of_two() {
+            return Position(u128::from(partition).unbounded_shl(128 - self.0.ilog2()));
+        }
         // 2^128 does not fit into a `u128`, so write it as quotient * Q + rest. Then i * 2^128 / Q
         // equals i * quotient + i * rest / Q.
         let (q, i) = (u128::from(self.0), u128::from(partition));

@@ -100,8 +100,9 @@ impl Abstraction {
             checked.push((pool, self.only_merges(threads, pool, in_pool, earlier)?));
         }
         self.steps_commute(threads, &met)?;
-        self.gets_end_with_repair(threads, &met)?;
+        // The test of the gets adds nodes that no search has visited, so it comes second.
         self.real.late_answers_are_idle(threads)?;
+        self.gets_end_with_repair(threads, &met)?;
         self.nodes_progress(&met)?;
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }

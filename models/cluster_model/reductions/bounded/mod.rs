@@ -7,6 +7,7 @@
 //! Fairness is that of the full model. A duty that the bound forbids leads to one extra state,
 //! *beyond* the bound, so a cycle that starves this duty is not taken for a fair one.
 
+mod joined;
 mod moves;
 
 use crate::packed::cache::{Caches, spread};
@@ -16,9 +17,6 @@ use crate::{Action, Violated};
 use dynamo_engine as engine;
 use dynamo_scenario::Property;
 use smallvec::SmallVec;
-
-/// The most forced steps that are joined into one. Nodes may answer each other for ever.
-const MOST_FORCED: usize = 64;
 
 /// The runs that a bounded search covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,12 +32,11 @@ pub enum Bound {
     LateInTurns(u8),
 }
 
-/// The properties that one bounded search checks together, from the cheapest to the dearest.
+/// The kinds of property, from the cheapest to the dearest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 #[non_exhaustive]
 pub enum Class {
-    /// A state with only one move, that of a message, is checked but not stored.
     Safety,
     Convergence,
     Availability,
@@ -61,8 +58,10 @@ impl Class {
 pub struct Bounded<'a> {
     whole: &'a Packed,
     bound: Bound,
-    /// With `None`, each move is one action within the bound.
-    class: Option<Class>,
+    /// Whether a move includes the forced steps after it (`joined.rs`).
+    joins: bool,
+    checks_safety: bool,
+    checks_convergence: bool,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
@@ -76,6 +75,8 @@ pub struct BoundedState {
     /// The properties that only the forced steps on the way here have violated.
     passed: Violated,
     is_beyond: bool,
+    /// Whether this state lies amid forced steps that return to their start.
+    is_in_loop: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -91,10 +92,10 @@ pub struct BoundedAction {
 
 impl<'a> Bounded<'a> {
     pub fn new(whole: &'a Packed, bound: Bound) -> Bounded<'a> {
-        Bounded { whole, bound, class: None }
+        Bounded { whole, bound, joins: false, checks_safety: true, checks_convergence: false }
     }
 
-    /// Searches breadth-first for violations of `asked`, which must be of one [`Class`]. A run that
+    /// Searches breadth-first for violations of `asked`. A run that
     /// refutes `can-converge` is only a candidate: the replicas may agree beyond the bound.
     pub fn search(
         self,
@@ -113,58 +114,56 @@ impl<'a> Bounded<'a> {
         limits: Limits,
         report: &mut dyn FnMut(&Progress) -> bool,
     ) -> Exploration<Action> {
-        let space = Bounded { class: asked.first().copied().map(Class::of), ..self };
-        assert!(asked.iter().all(|it| Some(Class::of(*it)) == space.class), "one class at a time");
-        // The bound can starve a duty, so that a stuck cluster has no fair run within it. The search
-        // for `can-converge` finds such a state, and a fair run of the full model goes on from there.
-        let both = [Property::Converges, Property::CanConverge];
-        let asked = if space.class == Some(Class::Convergence) { &both } else { asked };
-        let search = search::of(&space, asked, limits, report);
+        self.search_each(asked, every_way, limits, report).0
+    }
+
+    /// Also returns the properties whose search came to its end.
+    pub(crate) fn search_each(
+        self,
+        asked: &[Property],
+        every_way: bool,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> (Exploration<Action>, Vec<Property>) {
+        // Without a count of delays, cycles are the rule, and each would need single steps.
+        let joins = self.counts_delays() || !asked.iter().any(|it| it.is_about_convergence());
+        let mut done = Bounded { joins, ..self }.search_once(asked, every_way, limits, report);
+        let mut ended = if done.hit_limit() { Vec::new() } else { asked.to_vec() };
+        let is_alarm = |it: &Property| it.is_about_convergence() && done.trace(*it).is_some();
+        if joins && asked.iter().any(is_alarm) {
+            let time = limits.time.map(|it| it.saturating_sub(done.elapsed));
+            let limits = Limits { time, ..limits };
+            let single = self.search_once(&[Property::Converges], every_way, limits, report);
+            ended.retain(|it| !it.is_about_convergence() || !single.hit_limit());
+            done.refuted.retain(|it| !it.0.is_about_convergence());
+            done.refuted.extend(single.refuted);
+            (done.stopped, done.progress) = (single.stopped, single.progress);
+            done.elapsed += single.elapsed;
+        }
+        (done, ended)
+    }
+
+    pub(crate) fn search_once(
+        self,
+        asked: &[Property],
+        every_way: bool,
+        limits: Limits,
+        report: &mut dyn FnMut(&Progress) -> bool,
+    ) -> Exploration<Action> {
+        let [checks_safety, checks_convergence] = [Class::Safety, Class::Convergence]
+            .map(|class| asked.iter().any(|it| Class::of(*it) == class));
+        let (space, mut asked) =
+            (Bounded { checks_safety, checks_convergence, ..self }, asked.to_vec());
+        if checks_convergence {
+            // The bound can starve a duty, so that a stuck cluster has no fair run within it. The search
+            // for `can-converge` finds such a state, and a fair run of the full model goes on from there.
+            asked.retain(|it| !it.is_about_convergence());
+            asked.extend([Property::Converges, Property::CanConverge]);
+        }
+        let search = search::of(&space, &asked, limits, report);
         let mut done = if every_way { search.minimal_faults() } else { search.breadth_first() };
-        if space.class == Some(Class::Safety) {
-            done.refuted.iter_mut().for_each(|(it, run)| *run = self.single_steps(run, *it));
-        }
+        done.refuted.iter_mut().for_each(|(it, run)| *run = space.single_steps(run, *it));
         self.whole.unpacked(done.map(|it| it.action))
-    }
-
-    /// Adds the forced steps to `run`, and ends it at the first violation of `property`.
-    fn single_steps(&self, run: &[BoundedAction], property: Property) -> Vec<BoundedAction> {
-        let (mut at, mut steps) = (self.initial(), Vec::new());
-        for &chosen in run {
-            let mut next = Some(chosen);
-            for _ in 0..=MOST_FORCED {
-                let Some(step) = next else { break };
-                at = self.step(&at, &step, &mut Marks::default());
-                steps.push(step);
-                if self.violated(&at).has(search::number(property)) {
-                    return steps;
-                }
-                next = self.forced(&at);
-            }
-        }
-        steps
-    }
-
-    /// Takes `next`, and in a search for safety also the forced steps after it.
-    fn go(
-        &self,
-        caches: &mut Caches,
-        [after, spare]: &mut [BoundedState; 2],
-        (at, next): (&BoundedState, BoundedAction),
-        marks: &mut Marks,
-    ) {
-        self.take(caches, after, (at, next), marks);
-        let mut passed = Violated::default();
-        for _ in (0..MOST_FORCED).take_while(|_| self.class == Some(Class::Safety)) {
-            let Some(next) = self.forced(after) else { break };
-            passed = passed.with(self.false_in(caches, after));
-            self.take(caches, spare, (after, next), marks);
-            std::mem::swap(after, spare);
-        }
-        after.passed = match passed == Violated::default() {
-            true => passed,
-            false => passed.without(self.false_in(caches, after)),
-        };
     }
 
     fn false_in(&self, caches: &mut Caches, at: &BoundedState) -> Violated {
@@ -188,7 +187,8 @@ impl Space for Bounded<'_> {
             return 0;
         }
         let late = at.late.iter().map(|&number| self.whole.parts.envelopes[number].hash);
-        let rest = u128::from(at.passed.0) << 8 | u128::from(at.delays);
+        let rest =
+            u128::from(at.is_in_loop) << 64 | u128::from(at.passed.0) << 8 | u128::from(at.delays);
         at.state.fingerprint().wrapping_add(spread(late.fold(spread(rest), u128::wrapping_add)))
     }
 
@@ -217,9 +217,9 @@ impl Space for Bounded<'_> {
     }
 
     fn violated(&self, at: &BoundedState) -> engine::Violated {
-        match self.class {
-            Some(Class::Convergence | Class::Availability) => engine::Violated::default(),
-            _ => self.false_in(&mut self.whole.caches.mine(), at).with(at.passed).into(),
+        match self.checks_safety && !at.is_beyond {
+            true => self.false_in(&mut self.whole.caches.mine(), at).with(at.passed).into(),
+            false => engine::Violated::default(),
         }
     }
 
@@ -229,7 +229,10 @@ impl Space for Bounded<'_> {
         open: &[engine::Property],
         known: &mut Known,
     ) -> engine::Violated {
-        self.whole.violated_ahead(&at.state, open, known)
+        match at.is_beyond || at.is_in_loop {
+            true => engine::Violated::default(),
+            false => self.whole.violated_ahead(&at.state, open, known),
+        }
     }
 
     fn is_broken(&self, marks: Marks) -> bool {
@@ -246,7 +249,12 @@ impl Space for Bounded<'_> {
     }
 
     fn held_back(&self, at: &BoundedState) -> Vec<Duty> {
-        if at.is_beyond { Vec::new() } else { self.whole.held_back(&at.state) }
+        if at.is_beyond {
+            return Vec::new();
+        }
+        let mut duties = self.whole.held_back(&at.state);
+        duties.extend(self.hides_states(at).then_some(engine::internal::HIDES_STATES));
+        duties
     }
 
     fn goal(&self, at: &BoundedState) -> Goal {

@@ -9,7 +9,7 @@
 //! Requests, commands, faults, restarts and the reaper's timer are free whenever only late messages
 //! are in flight.
 
-use super::{Bound, Bounded, BoundedAction, BoundedState, Class};
+use super::{Bound, Bounded, BoundedAction, BoundedState};
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
 use crate::packed::{PackedAction, PackedState};
@@ -54,7 +54,7 @@ impl Bounded<'_> {
     }
 
     /// The number of punctual messages that the next action may overtake.
-    fn left(&self, at: &BoundedState) -> usize {
+    pub(super) fn left(&self, at: &BoundedState) -> usize {
         let (Bound::Delays(most) | Bound::Late(most) | Bound::LateInTurns(most)) = self.bound;
         (most - at.delays).into()
     }
@@ -82,7 +82,7 @@ impl Bounded<'_> {
             moves.extend(fates.map(|action| BoundedAction { action, overtakes, cost }));
             ahead += usize::from(!is_late);
         }
-        let keeps_duties = self.class == Some(Class::Convergence);
+        let keeps_duties = self.checks_convergence;
         if keeps_duties || punctual <= self.left(at) {
             self.other_moves(caches, at, punctual, &mut moves);
         }
@@ -212,6 +212,7 @@ impl Bounded<'_> {
         let Some(cost) = cost else { return };
         self.whole.go(caches, &mut after.state, &at.state, action, marks);
         after.delays = at.delays + cost;
+        (after.passed, after.is_in_loop) = Default::default();
         after.late.clear();
         for (place, old) in at.state.network.iter().enumerate() {
             if self.counts_delays()

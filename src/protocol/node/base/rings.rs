@@ -114,7 +114,7 @@ impl Rings {
     /// Returns the start of every range in the current and the next ring. Between two neighbouring
     /// starts, all keys have the same preference lists.
     pub(crate) fn positions(&self) -> impl Iterator<Item = Position> {
-        self.live().flat_map(Ring::starts)
+        self.live().take(if self.cut_alike { 1 } else { 2 }).flat_map(Ring::starts)
     }
 
     pub(crate) fn contains(&self, node: NodeId) -> bool {
