@@ -271,6 +271,18 @@ fn memory_is_limited() {
     }
 }
 
+/// The memory that the first try has freed must not count against the second.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_search_gets_further_on_disk() {
+    let flags = "--n 3 --faults crashes=1,partitions=1 --property no-lost-write --reductions off \
+                 --threads 1 --max-memory 128MiB --max-states 900000 --quick --json";
+    let line: Value = serde_json::from_str(&run(&Vec::from_iter(flags.split(' '))).1).unwrap();
+    let searches = line["searches"].as_array().unwrap();
+    assert!(searches.iter().any(|it| it["end"] == "moves to disk"), "{searches:?}");
+    assert_eq!(line["limited-by"], "the limit of states", "{searches:?}");
+}
+
 /// If a search hits a limit, the output suggests a command for a smaller scenario. That command
 /// must work.
 #[test]

@@ -52,3 +52,36 @@ fn an_impossible_bound_is_refused() {
         assert!(code == 64 && errors.contains("delays"), "{flags}: {errors}");
     }
 }
+
+#[test]
+fn an_inconclusive_check_shows_its_searches_and_advises_quick_first() {
+    let (_, output, _) = ask("check", "--max-states 18000 --verbose");
+    assert!(["--quick", "--delays 1"].map(|it| output.find(it).expect(it)).is_sorted(), "{output}");
+    assert!(output.contains("complete; no run for regular"), "{output}");
+    let (code, output, _) = ask("check", "--max-states 18000 --quick --json");
+    let report: Value = serde_json::from_str(&output).unwrap();
+    let [first, .., last] = &report["searches"].as_array().unwrap()[..] else { panic!("{report}") };
+    assert_eq!((&first["kind"], &first["end"]), (&"full".into(), &"budget".into()));
+    assert_eq!((code, &last["end"]), (2, &report["limited-by"]));
+}
+
+/// The caches of all placements together would need more memory.
+#[test]
+#[ignore = "takes a minute; `.ci/thorough scenarios` runs it"]
+fn a_quick_check_of_the_default_join_has_one_delay_everywhere() {
+    let join = r#"format = 1
+        title = "A fourth node joins"
+        cluster = { nodes = 4, n = 3, r = 2, w = 2 }
+        membership = { founders = 3, operators = [["join 3@0"]] }
+        client = [{ steps = ["put k", "get k"] }]"#;
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    command.arg("check").arg(file("default-join.toml", join));
+    let done =
+        command.args("--quick --json --threads 2 --max-memory 600MiB".split(' ')).output().unwrap();
+    let report: Value = serde_json::from_slice(&done.stdout).unwrap();
+    assert_eq!(done.status.code(), Some(2));
+    assert_eq!(report["limited-by"], "the effort of a quick check");
+    let properties = report["properties"].as_array().unwrap().iter();
+    let placements = properties.flat_map(|it| it["placements"].as_array().unwrap());
+    assert_eq!(placements.filter(|it| it["delays"].as_u64() >= Some(1)).count(), 12 * 4);
+}

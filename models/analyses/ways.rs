@@ -1,7 +1,7 @@
 //! Finds the minimal sets of faults that violate a property, each with a short counterexample.
 //! `dynamo promises` and `dynamo theorems` share this search, and differ only in their scenarios.
 
-use crate::check::{Strategy, decide};
+use crate::check::{Strategy, ways};
 use crate::cluster_model::{Action, ClusterModel, ModelError};
 use crate::scenario::{Fault, FaultCounts, Property, Scenario, Switch};
 use crate::search::{Limits, Progress};
@@ -113,26 +113,16 @@ impl Search {
             if open.is_empty() {
                 break;
             }
-            let done = match (reductions, aim) {
-                (Switch::On, _) => {
-                    decide(
-                        &part,
-                        &open,
-                        Strategy { every_way: aim == Aim::Every, ..limits.into() },
-                        report,
-                    )
-                    .exploration
-                }
-                (Switch::Off, Aim::Example) => part.search(&open, limits, report),
-                (Switch::Off, Aim::Every) => part.search_frontier(&open, limits, report),
-            };
-            part.forget_steps();
+            let strategy = Strategy { every_way: aim == Aim::Every, ..limits.into() };
+            let (done, models) = ways(&part, &open, (strategy, reductions), report);
             search.unique += done.progress.unique;
             search.elapsed += done.elapsed;
             search.odds += done.omission_odds();
             search.hit_limit = done.hit_limit();
-            let way = |(property, trace)| (property, Way::of(whole, trace));
-            search.ways.extend(done.refuted.into_iter().map(way));
+            for ((property, trace), model) in done.refuted.into_iter().zip(&models) {
+                let model = if model.scenario() == part.scenario() { whole } else { model };
+                search.ways.push((property, Way::of(model, trace)));
+            }
             if search.hit_limit {
                 break;
             }

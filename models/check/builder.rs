@@ -1,15 +1,17 @@
 //! [`Check`], the entry point for checking a scenario.
 
-use super::outcomes::{OutcomeList, Seeker};
-use super::passes::Early;
+use super::early::Early;
+use super::internal::Interim;
+use super::placed::Placed;
+use super::question::Question;
+use super::rounds::{Callbacks, Event};
 use super::storage::Storage;
 use super::{
-    CheckError, Cleared, Judgement, Method, Options, Report, can_judge_depth_first, key, passes,
-    placed,
+    CheckError, Cleared, Deadline, Judgement, Method, Options, OutcomeVerdict, Report,
+    can_judge_depth_first, key,
 };
-use crate::clock::Instant;
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
-use crate::scenario::{Property, Scenario, Switch};
+use crate::scenario::{Property, Scenario, Sought, Switch};
 use crate::search::{Exploration, Limits, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
 use crate::stateright::{self, Order, Snapshot, UserProperty};
@@ -27,6 +29,16 @@ pub enum Encoding {
     /// Stateright actors: [`ActorCluster`](crate::stateright::ActorCluster).
     #[cfg(feature = "stateright")]
     Actor,
+}
+
+impl Encoding {
+    pub(super) fn usual_engine(self) -> Engine {
+        match self {
+            Encoding::Cluster => Engine::Dynamo,
+            #[cfg(feature = "stateright")]
+            Encoding::Actor => Engine::StaterightBfs,
+        }
+    }
 }
 
 /// The search that a [`Check`] runs.
@@ -68,18 +80,19 @@ impl Engine {
 /// searched by our breadth-first engine, on the cluster model and in memory.
 #[must_use]
 pub struct Check<'a> {
-    scenario: &'a Scenario,
-    options: Options,
+    pub(super) scenario: &'a Scenario,
+    pub(super) options: Options,
+    is_quick: bool,
     encoding: Encoding,
     engine: Option<Engine>,
-    variant: Variant,
+    pub(super) variant: Variant,
     #[cfg(feature = "stateright")]
     own: Vec<UserProperty>,
     overflow: Option<&'a Path>,
     disk: Option<&'a Path>,
     team: Option<&'a mut dyn Team>,
-    progress: Box<dyn FnMut(&Progress) -> bool + 'a>,
-    early: Early<'a>,
+    pub(super) progress: Box<dyn FnMut(&Progress) -> bool + 'a>,
+    pub(super) early: Early<'a>,
 }
 
 impl<'a> Check<'a> {
@@ -89,6 +102,7 @@ impl<'a> Check<'a> {
             scenario,
             options: Options::default(),
             encoding: Encoding::default(),
+            is_quick: false,
             engine: None,
             variant: Variant::default(),
             #[cfg(feature = "stateright")]
@@ -116,6 +130,12 @@ impl<'a> Check<'a> {
     pub fn limits(mut self, limits: Limits) -> Self {
         self.options.limits = limits;
         self
+    }
+
+    /// Ends the check after a fixed effort, which is the same on every machine. An undecided property
+    /// is then inconclusive, and [`Report::cleared`] says how far it was searched.
+    pub fn quick(self) -> Self {
+        Check { is_quick: true, ..self }
     }
 
     /// Turns the state-space reductions on or off. With [`Switch::Off`] the search explores every
@@ -209,14 +229,14 @@ impl<'a> Check<'a> {
     /// Calls `found` with each verdict as soon as it is known, while a large scenario is still
     /// being searched.
     pub fn early_verdicts(mut self, found: impl FnMut(&Judgement, Method) + 'a) -> Self {
-        self.early.verdicts = Box::new(found);
+        self.early.verdicts = Some(Box::new(found));
         self
     }
 
     /// Calls `found` when a search with a bound on delays has cleared some properties, and the check
     /// goes on.
     pub fn early_bounds(mut self, found: impl FnMut(&[Property], &Cleared) + 'a) -> Self {
-        self.early.bounds = Box::new(found);
+        self.early.bounds = Some(Box::new(found));
         self
     }
 
@@ -224,32 +244,63 @@ impl<'a> Check<'a> {
     /// an I/O error; a refuted property is not an error.
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
-        let (scenario, mut options, began) = (self.scenario, self.options.clone(), Instant::now());
-        let outcomes = self.seeker().verdicts()?;
-        options.limits.time = options.limits.time.map(|it| it.saturating_sub(began.elapsed()));
-        let report = Report { outcomes, ..self.run_placed(scenario, &options)? };
+        let (deadline, checkpoints) =
+            (Deadline::start(self.options.limits), self.options.checkpoints.take());
+        let (encoding, engine, scenario) = (self.encoding, self.chosen_engine(), self.scenario);
+        let is_usual =
+            (encoding, engine) == (Encoding::Cluster, Engine::Dynamo) && self.team.is_none();
+        let storage = match (self.disk, &checkpoints) {
+            _ if !is_usual => Storage::OtherEngine,
+            (Some(folder), _) => Storage::Spilled(folder),
+            (None, Some(folder)) => Storage::Kept(folder),
+            (None, None) => Storage::Memory(self.overflow),
+        };
+        let placed = Placed::of(scenario, &self.variant, self.options.reductions)?;
+        let lines = (0..scenario.outcomes().len()).map(|line| placed.seeking(Sought::Line(line)));
+        let lines = lines.collect::<Result<Vec<_>, _>>()?;
+        let mut question = Question { storage, reports_premises: true, ..self.question(deadline) };
+        let can_judge = |it| scenario.delays().is_some() || engine.can_judge(encoding, it);
+        question.ask(lines.iter().chain([&placed]), can_judge);
+        let report = |question: &Question<'_>| {
+            let outcomes =
+                lines.iter().zip(scenario.outcomes()).enumerate().map(|(line, (placed, claim))| {
+                    let (finding, search) = question.outcome(placed, Sought::Line(line))?;
+                    Ok(OutcomeVerdict { claim, finding, search })
+                });
+            outcomes
+                .collect::<Result<_, CheckError>>()
+                .map(|outcomes| Report { outcomes, ..question.report(&placed) })
+        };
+        question.run(Callbacks {
+            progress: &mut self.progress,
+            engine: Some(&mut |model, asked, limits, progress| match (&mut self.team, self.disk) {
+                (Some(team), Some(folder)) => {
+                    let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
+                    Ok(packed.unpacked(packed.in_team(asked, limits, &spill, *team, progress)?))
+                }
+                _ => Ok(search_with((encoding, engine), model, asked, limits, progress)),
+            }),
+            observe: &mut |question, event| match (event, &mut self.early.interim) {
+                (Event::Searched(task), _) => self.early.announce(question, task),
+                (Event::PastQuick, Some(tell)) => {
+                    report(question).iter().for_each(|it| tell(Interim::Quick(it)))
+                }
+                (Event::PastQuick, None) => {}
+            },
+        })?;
+        let report = report(&question);
         #[cfg(feature = "stateright")]
-        let report = report.with_own(&self.own, &options, &mut self.progress)?;
-        Ok(report)
+        let report = report?.with_own(&self.own, deadline, &mut self.progress);
+        report
     }
 
-    /// Lists all that the clients can see, in place of a check. Like the lines of `[outcomes]`, the list
-    /// always comes from our breadth-first engine, in memory.
-    pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
-        self.seeker().list()
-    }
-
-    fn seeker(&mut self) -> Seeker<'_> {
-        let Check { scenario, variant, options, progress, .. } = self;
-        Seeker { scenario, variant, options, progress, began: Instant::now() }
+    pub(super) fn question(&self, deadline: Deadline) -> Question<'a> {
+        let (takes_shortcuts, is_quick) = (self.options.reductions.is_on(), self.is_quick);
+        Question { takes_shortcuts, is_quick, ..Question::new(self.scenario, deadline) }
     }
 
     fn chosen_engine(&self) -> Engine {
-        self.engine.unwrap_or(match self.encoding {
-            Encoding::Cluster => Engine::Dynamo,
-            #[cfg(feature = "stateright")]
-            Encoding::Actor => Engine::StaterightBfs,
-        })
+        self.engine.unwrap_or(self.encoding.usual_engine())
     }
 
     fn refuse_conflicts(&self) -> Result<(), CheckError> {
@@ -285,55 +336,30 @@ impl<'a> Check<'a> {
         }
         Ok(())
     }
+}
 
-    /// Checks the scenario in each placement of its keys.
-    fn run_placed(&mut self, scenario: &Scenario, options: &Options) -> Result<Report, CheckError> {
-        let (encoding, engine) = (self.encoding, self.chosen_engine());
-        let is_usual =
-            (encoding, engine) == (Encoding::Cluster, Engine::Dynamo) && self.team.is_none();
-        if !is_usual && scenario.delays().is_none() {
-            return placed::in_each(scenario, options, &mut |placed, options| {
-                let models = passes::models(placed, &self.variant, options)?;
-                let can_judge = |property| engine.can_judge(encoding, property);
-                passes::one_by_one(&models, options, can_judge, |model, asked, limits| {
-                    self.search(model, asked, limits)
-                })
-            });
+/// Searches the full model with another engine or encoding than the default.
+pub(super) fn search_with(
+    (encoding, engine): (Encoding, Engine),
+    model: &ClusterModel,
+    asked: &[Property],
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Exploration<Action> {
+    #[cfg(feature = "stateright")]
+    {
+        let order = match engine {
+            Engine::StaterightBfs => Some(Order::BreadthFirst),
+            Engine::StaterightDfs => Some(Order::DepthFirst),
+            Engine::Dynamo | Engine::DynamoDfs => None,
+        };
+        if encoding == Encoding::Actor {
+            return stateright::on_actors(model, asked, order, limits, report);
         }
-        let in_memory =
-            options.checkpoints.as_deref().map_or(Storage::Memory(self.overflow), Storage::Kept);
-        let storage = self.disk.map_or(in_memory, Storage::Spilled);
-        let Check { variant, progress, early, .. } = self;
-        passes::in_stages((scenario, variant), options, storage, progress, early)
+        if let Some(order) = order {
+            return stateright::run(model.clone(), asked, order, limits, report);
+        }
     }
-
-    /// Runs one exhaustive search with the chosen engine.
-    fn search(
-        &mut self,
-        model: &ClusterModel,
-        asked: &[Property],
-        limits: Limits,
-    ) -> Result<Exploration<Action>, CheckError> {
-        let (engine, report) = (self.chosen_engine(), &mut *self.progress);
-        if let (Some(team), Some(folder)) = (&mut self.team, self.disk) {
-            let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
-            return Ok(packed.unpacked(packed.in_team(asked, limits, &spill, *team, report)?));
-        }
-        #[cfg(feature = "stateright")]
-        {
-            let order = match engine {
-                Engine::StaterightBfs => Some(Order::BreadthFirst),
-                Engine::StaterightDfs => Some(Order::DepthFirst),
-                Engine::Dynamo | Engine::DynamoDfs => None,
-            };
-            if self.encoding == Encoding::Actor {
-                return Ok(stateright::on_actors(model, asked, order, limits, report));
-            }
-            if let Some(order) = order {
-                return Ok(stateright::run(model.clone(), asked, order, limits, report));
-            }
-        }
-        assert_eq!(engine, Engine::DynamoDfs, "our breadth-first engine searches in stages");
-        Ok(model.search_depth_first(asked, limits, report))
-    }
+    assert_eq!((encoding, engine), (Encoding::Cluster, Engine::DynamoDfs));
+    model.search_depth_first(asked, limits, report)
 }

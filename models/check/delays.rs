@@ -48,7 +48,7 @@ impl Report {
         let mut verdicts = self.judgements.iter().filter(|it| it.property == property);
         let is_bounded = verdicts.any(|it| it.verdict == Verdict::Inconclusive)
             || self.method(property) == Some(Method::Bounded);
-        let all = self.placed.cleared.iter().filter(|it| is_bounded && it.0 == property);
+        let all = self.details.cleared.iter().filter(|it| is_bounded && it.0 == property);
         all.map(|(_, cleared)| cleared.clone()).collect()
     }
 

@@ -1,10 +1,16 @@
 //! Says which `holds` verdicts are empty: something that the scenario asks for never happens, or the
 //! premise of the property never occurs (`cluster_model/demands.rs`).
 
-use super::{Method, Report};
-use crate::cluster_model::placements::{Placements, has_changes};
+use super::{Deadline, Method, Report};
+use crate::clock::Instant;
+use crate::cluster_model::internal::unmet_while;
+use crate::cluster_model::placements::has_changes;
 use crate::cluster_model::{ClusterModel, Demand, Unmet};
 use crate::scenario::Property;
+use std::time::Duration;
+
+/// The time for witnesses after a check's deadline. Most take milliseconds.
+const GRACE: Duration = Duration::from_millis(300);
 
 impl Report {
     /// If `property` holds only because nothing can break it, returns the reasons, such as "no
@@ -26,7 +32,8 @@ impl Report {
     pub fn missing_premise(&self, property: Property) -> Option<String> {
         let model = self.holds(property).then_some(&self.model)?;
         // Convergence also demands one layout, so it can fail even if no key moves.
-        let stays = has_changes(model.scenario()) && !self.placed.moves;
+        let stays = has_changes(model.scenario())
+            && !self.placed.models.iter().any(ClusterModel::moves_a_key);
         let is_refused = |it| matches!(it, Demand::Order(..)) && self.unmet(it).is_some();
         if stays && !property.is_about_convergence() && !Demand::of_scenario(model).any(is_refused)
         {
@@ -54,14 +61,11 @@ impl Report {
             _ => self.reached().any(|it| Some(it) == demand.mechanism()),
         };
         let asked = Demand::of_scenario(&self.model).filter(|it| !is_covered(it));
-        let mut unmet = self.model.unmet(asked.chain(premises).collect());
-        self.model.forget_steps();
-        let placements = (!unmet.is_empty()).then(|| Placements::of(self.model.scenario()));
-        for other in placements.into_iter().flatten().flat_map(|it| it.scenarios).skip(1) {
-            let Ok(model) = ClusterModel::varied(&other, self.model.variant().clone()) else {
-                continue;
-            };
-            let still = model.unmet(unmet.iter().map(|it| it.demand).collect());
+        let (deadline, began) = (Deadline::start(self.details.limits_left), Instant::now());
+        let goes_on = || deadline.met().is_none() || began.elapsed() < GRACE;
+        let mut unmet = unmet_while(&self.model, asked.chain(premises).collect(), &goes_on);
+        for model in &self.placed.models[1..] {
+            let still = unmet_while(model, unmet.iter().map(|it| it.demand).collect(), &goes_on);
             unmet.retain(|it| still.iter().any(|other| other.demand == it.demand));
             unmet.iter_mut().zip(still).for_each(|(it, other)| it.is_certain &= other.is_certain);
         }
@@ -69,6 +73,8 @@ impl Report {
         for it in &mut unmet {
             it.is_certain |= is_whole && self.steps(it.demand) == Some(0);
         }
+        // After the deadline, a doubt is worth telling only beside a "holds".
+        unmet.retain(|it| it.is_certain || goes_on() || self.holding().next().is_some());
         unmet
     }
 }

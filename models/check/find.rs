@@ -1,14 +1,16 @@
 //! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
 //! shortest one, unless [`Trace::may_be_longer`] is set.
 
-use super::decide::decide_each;
-use super::hunt::{Hunted, hunted};
-use super::schedule::Stage;
-use super::{Decision, Encoding, Method, decide, reach};
-use crate::cluster_model::placements::Placements;
-use crate::cluster_model::{Action, ClusterModel, ModelError};
-use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
-use crate::search::{Exploration, Limits, Progress};
+use super::builder::search_with;
+use super::placed::Placed;
+use super::question::{Aim, Goal, Question};
+use super::rounds::Callbacks;
+use super::storage::Storage;
+use super::{Deadline, Encoding, Method, reach, ways};
+use crate::cluster_model::internal::model_like;
+use crate::cluster_model::{Action, ModelError, Variant};
+use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario, Switch};
+use crate::search::{Limits, Progress};
 use crate::trace::{Trace, model_for};
 
 /// The result of a search for a counterexample or an example.
@@ -48,24 +50,20 @@ pub fn counterexample_in(
 ) -> Result<Found, ModelError> {
     let refuted = |&&(_, expected): &&(_, _)| expected == Some(Expectation::Refuted);
     let expected = scenario.expect.iter().find(refuted).map(|&(property, _)| property);
-    let asked_for = property.is_some();
+    let (asked_for, deadline) = (property.is_some(), Deadline::start(limits));
     if let Some(property) = property.or(expected) {
-        let found = look(encoding, scenario, &[property], limits, report)?;
+        let found = look(encoding, scenario, &[property], deadline, report)?;
         if asked_for || !matches!(found, Found::Holds) {
             return Ok(found);
         }
     }
-    let asked = scenario.expect.iter().map(|&(property, _)| property);
-    let (history, main): (Vec<_>, Vec<_>) = asked.partition(|&p| p == Property::Linearizable);
-    let mut verdict = Found::Holds;
-    for properties in [main, history].iter().filter(|pass| !pass.is_empty()) {
-        match look(encoding, scenario, properties, limits, report)? {
-            Found::Holds => {}
-            Found::Inconclusive => verdict = Found::Inconclusive,
-            found => return Ok(found),
-        }
-    }
-    Ok(verdict)
+    look(
+        encoding,
+        scenario,
+        &Vec::from_iter(scenario.expect.iter().map(|it| it.0)),
+        deadline,
+        report,
+    )
 }
 
 /// Searches for a shortest run that uses all of `mechanisms`, in any order. [`Trace::reaches`]
@@ -89,11 +87,10 @@ pub fn example_in(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let models = Placements::of(scenario)?.scenarios.into_iter().map(|it| ClusterModel::new(&it));
-    let mut models = models.collect::<Result<Vec<_>, _>>()?;
-    models.sort_by_cached_key(|model| !model.moves_a_key());
-    for model in models {
-        match reach::search(encoding, &model, mechanisms, limits, report) {
+    let deadline = Deadline::start(limits);
+    for placed in Placed::of(scenario, &Variant::default(), Switch::On)?.in_order() {
+        let model = model_like(placed, placed.scenario())?;
+        match reach::search(encoding, &model, mechanisms, deadline.left(), report) {
             (Some(run), _) => {
                 return Ok(Found::Trace(
                     Trace::new(&model, None, &run).reaching(mechanisms).into(),
@@ -142,95 +139,54 @@ pub fn continuation(
         run.steps[setup..step].iter().map(|step| step.action.clone()).collect();
     let begun = Trace::new(&model, property, &taken);
     let rest = model.clone().continued(begun.last());
-    let Decision { exploration: done, .. } = match scenario.delays() {
-        Some(_) => decide(&rest, &asked, limits.into(), report),
-        None => hunted(&rest, Decision::of(rest.search(&asked, limits, report), &asked), limits).0,
-    };
+    let (done, _) = ways(&rest, &asked, (limits.into(), Switch::Off), report);
     let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
-    Ok(found(&model, &taken, ways.min_by_key(|(_, way)| way.len()), &done))
+    Ok(match ways.min_by_key(|(_, way)| way.len()) {
+        Some((property, way)) => {
+            Found::Trace(Trace::new(&model, Some(property), &[&taken, way].concat()).into())
+        }
+        None if done.hit_limit() => Found::Inconclusive,
+        None => Found::Holds,
+    })
 }
 
-/// Searches for a counterexample of any of `properties`. Tries each distinct position of the keys
-/// on the ring.
+/// Runs the loop of a check until one of `properties` is refuted.
 fn look(
     encoding: Encoding,
     scenario: &Scenario,
     properties: &[Property],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
+    deadline: Deadline,
+    progress: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
     let mut asked = scenario.clone();
     let is_new = |property: &&Property| scenario.expect.iter().all(|(it, _)| it != *property);
     asked.expect.extend(properties.iter().filter(is_new).map(|&property| (property, None)));
-    let mut placements = Vec::new();
-    for placed in Placements::of(&asked)?.scenarios {
-        let mut open = properties.to_vec();
-        open.retain(|property| placed.expect.iter().any(|(asked, _)| asked == property));
-        if let Some(&first) = open.first() {
-            placements.push((model_for(&placed, Some(first))?, open));
-        }
-    }
-    placements.sort_by_cached_key(|(model, _)| !model.moves_a_key());
-    #[cfg(feature = "stateright")]
-    if encoding == Encoding::Actor && scenario.delays().is_none() {
-        use crate::stateright::{Order, on_actors};
-        let mut results = placements.iter().map(|placed @ (model, open)| {
-            let done = on_actors(model, open, Some(Order::BreadthFirst), limits, report);
-            first_run(placed, &hunted(model, Decision::of(done, open), limits))
+    let storage =
+        if encoding == Encoding::Cluster { Storage::Memory(None) } else { Storage::OtherEngine };
+    let mut question = Question { aim: Aim::FirstRun, storage, ..Question::new(&asked, deadline) };
+    question.ask([&Placed::of(&asked, &Variant::default(), Switch::On)?], |it| {
+        properties.contains(&it)
+    });
+    let how = (encoding, encoding.usual_engine());
+    let answered = question.run(Callbacks {
+        progress,
+        engine: Some(&mut |model, asked, limits, report| {
+            Ok(search_with(how, model, asked, limits, report))
+        }),
+        observe: &mut |_, _| (),
+    });
+    answered.expect("a search in memory cannot fail");
+    let Some((run, method)) =
+        properties.iter().find_map(|it| question.runs(Goal::Violation(*it)).next())
+    else {
+        return Ok(if question.tasks.iter().all(|it| question.is_done(it)) {
+            Found::Holds
+        } else {
+            Found::Inconclusive
         });
-        return Ok(results.find(|it| !matches!(it, Found::Holds)).unwrap_or(Found::Holds));
-    }
-    let _ = encoding;
-    // One counterexample is enough. But the abstraction may quickly refute an earlier property.
-    let decisions =
-        decide_each(&placements, (limits.into(), true), report, &mut |passes, stage| {
-            matches!(stage, Stage::Abstraction(Some(_)))
-                || passes.iter().flatten().all(|pass| pass.refuted().next().is_none())
-        });
-    let results = placements.iter().zip(&decisions).map(|(placed, it)| first_run(placed, it));
-    Ok(most_telling(results))
-}
-
-/// The first run among the `results` of all placements, or else the weakest verdict.
-fn most_telling(results: impl Iterator<Item = Found>) -> Found {
-    let mut verdict = Found::Holds;
-    for found in results {
-        match found {
-            Found::Trace(_) => return found,
-            Found::Inconclusive => verdict = found,
-            Found::Holds => {}
-        }
-    }
-    verdict
-}
-
-/// The counterexample of the first refuted property in one placement.
-fn first_run(
-    (model, open): &(ClusterModel, Vec<Property>),
-    (decision, hunted): &(Decision, Hunted),
-) -> Found {
-    let done = &decision.exploration;
-    let first = open.iter().find_map(|&property| Some((property, done.trace(property)?)));
-    let model = first.and_then(|(property, _)| hunted.model_of(property)).unwrap_or(model);
-    let mut found = found(model, &[], first, done);
-    if let (Found::Trace(trace), Some((property, _))) = (&mut found, first) {
-        trace.may_be_longer = decision.method(property) == Some(Method::Narrowed);
-    }
-    found
-}
-
-/// Builds the result: the actions `taken`, followed by the counterexample `way` if there is one.
-fn found(
-    model: &ClusterModel,
-    taken: &[Action],
-    way: Option<(Property, &[Action])>,
-    done: &Exploration<Action>,
-) -> Found {
-    match way {
-        Some((property, way)) => {
-            Found::Trace(Box::new(Trace::new(model, Some(property), &[taken, way].concat())))
-        }
-        None if done.hit_limit() => Found::Inconclusive,
-        None => Found::Holds,
-    }
+    };
+    let property = Some(run.goal.flag());
+    let mut trace = Trace::new(&model_for(run.model.scenario(), property)?, property, &run.actions);
+    trace.may_be_longer = method == Method::Narrowed;
+    Ok(Found::Trace(trace.into()))
 }

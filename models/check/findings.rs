@@ -74,24 +74,17 @@ impl Report {
     pub(super) fn with_own(
         mut self,
         own: &[crate::stateright::UserProperty],
-        options: &super::Options,
+        deadline: super::Deadline,
         report: &mut dyn FnMut(&crate::search::Progress) -> bool,
     ) -> Result<Report, super::CheckError> {
-        use crate::{
-            cluster_model::ClusterModel, cluster_model::placements::Placements, search::Limits,
-            stateright::own_on_actors,
-        };
+        use crate::{cluster_model::internal::model_like, stateright::own_on_actors};
         if own.is_empty() {
             return Ok(self);
         }
-        let began = crate::clock::Instant::now();
         let (mut traces, mut is_limited) = (vec![None; own.len()], false);
-        for placed in Placements::of(self.model.scenario())?.scenarios {
-            let model = ClusterModel::varied(&placed, self.model.variant().clone())?;
-            let model = if options.reductions.is_on() { model } else { model.without_pruning() };
-            let time = options.limits.time.map(|time| time.saturating_sub(began.elapsed()));
-            let (runs, is_whole) =
-                own_on_actors(&model, own, Limits { time, ..options.limits }, report);
+        for placed in &self.placed.models {
+            let model = model_like(placed, placed.scenario())?;
+            let (runs, is_whole) = own_on_actors(&model, own, deadline.left(), report);
             for (trace, run) in traces.iter_mut().zip(runs).filter(|(trace, _)| trace.is_none()) {
                 *trace = run.map(|actions| Trace::new(&model, None, &actions));
             }

@@ -124,7 +124,7 @@ impl Report {
     }
 
     /// The properties that hold and the outcomes that never happen, each with its report.
-    fn holding(&self) -> impl Iterator<Item = (&Report, Property)> {
+    pub(super) fn holding(&self) -> impl Iterator<Item = (&Report, Property)> {
         let reports = self.outcomes.iter().map(|it| &it.search.report).chain([self]);
         let all = reports.flat_map(|it| it.judgements.iter().map(move |one| (it, one.property)));
         all.filter(|(report, property)| report.holds(*property))
@@ -148,8 +148,7 @@ impl Report {
     /// No run with this many delays violates `property`, even if nodes do what `gap` names. `None` if
     /// no such search has ended.
     pub fn delays_in(&self, gap: Gap, property: Property) -> Option<u8> {
-        let of_placements = self.placed.hunted.iter().filter(|it| it.0 == property);
-        let delays = of_placements.map(|it| it.1).min()??;
+        let &(_, delays) = self.details.heartbeats.iter().find(|it| it.0 == property)?;
         let checks_disks = || gap == Gap::DiskCheck && self.model.checking_disks().is_some();
         (gap == Gap::Heartbeats || checks_disks()).then_some(delays)
     }

@@ -136,7 +136,7 @@ impl Report {
             for (operator, orders) in membership.operators.iter().enumerate() {
                 lines.push(format!("operator  {operator}: {}", joined(orders, ", ")));
             }
-            lines.extend(self.placed.owners.iter().map(|owners| format!("owners    {owners}")));
+            lines.extend(self.placed.owners().iter().map(|owners| format!("owners    {owners}")));
         }
         lines.push(format!("bounds    {}", self.bounds()));
         lines.extend(scenario.has_skew().then(|| match scenario.clocks() {

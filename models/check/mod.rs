@@ -1,31 +1,44 @@
 //! Checks a scenario: [`Check`] runs the necessary searches and sums them up in a [`Report`].
 //!
-//! A check has up to two *passes*, and each pass searches its own model. The *history pass* checks
-//! `linearizable`. Its states record the order of all operations, so there are many more of them.
-//! The *main pass* checks all other properties. `decide.rs` chooses the searches within a pass.
+//! | file | job |
+//! |---|---|
+//! | `question.rs` | the input: goals, and a model for each placement |
+//! | `rounds.rs` | the loop |
+//! | `schedule.rs` | the table of searches, and their budgets |
+//! | `searches.rs`, `record.rs` | one search, and what it leaves |
+//! | `verdicts.rs`, `summary.rs` | from records to verdicts, and from those to a report |
 
 mod builder;
+mod caches;
+mod deadline;
 mod decide;
 mod delays;
+mod early;
 mod empty;
 pub mod find;
 mod findings;
 mod gaps;
 mod header;
-mod hunt;
+#[doc(hidden)]
+pub mod internal;
 mod outcomes;
-mod part;
-mod pass;
-mod passes;
 mod placed;
 mod premise;
+mod question;
 mod reach;
+mod record;
+mod rounds;
 mod schedule;
+mod searches;
 mod shorten;
 mod storage;
+mod summary;
+mod verdicts;
 
 pub use builder::{Check, Encoding, Engine};
+pub(crate) use deadline::Deadline;
 pub use decide::Method;
+pub(crate) use decide::ways;
 #[doc(hidden)]
 pub use decide::{Decision, Strategy, decide};
 #[doc(hidden)]
@@ -34,8 +47,6 @@ pub use delays::{Cleared, Runs};
 pub use findings::{Finding, Status};
 pub use gaps::Gap;
 pub use outcomes::{OutcomeList, OutcomeSearch, OutcomeVerdict};
-#[doc(hidden)]
-pub use part::refute_in_part;
 pub use premise::{Outside, Refinement};
 #[doc(hidden)]
 pub use shorten::refutes;
@@ -46,14 +57,15 @@ use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::search::{
     CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped,
 };
-use crate::trace::varied_model_for;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::check::{How, check_depth_first, check_spilled, check_watched, repair};
+pub use crate::compat::check::{
+    How, check_depth_first, check_spilled, check_watched, refute_in_part, repair,
+};
 
 /// The result for one property. `Holds` is not a general proof: it applies only to the cluster,
 /// requests and faults of the scenario.
@@ -103,7 +115,7 @@ pub struct Report {
     /// `None` if it was used, or if the scenario was too small to need it.
     pub no_abstraction: Option<String>,
     placed: placed::Placed,
-    extent: Option<pass::Extent>,
+    details: summary::Details,
     /// The results for user-defined properties and goals.
     own: Vec<Finding>,
     outcomes: Vec<OutcomeVerdict>,
@@ -222,22 +234,13 @@ impl Judgement {
 }
 
 impl Report {
-    /// Builds the report from the results of two searches. The first checked all properties except
-    /// `linearizable`, and the second checked `linearizable`.
+    /// A report on the main pass and the pass with history.
     fn of(
         model: &ClusterModel,
         passes: [Option<Decision>; 2],
-        can_judge: impl Fn(Property) -> bool,
+        judgements: Vec<Judgement>,
+        methods: Vec<(Property, Method)>,
     ) -> Report {
-        let judge = |&(property, expected): &(Property, Option<Expectation>)| {
-            let pass = passes[usize::from(property == Property::Linearizable)].as_ref();
-            let verdict = pass.map_or(Verdict::Inconclusive, |pass| pass.verdict(property));
-            Judgement { property, verdict, expected }
-        };
-        let judged = model.scenario().expect.iter().filter(|(property, _)| can_judge(*property));
-        let judgements = judged.map(judge).collect();
-        let methods: Vec<_> =
-            passes.iter().flatten().flat_map(|pass| pass.methods.clone()).collect();
         let omits_repair = methods.iter().any(|(_, method)| *method == Method::Abstraction);
         let no_abstraction = passes.iter().flatten().find_map(|pass| pass.no_abstraction.clone());
         let [main, history] = passes.map(|pass| pass.map(|pass| pass.exploration));
@@ -249,11 +252,11 @@ impl Report {
             omits_repair,
             methods,
             no_abstraction,
-            placed: placed::Placed::default(),
+            placed: placed::Placed { models: vec![model.clone()], missed: 0 },
             own: Vec::new(),
             outcomes: Vec::new(),
             unmet: OnceLock::new(),
-            extent: None,
+            details: summary::Details::default(),
         }
     }
 
@@ -262,22 +265,8 @@ impl Report {
         self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
     }
 
-    /// Tries to refute this report's inconclusive properties, using the counterexamples from a
-    /// smaller scenario. A counterexample is accepted only if it is also a valid counterexample in
-    /// this report's scenario.
-    #[doc(hidden)]
-    pub fn adopt(&mut self, smaller: &Report) {
-        for place in 0..self.judgements.len() {
-            let Judgement { property, verdict, .. } = self.judgements[place].clone();
-            let theirs = smaller.judgements.iter().find(|other| other.property == property);
-            if let (Verdict::Inconclusive, Some(Verdict::Refuted(trace))) =
-                (verdict, theirs.map(|it| &it.verdict))
-                && asking(&self.model, property).is_ok_and(|model| refutes(&model, property, trace))
-            {
-                self.judgements[place].verdict = Verdict::Refuted(trace.clone());
-                self.methods.push((property, Method::Narrowed));
-            }
-        }
+    fn holds(&self, property: Property) -> bool {
+        self.judgements.iter().any(|it| it.property == property && it.verdict == Verdict::Holds)
     }
 
     /// Returns the worst outcome among all properties, user-defined goals, and mechanisms that the
@@ -366,6 +355,7 @@ impl Report {
         let limited = self.passes().find(|pass| pass.hit_limit())?;
         limited.stopped.map(|stopped| match stopped {
             Stopped::BrokenPremise => "a violation of only-merges",
+            Stopped::States if self.details.is_paused => internal::QUICK_EFFORT,
             Stopped::StatesAhead if self.is_stuck_within_bound() => "the bound on delays",
             _ => stopped.reason(),
         })
@@ -382,16 +372,8 @@ impl Report {
     /// Unlike [`Report::model`], this model may record the history of operations, or place the keys
     /// differently on the ring.
     pub fn model_of(&self, property: Property) -> ClusterModel {
-        let model = self.placed_model(property).clone();
-        match property {
-            Property::Linearizable => model.with_history(),
-            Property::OnlyMerges | Property::Refines => asking(&model, property).unwrap_or(model),
-            _ => model,
-        }
+        let refuting = self.details.refuting.iter().find(|(refuted, _)| *refuted == property);
+        let model = refuting.map_or(&self.model, |(_, model)| model).clone();
+        if property == Property::Linearizable { model.with_history() } else { model }
     }
-}
-
-/// Builds a model with the scenario and protocol variant of `model`, set up to check `property`.
-fn asking(model: &ClusterModel, property: Property) -> Result<ClusterModel, ModelError> {
-    varied_model_for(model.scenario(), model.variant().clone(), Some(property))
 }

@@ -3,10 +3,11 @@
 //! sound only if that is true. `refines` says that the protocol code follows the proved model; the
 //! theorems in `models/proofs/` apply to the code only if that is true.
 
-use super::{Judgement, Method, Report, Verdict, asking, decide};
+use super::question::{Goal, Pass, Question, Task};
+use super::{Method, Report};
 use crate::cluster_model::DEVIATED;
-use crate::scenario::{Expectation, Property};
-use crate::search::{Limits, Progress};
+use crate::scenario::Property;
+use crate::trace::varied_model_for;
 pub use dynamo_proofs::refinement::Outside;
 use std::fmt;
 
@@ -54,33 +55,31 @@ impl Report {
             _ => Refinement::NotChecked,
         }
     }
+}
 
-    /// Adds a verdict for `only-merges` or `refines` if an explored step violated that property.
-    /// Runs an extra search to find the counterexample. The report treats the violation as an
-    /// unexpected result.
-    pub(super) fn with_premise(
-        mut self,
-        limits: Limits,
-        report: &mut dyn FnMut(&Progress) -> bool,
-    ) -> Report {
-        self.model.forget_steps();
-        let violations = [
-            (Property::OnlyMerges, self.model.is_broken(self.marks())),
-            (Property::Refines, self.marks().has(DEVIATED) || self.model.deviates_in_setup()),
-        ];
-        for (property, _) in violations.into_iter().filter(|(_, is_violated)| *is_violated) {
-            let Ok(model) = asking(&self.model, property) else { continue };
-            let decision = decide(&model, &[property], limits.into(), report);
-            let verdict = match decision.verdict(property) {
-                Verdict::Holds => Verdict::Inconclusive,
-                verdict => verdict,
-            };
-            let method = decision.method(property).unwrap_or(Method::Exhaustive);
-            self.methods.push((property, method));
-            let expected = Some(Expectation::Holds);
-            self.judgements.push(Judgement { property, verdict, expected });
+impl Question<'_> {
+    /// Adds a task for each premise that the task `index` has seen violated, and returns their indexes.
+    pub(super) fn add_premises(&mut self, index: usize) -> std::ops::Range<usize> {
+        let (task, known) = (&self.tasks[index], self.tasks.len());
+        let (model, marks) = (task.model.clone(), task.marks());
+        let deviates =
+            marks.has(DEVIATED) || (task.records.len() == 1 && model.deviates_in_setup());
+        for (property, is_violated) in
+            [(Property::OnlyMerges, model.is_broken(marks)), (Property::Refines, deviates)]
+        {
+            if is_violated
+                && self.reports_premises
+                && self.tasks_for(Goal::Violation(property)).next().is_none()
+            {
+                let scenario = model.scenario().clone().asking_as(self.scenario);
+                let asking = varied_model_for(&scenario, model.variant().clone(), Some(property));
+                self.tasks.extend(asking.map(|it| Task {
+                    pass: Pass::Premise(property),
+                    ..Task::new(it, &[property])
+                }));
+            }
         }
-        self
+        known..self.tasks.len()
     }
 }
 

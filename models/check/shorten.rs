@@ -1,7 +1,7 @@
 //! Shortens counterexamples. This is needed for every search except the exhaustive breadth-first
 //! search, whose counterexamples are already shortest.
 
-use super::{Decision, Method, Report};
+use super::{Judgement, Method, Report, Verdict};
 use crate::clock::Instant;
 use crate::cluster_model::{Action, ClusterModel, MOST_STATES_AHEAD, State};
 use crate::scenario::Property;
@@ -10,12 +10,16 @@ use crate::search::{Exploration, Known, Limits, Stopped, cut_off_within, fair_ru
 impl Report {
     /// Builds a report from one run that refutes `property`. The run is shortened first.
     pub(crate) fn of_run(model: &ClusterModel, property: Property, run: Vec<Action>) -> Report {
-        let refuted = vec![(property, shortened(model, property, run, &|| true))];
-        let stopped = Some(Stopped::AllRefuted);
-        let exploration = Exploration { refuted, stopped, ..Exploration::empty() };
-        let methods = vec![(property, Method::Narrowed)];
-        let decision = Decision { exploration, methods, no_abstraction: None };
-        Report::of(model, [Some(decision), None], |judged| judged == property)
+        let run = shortened(model, property, run, &|| true);
+        let expected =
+            model.scenario().expect.iter().find(|it| it.0 == property).and_then(|it| it.1);
+        let judgement = Judgement { property, verdict: Verdict::Refuted(run.clone()), expected };
+        let (refuted, stopped) = (vec![(property, run)], Some(Stopped::AllRefuted));
+        let main = Some(Exploration { refuted, stopped, ..Exploration::empty() });
+        Report {
+            main,
+            ..Report::of(model, [None, None], vec![judgement], vec![(property, Method::Narrowed)])
+        }
     }
 }
 
@@ -53,15 +57,17 @@ pub(super) fn shortened(
     trace
 }
 
-/// The runs of a bounded search that refute `property` in the full model.
+/// The runs that refute `property` in the full model. `is_full` says that `done` has searched it.
 pub(super) fn confirmed<'a>(
     model: &ClusterModel,
     property: Property,
     done: &'a Exploration<Action>,
+    is_full: bool,
 ) -> impl Iterator<Item = &'a [Action]> {
     let of = |wanted| done.refuted.iter().filter(move |it| it.0 == wanted).map(|it| &it.1[..]);
-    let stuck = of(Property::CanConverge).filter(move |_| property == Property::Converges);
-    let is_sure = !property.is_about_convergence();
+    let stuck =
+        of(Property::CanConverge).filter(move |_| !is_full && property == Property::Converges);
+    let is_sure = is_full || !property.is_about_convergence();
     of(property).chain(stuck).filter(move |run| is_sure || refutes(model, property, run))
 }
 

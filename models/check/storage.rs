@@ -1,118 +1,86 @@
-//! Chooses where a breadth-first search keeps its states: in memory, in a checkpoint, or on disk.
+//! Where the search of the full model keeps its states.
 
+use super::record::Search;
 use super::{CheckError, key};
-use crate::clock::Instant;
-use crate::cluster_model::{Action, ClusterModel};
+use crate::cluster_model::{Action, ClusterModel, Packed, PackedAction};
 use crate::scenario::Property;
-use crate::search::{Checkpoint, Exhaust, Exploration, Limits, Progress, Spill, Stopped, Threads};
+use crate::search::{Checkpoint, Exhaust, Exploration, Limits, Progress, Spill, Stopped};
 use std::path::Path;
 
-#[derive(Clone, Copy, Debug)]
+type OnProgress<'a> = &'a mut dyn FnMut(&Progress) -> bool;
+
+/// Searches the full model with a team, depth-first, or with Stateright.
+pub(super) type OtherEngine<'a> = dyn FnMut(
+        &ClusterModel,
+        &[Property],
+        Limits,
+        OnProgress<'_>,
+    ) -> Result<Exploration<Action>, CheckError>
+    + 'a;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Storage<'a> {
-    /// In memory. If memory runs out and a folder is given, the search restarts on disk in a new
-    /// subfolder.
+    /// In memory. If that runs out, the search starts again in a new subfolder of this one.
     Memory(Option<&'a Path>),
     /// In memory, with checkpoints in this folder.
     Kept(&'a Path),
     /// On disk, in this folder.
     Spilled(&'a Path),
+    OtherEngine,
 }
 
-impl Storage<'_> {
-    /// Whether an exhaustive search can be resumed later.
-    pub(super) fn continues(self) -> bool {
-        !matches!(self, Storage::Memory(_))
+impl<'a> Storage<'a> {
+    pub(super) fn is_saved(self) -> bool {
+        matches!(self, Storage::Kept(_) | Storage::Spilled(_))
     }
 
-    /// Searches the whole model. If a pruned answer turns out to matter, searches again without
-    /// pruning.
-    pub(super) fn exhaust(
+    /// The folder to which `search` moves when the memory is full.
+    pub(super) fn overflow(self, search: Search) -> Option<&'a Path> {
+        match (self, search) {
+            (Storage::Memory(folder), Search::Full | Search::Abstraction) => folder,
+            (Storage::Spilled(folder), Search::Abstraction) => Some(folder),
+            _ => None,
+        }
+    }
+
+    /// Continues the saved search. It is valid for one list of properties, so it checks all of them.
+    pub(super) fn resume(
         self,
+        packed: &Packed,
         model: &ClusterModel,
-        asked: &[Property],
-        every_way: bool,
         limits: Limits,
-        report: &mut dyn FnMut(&Progress) -> bool,
-    ) -> Result<Exploration<Action>, CheckError> {
-        let (began, packed) = (Instant::now(), model.packed());
-        let found = packed.unpacked(match self {
-            Storage::Memory(_) => self.explore(&packed, asked, every_way, limits, report),
-            Storage::Kept(folder) => packed.with_checkpoint(
-                asked,
-                limits,
-                &Checkpoint::new(folder, &key(model, asked)),
-                report,
-            )?,
+        report: OnProgress<'_>,
+    ) -> Result<Exploration<PackedAction>, CheckError> {
+        let asked = Vec::from_iter(model.asked());
+        let key = key(model, &asked);
+        Ok(match self {
+            Storage::Kept(folder) => {
+                packed.with_checkpoint(&asked, limits, &Checkpoint::new(folder, &key), report)?
+            }
             Storage::Spilled(folder) => {
-                packed.on_disk(asked, limits, &Spill::new(folder, &key(model, asked)), report)?
+                packed.on_disk(&asked, limits, &Spill::new(folder, &key), report)?
             }
-        });
-        let holds =
-            !found.hit_limit() && (every_way || asked.iter().any(|it| found.trace(*it).is_none()));
-        if !holds
-            || !model.prunes()
-            || packed.late_answers_are_idle((Threads::new(limits.threads), &|| true)).is_ok()
-        {
-            return Ok(found);
-        }
-        drop(packed);
-        let limits =
-            Limits { time: limits.time.map(|it| it.saturating_sub(began.elapsed())), ..limits };
-        let unpruned = model.clone().without_pruning();
-        let mut again =
-            Storage::Memory(None).exhaust(&unpruned, asked, every_way, limits, report)?;
-        let missed = found.refuted.into_iter().filter(|it| again.trace(it.0).is_none());
-        again.refuted.extend(Vec::from_iter(missed));
-        Ok(again)
+            _ => unreachable!("this search is not saved"),
+        })
     }
+}
 
-    /// Runs a search in memory, without checkpoints. If memory runs out, restarts the search on
-    /// disk, provided that a folder is configured and `every_way` is false. If the search on disk
-    /// also fails, returns the partial result from memory.
-    pub(super) fn explore<S: Exhaust>(
-        self,
-        space: &S,
-        asked: &[Property],
-        every_way: bool,
-        limits: Limits,
-        report: &mut dyn FnMut(&Progress) -> bool,
-    ) -> Exploration<S::Action> {
-        let began = Instant::now();
-        let mut found = space.in_memory(asked, every_way, limits, report);
-        let (Storage::Memory(Some(within)) | Storage::Spilled(within)) = self else { return found };
-        if every_way || found.stopped != Some(Stopped::Memory) {
-            return found;
-        }
-        let open: Vec<Property> =
-            asked.iter().copied().filter(|it| found.trace(*it).is_none()).collect();
-        let on_disk = tempfile::TempDir::with_prefix_in("dynamo-states-", within)
-            .map_err(|error| error.to_string())
-            .and_then(|folder| {
-                let limits = Limits {
-                    time: limits.time.map(|time| time.saturating_sub(began.elapsed())),
-                    ..limits
-                };
-                space
-                    .on_disk(&open, limits, &Spill::new(folder.path(), ""), report)
-                    .map_err(|error| error.to_string())
-            });
-        match on_disk {
-            // The search on disk hit a limit, and visited fewer states than the earlier search in
-            // memory. Report the results from memory, because they cover more states.
-            Ok(more) if more.hit_limit() && more.progress.unique < found.progress.unique => {
-                Exploration { stopped: more.stopped, elapsed: began.elapsed(), ..found }
-            }
-            Ok(mut more) => {
-                found.refuted.append(&mut more.refuted);
-                Exploration { refuted: found.refuted, elapsed: began.elapsed(), ..more }
-            }
-            Err(error) => Exploration {
-                unkept: Some(format!(
-                    "The search could not continue in {}: {error}",
-                    within.display()
-                )),
-                ..found
-            },
-        }
-    }
+/// Runs a search that is not saved: in memory, or in a temporary subfolder of `disk`.
+pub(super) fn explore<S: Exhaust>(
+    (space, disk): (&S, Option<&Path>),
+    asked: &[Property],
+    every_way: bool,
+    limits: Limits,
+    report: OnProgress<'_>,
+) -> Exploration<S::Action> {
+    let Some(within) = disk else { return space.in_memory(asked, every_way, limits, report) };
+    let mut on_disk = || -> Result<_, Box<dyn std::error::Error>> {
+        let folder = tempfile::TempDir::with_prefix_in("dynamo-states-", within)?;
+        Ok(space.on_disk(asked, limits, &Spill::new(folder.path(), ""), report)?)
+    };
+    on_disk().unwrap_or_else(|error| {
+        let unkept =
+            Some(format!("The search could not continue in {}: {error}", within.display()));
+        Exploration { unkept, stopped: Some(Stopped::Memory), ..Exploration::empty() }
+    })
 }

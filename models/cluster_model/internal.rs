@@ -1,8 +1,51 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
-use crate::search::{Exploration, Limits};
-use crate::{Action, Bounded};
-use dynamo_scenario::Property;
+use crate::search::{Exploration, Limits, Marks, Progress};
+use crate::{Action, Bounded, ClusterModel, DEVIATED, Demand, ModelError, Packed, Unmet};
+use dynamo_scenario::{Property, Scenario};
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+
+pub use crate::properties::outcomes::sample_outcomes;
+
+/// The model of `scenario`, which may differ from that of `model` only in its placement, its clocks and
+/// what it asks. The two share their rings, which take long to build. Symmetry and history are off.
+pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterModel, ModelError> {
+    let like = ClusterModel::configured(scenario, model.variant().clone(), model.config.clone())?;
+    Ok(ClusterModel { rings: model.rings.clone(), is_unpruned: model.is_unpruned, ..like })
+}
+
+/// The steps that searches of `packed` have taken to test availability.
+pub fn probes(packed: &Packed) -> u64 {
+    packed.model.probed.load(Ordering::Relaxed)
+}
+
+/// The marks of violated premises, without those of mechanisms.
+pub fn premise_marks(marks: Marks) -> Marks {
+    Marks(marks.0 >> DEVIATED << DEVIATED)
+}
+
+/// Like [`ClusterModel::unmet`], but gives up when `goes_on` returns false, and frees the caches.
+pub fn unmet_while(
+    model: &ClusterModel,
+    wanted: BTreeSet<Demand>,
+    goes_on: &dyn Fn() -> bool,
+) -> Vec<Unmet> {
+    let unmet = model.unmet_while(wanted, goes_on);
+    model.forget_steps();
+    unmet
+}
+
+/// Like [`Bounded::search_for`], and returns the properties whose search came to its end.
+pub fn search_each(
+    space: Bounded<'_>,
+    asked: &[Property],
+    every_way: bool,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> (Exploration<Action>, Vec<Property>) {
+    space.search_each(asked, every_way, limits, report)
+}
 
 /// Like [`Bounded::search`], but stores every state. Tests compare the two.
 pub fn search_in_single_steps(space: Bounded<'_>, asked: &[Property]) -> Exploration<Action> {

@@ -35,6 +35,7 @@ use dynamo_protocol::ring::{LayoutError, Ring};
 use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Epoch, Stamp};
 use dynamo_scenario::{FaultMode, Faults, Problem, Property, Scenario, Schedule, Subject};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
 /// A scenario as a transition system. `Check` searches it; to step through
@@ -59,6 +60,8 @@ pub struct ClusterModel {
     pub(crate) memo: Arc<Memo>,
     pub(crate) views: Arc<Views>,
     pub(crate) rings: Arc<OnceLock<Vec<Ring>>>,
+    /// Counts the steps that test availability.
+    pub(crate) probed: Arc<AtomicU64>,
 }
 
 /// Why the model of a scenario cannot be built.
@@ -103,11 +106,19 @@ impl ClusterModel {
             return Err(Problem::new(problem, "ask for other properties").into());
         }
         scenario.check_carts()?;
-        let plan = Plan::new(scenario);
+        let config = config(scenario, &dynamo_scenario::stem(scenario.keys()[0]).into())?;
+        ClusterModel::configured(scenario, variant, config.into())
+    }
+
+    pub(crate) fn configured(
+        scenario: &Scenario,
+        variant: Variant,
+        config: Arc<Config>,
+    ) -> Result<ClusterModel, ModelError> {
         let mut model = ClusterModel {
             scenario: Arc::new(scenario.clone()),
-            config: Arc::new(config(scenario, &dynamo_scenario::stem(scenario.keys()[0]).into())?),
-            plan: Arc::new(plan),
+            config,
+            plan: Arc::new(Plan::new(scenario)),
             with_history: false,
             begins_after: Vec::new(),
             is_unpruned: false,
@@ -119,6 +130,7 @@ impl ClusterModel {
             memo: Arc::new(Memo::of(variant)),
             views: Arc::default(),
             rings: Arc::default(),
+            probed: Arc::default(),
         };
         model.check_past(&model.founded())?;
         model.setup = Arc::new(model.follow_setup()?);

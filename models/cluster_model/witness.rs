@@ -40,18 +40,32 @@ impl std::fmt::Display for Unmet {
 struct Search<'a> {
     model: &'a ClusterModel,
     open: BTreeMap<Demand, BTreeSet<String>>,
+    goes_on: &'a dyn Fn() -> bool,
 }
 
 impl ClusterModel {
     /// Returns the demands in `wanted` that have no witness.
     #[doc(hidden)]
     pub fn unmet(&self, wanted: BTreeSet<Demand>) -> Vec<Unmet> {
+        self.unmet_while(wanted, &|| true)
+    }
+
+    pub(crate) fn unmet_while(
+        &self,
+        wanted: BTreeSet<Demand>,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Vec<Unmet> {
+        if wanted.is_empty() {
+            return Vec::new();
+        }
         let possible = wanted.iter().filter(|it| it.is_possible(self));
         let open = possible.map(|it| (*it, BTreeSet::new())).collect();
-        let (mut search, founded) = (Search { model: self, open }, self.founded());
+        let (mut search, founded) = (Search { model: self, open, goes_on }, self.founded());
         let first = self.setup().iter().fold(founded, |state, action| search.step(&state, action));
         let is_whole = search.depth_first(&first);
-        (0..WALKS).filter(|_| !is_whole).for_each(|seed| search.walk(&first, seed));
+        (0..WALKS)
+            .take_while(|_| !is_whole && goes_on())
+            .for_each(|seed| search.walk(&first, seed));
         let unmet = |demand: Demand| {
             let (is_certain, refusals) = match demand.is_possible(self) {
                 true => (is_whole, search.open.remove(&demand)?),
@@ -76,6 +90,7 @@ impl Search<'_> {
     fn depth_first(&mut self, first: &State) -> bool {
         let (mut seen, mut stack) = (HashSet::new(), vec![first.clone()]);
         while !self.open.is_empty()
+            && (self.goes_on)()
             && seen.len() < MOST_STATES
             && let Some(state) = stack.pop()
         {

@@ -26,9 +26,12 @@ pub mod seal {
 }
 
 pub(crate) mod check {
-    use crate::check::{Check, CheckError, Engine, Judgement, Method, Options, Report};
-    use crate::scenario::Scenario;
-    use crate::search::{Progress, Team};
+    use crate::check::{
+        Check, CheckError, Engine, Judgement, Method, Options, Report, Verdict, refutes,
+    };
+    use crate::cluster_model::{Action, ClusterModel, Narrowed, Orders};
+    use crate::scenario::{Property, Scenario};
+    use crate::search::{Limits, Progress, Team};
     use std::path::Path;
 
     #[deprecated(note = "use `Check::overflow` and `Check::early_verdicts`")]
@@ -63,6 +66,40 @@ pub(crate) mod check {
     ) -> Result<Report, CheckError> {
         let options = Options { checkpoints: None, ..options.clone() };
         Check::new(scenario).options(&options).engine(Engine::DynamoDfs).progress(report).run()
+    }
+
+    /// Searches for a counterexample in a subset of the runs: those in which responses arrive without
+    /// delay and anti-entropy is off. So `None` does not mean that the property holds.
+    pub fn refute_in_part(
+        model: &ClusterModel,
+        property: Property,
+        limits: Limits,
+    ) -> Option<Vec<Action>> {
+        let (whole, faults) = (model.packed(), model.scenario().faults.budgets);
+        let part = Narrowed { whole: &whole, orders: Orders::Prompt, calls: None, faults };
+        let done = whole.unpacked(part.in_memory(&[property], false, limits, &mut |_| true));
+        done.trace(property).map(<[Action]>::to_vec)
+    }
+
+    impl Report {
+        /// Tries to refute this report's inconclusive properties, using the counterexamples from a
+        /// smaller scenario. A counterexample is accepted only if it is also a valid counterexample in
+        /// this report's scenario.
+        #[doc(hidden)]
+        #[deprecated(note = "a verdict comes only from the searches of its own check")]
+        pub fn adopt(&mut self, smaller: &Report) {
+            for place in 0..self.judgements.len() {
+                let Judgement { property, verdict, .. } = self.judgements[place].clone();
+                let theirs = smaller.judgements.iter().find(|other| other.property == property);
+                if let (Verdict::Inconclusive, Some(Verdict::Refuted(trace))) =
+                    (verdict, theirs.map(|it| &it.verdict))
+                    && refutes(&self.model_of(property), property, trace)
+                {
+                    self.judgements[place].verdict = Verdict::Refuted(trace.clone());
+                    self.methods.push((property, Method::Narrowed));
+                }
+            }
+        }
     }
 
     #[deprecated(note = "use `check::Options`")]

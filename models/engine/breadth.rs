@@ -204,7 +204,7 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     /// unchecked, so the batch is undone.
     fn explore_batch(&mut self, batch: &[(u32, S::State)], next: &mut Layer<S>) -> Option<Stopped> {
         let (first, visited) = (next.len(), self.ledger.visited.len());
-        let pieces = self.expand(batch);
+        let Some(pieces) = self.expand(batch) else { return self.ledger.known.gave_up() };
         let (states, taken): Numbered = number(&mut self.ledger, pieces, next);
         let fresh = &next[first..];
         let judged = self.judge(fresh);
@@ -232,9 +232,13 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
         None
     }
 
-    fn expand(&self, batch: &[(u32, S::State)]) -> Vec<Expanded<S::State>> {
-        let (space, ledger) = (self.space, &self.ledger);
-        self.threads.share(batch.chunks(PIECE).collect(), |piece| expand(space, ledger, piece))
+    /// A batch of large states takes seconds, so it is dropped at the deadline. But a saved search
+    /// must make progress in any time.
+    fn expand(&self, batch: &[(u32, S::State)]) -> Option<Vec<Expanded<S::State>>> {
+        let (space, ledger, is_saved) = (self.space, &self.ledger, self.writer.is_some());
+        let work =
+            |piece| (is_saved || ledger.known.has_time()).then(|| expand(space, ledger, piece));
+        self.threads.share(batch.chunks(PIECE).collect(), work).into_iter().collect()
     }
 
     /// Checks the properties of new states in parallel. Each group of states gets its own copy of

@@ -1,6 +1,11 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
 use crate::Duty;
+use std::sync::OnceLock;
+
+/// Makes the program's allocator return freed memory to the system. Otherwise the memory of one search
+/// counts against the limit of the next.
+pub static RELEASE_MEMORY: OnceLock<fn()> = OnceLock::new();
 
 pub(crate) const HIDES_STATES_NAME: u64 = u64::MAX;
 

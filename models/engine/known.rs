@@ -79,6 +79,17 @@ impl Known {
         self.gave_up().is_none()
     }
 
+    /// Like [`Known::may_go_on`], but only for the time limit and an interruption.
+    pub(crate) fn has_time(&self) -> bool {
+        let Some((Limits { time, stop, .. }, began)) = self.limits else { return true };
+        let met = Limits { time, stop, ..Limits::default() }.met(
+            &Progress::default(),
+            0,
+            began.elapsed(),
+        );
+        met.map(|it| self.gave_up.set(it)).is_none()
+    }
+
     /// The limit that a nested search has hit, if any. If this is `Some`, the result of that search
     /// is invalid.
     #[inline]

@@ -10,7 +10,7 @@ use crate::{Exploration, KINDS, Known, Limits, Marks, Progress, Space, Stopped};
 const LONGEST: u64 = 128;
 
 /// The number of walks between two checks of the limits.
-const LOOK_EVERY: u64 = 256;
+const LOOK_EVERY: u64 = 16;
 
 /// One run from the initial state. It checks the invariants in every state.
 #[doc(hidden)]

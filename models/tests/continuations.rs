@@ -7,7 +7,7 @@ use dynamo_models::clock::Instant;
 use dynamo_models::cluster_model::Phase::{Returned, Stored};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{Action, ClusterModel, Operation, State};
-use dynamo_models::scenario::{Fault, Membership, Property, Scenario};
+use dynamo_models::scenario::{Fault, Membership, Property, Scenario, Switch};
 use dynamo_models::search::{self, Exploration, Known, Limits, Stopped, cut_off_within};
 use dynamo_models::trace::{
     Found, TraceFile, counterexample, mermaid, replay_on_core, shiviz, svg, text,
@@ -140,7 +140,7 @@ fn as_many_nodes_may_be_down_as_the_quorums_spare() {
     }
 }
 
-/// If a limit stops the search, `converges` and `available-reads` are inconclusive. A property that
+/// If a limit stops the only search, `converges` and `available-reads` are inconclusive. A property that
 /// was refuted before the limit stays refuted.
 #[test]
 fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
@@ -152,7 +152,8 @@ fn under_a_limit_converges_is_open_and_what_was_refuted_is_not() {
         Limits { states: Some(500), ..Limits::default() },
         Limits { memory_bytes: Some(300_000), ..Limits::default() },
     ] {
-        let report = check(&scenario, &limits.into(), &mut |_| true).expect("a model");
+        let options = Options { reductions: Switch::Off, ..limits.into() };
+        let report = check(&scenario, &options, &mut |_| true).expect("a model");
         let verdicts = report.judgements.iter().map(|j| j.verdict.name());
         assert_eq!(verdicts.collect::<Vec<_>>(), ["inconclusive", "refuted", "inconclusive"]);
         assert_eq!(report.outcome(), Outcome::Inconclusive);

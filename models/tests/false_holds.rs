@@ -16,7 +16,7 @@ const PAIR: &str = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off', read-r
 const STAMPS: &str = "versioning = 'last-writer-wins'";
 
 /// `clients` has a `;` between two clients, and a `,` between two steps.
-fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
+pub(crate) fn scenario(cluster: &str, clients: &str, rest: &str) -> Scenario {
     let client = |steps: &str| format!("{{ steps = {:?} }}, ", Vec::from_iter(steps.split(", ")));
     let clients = String::from_iter(clients.split("; ").map(client));
     let text =

@@ -5,3 +5,12 @@
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// Items for the other crates of this project. They are not an API, and may change in any version.
+#[doc(hidden)]
+pub mod internal {
+    /// Returns freed memory to the system.
+    pub fn release() {
+        mimalloc::collect(true);
+    }
+}

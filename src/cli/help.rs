@@ -48,7 +48,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Ring", "strategy partitions tokens placement"),
     ("Output", "print table json coverage every journal outcomes verbose unfold"),
     ("Search", "delays encoding engine reductions search"),
-    ("Limits", "timeout max-states max-memory jobs threads"),
+    ("Limits", "quick timeout max-states max-memory jobs threads"),
     ("Large searches", "checkpoint spill workers worker shard"),
 ];
 

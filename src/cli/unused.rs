@@ -33,7 +33,7 @@ const RULES: &[(&str, Condition, Flags)] = &[
     ("bench", With("etcd"), These("node secrets wait")),
     ("bench", Without("redis"), These("wait")),
     ("check", With("print"), These("encoding engine reductions coverage all seed table json")),
-    ("check", With("print"), These("max-states max-memory timeout checkpoint spill")),
+    ("check", With("print"), These("quick max-states max-memory timeout checkpoint spill")),
     ("check", With("print"), These("workers worker shard jobs threads")),
     ("check", Without("workers"), These("worker")),
     ("check", With("n"), These("all")),

@@ -75,7 +75,7 @@ impl ClusterModel {
     pub fn packed(&self) -> Packed {
         let asks = |property| self.asked().any(|asked| asked == property);
         let mut packed = Packed {
-            model: self.clone(),
+            model: ClusterModel { probed: Default::default(), ..self.clone() },
             parts: Parts::default(),
             caches: Shards::default(),
             initial: PackedState::default(),

@@ -32,6 +32,7 @@ use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_scenario::{Property, Quorum};
 use smallvec::{SmallVec, smallvec};
 use std::collections::HashSet;
+use std::sync::atomic::Ordering;
 
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -346,6 +347,7 @@ impl ClusterModel {
     }
 
     fn let_handle(&self, mut state: State, node: NodeId, event: Event) -> (State, Option<bool>) {
+        self.probed.fetch_add(1, Ordering::Relaxed);
         let fresh = self.fresh_id(&state);
         let mut answered = None;
         let mut watch = |_, effects: &Effects| {

@@ -5,4 +5,4 @@ pub(crate) mod cart;
 pub(crate) mod convergence;
 pub(crate) mod invariants;
 mod no_lost_write;
-mod outcomes;
+pub(crate) mod outcomes;

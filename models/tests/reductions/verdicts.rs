@@ -57,7 +57,7 @@ impl Compared {
                 if let Verdict::Refuted(run) = &verdict
                     && !replays(&model, property, run)
                 {
-                    // Only the hunt adds correct suspicions.
+                    // Only the searches with heartbeats add correct suspicions.
                     assert!(replays(&model.clone().with_heartbeats(), property, run), "{name}");
                     continue;
                 }

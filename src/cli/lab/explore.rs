@@ -114,7 +114,7 @@ impl ExploreArgs {
         let meters = Meters::new(1);
         let meter = meters.start("checking");
         let how = limits(self.timeout).into();
-        let report = self.search.check(scenario, &how, &mut |it| meter.show(it), &|_| ())?;
+        let report = self.search.check(scenario, &how).progress(|it| meter.show(it)).run()?;
         let (began, mut examples) = (Instant::now(), Vec::new());
         for &mechanism in &scenario.reaches {
             let left = limits(self.timeout.saturating_sub(began.elapsed()));

@@ -19,7 +19,7 @@ pub(crate) use world::fault_names;
 
 use crate::scenarios::{delay_links, reaching};
 use crate::{Query, Refusal, Work, verdict};
-use dynamo_models::check::with_delays;
+use dynamo_models::check::{decide, with_delays};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::{counted, grouped};
 use dynamo_models::scenario::{Property, Scenario};
@@ -93,7 +93,7 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
 
 /// Explores every continuation of a run, and renders one item for each guarantee of the scenario.
 /// The item says that the guarantee is already violated, can still be violated (with a link to a
-/// shortest such run), or holds in every continuation.
+/// short such run), or holds in every continuation.
 pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     let run = world.replay(query)?;
@@ -105,7 +105,7 @@ pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusa
         return Ok(html! { p { "Every guarantee of this scenario is broken already." } });
     }
     let model = run.model.clone().continued(run.last());
-    let done = model.search(&open, work.limits, work.report);
+    let done = decide(&model, &open, work.limits.into(), work.report).exploration;
     let item = |property: &Property| {
         let (class, word, way) = match done.trace(*property) {
             // An empty counterexample means that the current state already violates the property.

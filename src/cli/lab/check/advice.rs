@@ -2,6 +2,7 @@
 
 use super::{CheckArgs, commands};
 use clap::Args;
+use dynamo_models::check::internal::QUICK_EFFORT;
 use dynamo_models::check::{Gap, Report, Status};
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::scenario::{Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario};
@@ -100,7 +101,13 @@ impl FromStr for Extra {
 pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     let scenario = report.model.scenario();
     let is_plain = args.without.is_empty() && args.question.with.with.is_empty();
-    if report.limited_by().is_some() || !is_plain || args.is_for_another_verb {
+    if args.is_for_another_verb {
+        return None;
+    }
+    if let Some(limit) = report.limited_by() {
+        return scenario.delays().is_none().then(|| to_an_end(args.quick || limit == QUICK_EFFORT));
+    }
+    if !is_plain {
         return None;
     }
     let holds =
@@ -110,7 +117,8 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
         let mut wider = scenario.clone();
         extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
         let is_large = Abstraction::refusal(&wider).is_some() || report.unique() > SMALL_STATES;
-        let bound = if is_large && scenario.delays().is_none() { " --delays 1" } else { "" };
+        let bound =
+            if is_large && scenario.delays().is_none() && !args.quick { " --delays 1" } else { "" };
         Some(commands::by_default_and(&format!("--with {}{bound}", extra.name())))
     };
     let mut lines = match (is_calm, is_from_flags) {
@@ -123,4 +131,14 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     lines
         .extend((is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml")));
     (!lines.is_empty()).then(|| format!("Next:\n  {}", lines.join("\n  ")))
+}
+
+/// `--quick` comes first, because a bound hides runs that its cheap searches find.
+fn to_an_end(was_quick: bool) -> String {
+    let ways = [
+        ("For an answer that ends by itself", "--quick"),
+        ("For a verdict within a bound, which hides all runs with more delays", "--delays 1"),
+    ];
+    let ways = ways.map(|(aim, flags)| format!("{aim}:\n  {}", commands::unlimited_and(flags)));
+    ways[usize::from(was_quick)..].join("\n")
 }

@@ -14,12 +14,18 @@ pub(in crate::lab) fn again(seed: u64) -> String {
     format!("{} --seed {seed}", this_without(&["--seed", "--data", "--history", "--minimise"]))
 }
 
-/// Returns this process's command line with a bound of one delay, in place of its limits.
-pub(super) fn bounded() -> String {
-    format!(
-        "{} --delays 1",
-        this_without(&["--timeout", "--max-states", "--checkpoint", "--spill"])
-    )
+/// Returns this process's command line with `options`, in place of its limits.
+pub(super) fn unlimited_and(options: &str) -> String {
+    let flags = [
+        "--timeout",
+        "--max-states",
+        "--checkpoint",
+        "--spill",
+        "--workers",
+        "--engine",
+        "--encoding",
+    ];
+    format!("{} {options}", this_without(&flags))
 }
 
 /// Returns this process's command line with `options`, for the default search.

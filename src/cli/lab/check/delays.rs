@@ -1,12 +1,10 @@
 //! The flag `--delays`, and the results of the searches with a bound on delays.
 
-use super::commands;
 use crate::lab::columns::paragraph;
 use clap::Args;
 use dynamo_models::check::{Cleared, Report, Runs, Verdict};
 use dynamo_models::scenario::{Property, Scenario};
 use serde_json::{Value, json};
-use std::time::Duration;
 
 #[derive(Args, Clone, Copy, Default)]
 pub(in crate::lab) struct DelaysArg {
@@ -20,12 +18,6 @@ impl DelaysArg {
     pub(in crate::lab) fn apply(self, scenario: &mut Scenario) -> anyhow::Result<()> {
         Ok(self.delays.map_or(Ok(()), |delays| scenario.set_delays(delays))?)
     }
-}
-
-/// Formats a progress line for a bounded search that has ended.
-pub(super) fn early(properties: &[Property], cleared: &Cleared, elapsed: Duration) -> String {
-    let time = format!("{:6.1} s  ", elapsed.as_secs_f64());
-    paragraph(&time, &format!("{cleared}: {}", names(properties)))
 }
 
 /// Says how far the inconclusive properties were searched in each placement.
@@ -44,9 +36,6 @@ pub(super) fn text(report: &Report) -> Option<String> {
         lines.push(paragraph("  ", &names(properties)));
         lines.extend(cleared.iter().map(|it| paragraph("    ", &it.to_string())));
     }
-    if report.model.scenario().delays().is_none() {
-        lines.push(format!("For a verdict within a bound: {}", commands::bounded()));
-    }
     (!groups.is_empty()).then(|| lines.join("\n"))
 }
 
@@ -63,6 +52,6 @@ pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) 
     }
 }
 
-fn names(properties: &[Property]) -> String {
+pub(super) fn names(properties: &[Property]) -> String {
     Vec::from_iter(properties.iter().map(|it| it.name())).join(", ")
 }

@@ -1,11 +1,10 @@
 //! The flags `--encoding` and `--engine`, which choose the model and the search algorithm.
 
-use super::{delays, verdicts};
 use clap::{Args, ValueEnum};
 use dynamo_models::check::{self, Check, Method, Options, Report};
 use dynamo_models::scenario::{Property, Scenario};
-use dynamo_models::search::Progress;
-use std::time::Instant;
+use std::path::PathBuf;
+use std::sync::LazyLock;
 
 #[derive(Args, Clone, Copy, Debug, Default)]
 pub(in crate::lab) struct EngineArgs {
@@ -124,23 +123,11 @@ impl EngineArgs {
         (self.encoding == Encoding::Actor).then_some(text)
     }
 
-    /// Checks `scenario`. `early` gets a line for each result that is known before the end.
-    pub(in crate::lab) fn check(
-        self,
-        scenario: &Scenario,
-        options: &Options,
-        report: &mut dyn FnMut(&Progress) -> bool,
-        early: &dyn Fn(String),
-    ) -> anyhow::Result<Report> {
-        let overflow = std::env::temp_dir();
-        let check = Check::new(scenario)
-            .encoding(self.encoding.into())
-            .engine(self.engine().into())
-            .options(options);
-        let began = Instant::now();
-        let check = check
-            .early_verdicts(|one, method| early(verdicts::early(one, method, began.elapsed())))
-            .early_bounds(|all, cleared| early(delays::early(all, cleared, began.elapsed())));
-        Ok(check.overflow(&overflow).progress(report).run()?)
+    /// A check that moves to the temporary folder when the memory is full.
+    pub(in crate::lab) fn check<'a>(self, scenario: &'a Scenario, options: &Options) -> Check<'a> {
+        static OVERFLOW: LazyLock<PathBuf> = LazyLock::new(std::env::temp_dir);
+        let check =
+            Check::new(scenario).encoding(self.encoding.into()).engine(self.engine().into());
+        check.options(options).overflow(&OVERFLOW)
     }
 }

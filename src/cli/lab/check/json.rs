@@ -82,6 +82,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "unreached": report.unreached().map(Mechanism::name).collect::<Vec<_>>(),
         "coverage": (!search.is_stateright()).then(|| coverage::json(report)),
         "not-asked-of-engine": unasked.map(|(property, _)| property.name()).collect::<Vec<_>>(),
+        "searches": super::searches::json(report),
         "outcomes": super::outcomes::json(report),
         "properties": report.judgements.iter().map(property).collect::<Vec<_>>(),
     })

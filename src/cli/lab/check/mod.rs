@@ -3,6 +3,7 @@
 mod advice;
 pub(super) mod commands;
 mod delays;
+mod early;
 mod engine;
 mod generated;
 mod json;
@@ -12,7 +13,9 @@ mod outcomes;
 pub(super) mod progress;
 pub(super) mod question;
 mod refinement;
+mod searches;
 mod shrink;
+mod storage;
 mod summary;
 mod table;
 mod verdicts;
@@ -29,12 +32,11 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::suite::{Checked, FOLDER, Named};
-use dynamo_models::check::{Options, Outcome, Report};
+use dynamo_models::check::{Check, Options, Outcome, Report};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
-use dynamo_models::search::{Limits, ProcessMemory, Progress, Stopped, Threads};
+use dynamo_models::search::{Limits, ProcessMemory, Progress, Threads};
 use dynamo_sim::Shard;
 use generated::Tried;
-use indicatif::HumanBytes;
 use large::Large;
 use progress::Meters;
 use question::Question;
@@ -63,7 +65,7 @@ first), 64 bad usage or input.
 
 Examples:
   dynamo check
-  dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on
+  dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on --quick
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
@@ -101,7 +103,7 @@ pub(crate) struct CheckArgs {
     /// List all answers that the clients of one scenario can get, and check no property
     #[arg(long, conflicts_with_all = ["property", "table", "coverage", "engine", "encoding", "checkpoint", "spill", "shard"])]
     outcomes: bool,
-    /// For one scenario, also print all its parts and limits, the effort, and whole counterexamples
+    /// For one scenario, also print all its parts and limits, each search, and whole counterexamples
     #[arg(long)]
     verbose: bool,
     /// Whether the command line is not that of `dynamo check`, so that advice cannot extend it.
@@ -110,6 +112,10 @@ pub(crate) struct CheckArgs {
     /// Print one JSON object per scenario, each on its own line
     #[arg(long)]
     json: bool,
+    /// End after a fixed effort, with all that is known by then. Exits with 2 if anything is open.
+    /// Without this flag, a large check prints the same answer and goes on, maybe for hours
+    #[arg(long)]
+    quick: bool,
     /// Stop the search of a scenario after about this many states
     #[arg(long, value_name = "N")]
     max_states: Option<u64>,
@@ -158,9 +164,8 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// A callback that receives each scenario's report as soon as its check ends. The callback may add
-/// to the report.
-type OnReport<'a> = dyn FnMut(&Named, &mut Report) -> anyhow::Result<()> + Send + 'a;
+/// A callback that receives each scenario's report as soon as its check ends.
+type OnReport<'a> = dyn FnMut(&Named, &Report) -> anyhow::Result<()> + Send + 'a;
 
 pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let how = format!("{:?} {:?}", args.search, args.options().reductions);
@@ -176,7 +181,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let is_alone = args.tries_smaller(scenarios.len());
     let (started, is_silent) = (Instant::now(), args.large.is_silent());
     let mut smaller = String::new();
-    let mut tell = |named: &Named, report: &mut Report| {
+    let mut tell = |named: &Named, report: &Report| {
         let answerable =
             is_alone.then(|| shrink::answerable(args, named, report, started)).transpose()?;
         smaller.extend(answerable.as_ref().map(shrink::Answerable::text));
@@ -246,18 +251,14 @@ pub(super) fn check_all<'a>(
             return None;
         }
         let meter = meters.start(&named.name);
-        let mut report =
-            |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let early = |line: String| {
-            if scenarios.len() == 1 && !args.json {
-                meters.hidden(|| crate::tell(line));
-            }
-        };
-        let checked = args.search.check(&named.scenario, &how(place), &mut report, &early);
+        let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
+        let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
+        let checked =
+            early::announced(check, (args, named), &meters, scenarios.len()).progress(show).run();
         meter.finish();
-        let checked = checked.with_context(|| named.name.clone()).and_then(|mut report| {
+        let checked = checked.with_context(|| named.name.clone()).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {
-                tell.lock().expect("no thread panics here")(named, &mut report)?;
+                tell.lock().expect("no thread panics here")(named, &report)?;
             }
             Ok((named, report))
         });
@@ -290,10 +291,14 @@ impl CheckArgs {
     }
 
     /// Whether to try smaller variants of a scenario after a limit has stopped its check. True only
-    /// for a single scenario without `--shard`, `--spill` or `--workers`. Otherwise the extra
+    /// for a single scenario without `--quick`, `--shard`, `--spill` or `--workers`. The extra
     /// searches would delay other scenarios, shards or workers.
     fn tries_smaller(&self, scenarios: usize) -> bool {
-        scenarios == 1 && self.shard.is_none() && !self.large.is_asked()
+        scenarios == 1 && !self.quick && self.shard.is_none() && !self.large.is_asked()
+    }
+
+    fn with_effort<'a>(&self, check: Check<'a>) -> Check<'a> {
+        if self.quick { check.quick() } else { check }
     }
 
     fn options(&self) -> Options {
@@ -358,55 +363,6 @@ impl CheckArgs {
             }
         }
         text
-    }
-
-    fn memory(&self) -> Option<ProcessMemory> {
-        let share = |all: ProcessMemory| all.limit_bytes / self.large.processes_here();
-        let bytes = self.max_memory.or_else(|| ProcessMemory::by_default().map(share));
-        bytes.map(ProcessMemory::limited_to)
-    }
-
-    /// Returns a note that states the memory limit and how to raise it. Returns `None` if no search
-    /// reached that limit.
-    fn about_memory(&self, reports: &[Checked]) -> Option<String> {
-        let is_full = |(_, report): &Checked| report.limited_by() == Some(Stopped::Memory.reason());
-        let memory = self.memory().filter(|_| reports.iter().any(is_full))?;
-        let origin = match self.max_memory {
-            Some(_) => "",
-            None => ", three quarters of what was available",
-        };
-        let failures = reports.iter().filter_map(|(_, report)| report.unkept());
-        let disk =
-            match (self.large.is_asked(), self.checkpoint.is_some() || !self.search.is_usual()) {
-                (true, _) => String::new(),
-                (false, true) => "--spill FOLDER searches on disk.\n".into(),
-                (false, false) => {
-                    failures.map(|why| format!("{why}; --spill names another folder.\n")).collect()
-                }
-            };
-        let limit = HumanBytes(memory.limit_bytes);
-        Some(format!("The limit of memory is {limit}{origin}; --max-memory sets another.\n{disk}"))
-    }
-
-    /// For each unfinished search, prints where its progress was saved, or why saving failed.
-    fn tell_what_is_kept(&self, reports: &[Checked]) {
-        let folder = self.checkpoint.as_ref().or(self.large.spill.as_ref());
-        let Some(folder) = folder.filter(|_| !self.large.is_silent()) else { return };
-        for (named, report) in reports {
-            match (report.unkept(), report.limited_by()) {
-                (Some(why), _) => eprintln!("{}: it is not kept: {why}", named.name),
-                (None, Some(_)) if named.scenario.delays().is_some() => {
-                    eprintln!("{}: it is not kept: its delays are bounded", named.name);
-                }
-                (None, Some(_)) => eprintln!(
-                    "{}: kept in {}; the same command goes on from there, with a higher limit if it \
-                     gets no further",
-                    named.name,
-                    folder.display()
-                ),
-                (None, None) => {}
-            }
-        }
     }
 
     fn smaller(&self, scenario: Scenario) -> anyhow::Result<Scenario> {

@@ -20,8 +20,11 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     };
     let meters = Meters::new(1);
     let meter = meters.start(name);
-    let list =
-        Check::new(scenario).options(&args.options()).progress(|it| meter.show(it)).outcomes()?;
+    let list = args
+        .with_effort(Check::new(scenario))
+        .options(&args.options())
+        .progress(|it| meter.show(it))
+        .outcomes()?;
     meter.finish();
     drop(meters);
     let (report, all) =
@@ -93,7 +96,9 @@ pub(super) fn block(args: &CheckArgs, named: &Named, one: &OutcomeVerdict) -> St
     let (name, is_different) = (&one.claim.name, one.outcome() == Outcome::Different);
     let expected =
         if is_different { format!("; expected: {}", one.claim.expected()) } else { String::new() };
-    let mut lines = vec![format!("  {}: {name}{expected}", one.name())];
+    let bound = named.scenario.delays().filter(|_| one.finding.status == Status::Unreachable);
+    let bound = bound.map_or(String::new(), |it| format!(" {}", with_delays(it)));
+    let mut lines = vec![format!("  {}{bound}: {name}{expected}", one.name())];
     match one.finding.status {
         // `dynamo trace` has no `--without`.
         Status::Reached if !args.without.is_empty() => {
@@ -108,13 +113,7 @@ pub(super) fn block(args: &CheckArgs, named: &Named, one: &OutcomeVerdict) -> St
 
 fn how_far(what: &str, search: &OutcomeSearch) -> Vec<String> {
     let cleared = search.cleared().into_iter().filter(|it| it.runs != Runs::None);
-    let mut lines =
-        Vec::from_iter(cleared.map(|it| format!("    {it}").replace("no violation", what)));
-    let is_unbounded = search.report.model.scenario().delays().is_none();
-    lines.extend(
-        is_unbounded.then(|| format!("    For an answer within a bound: {}", commands::bounded())),
-    );
-    lines
+    cleared.map(|it| format!("    {it}").replace("no violation", what)).collect()
 }
 
 pub(super) fn json(report: &Report) -> Value {

@@ -6,7 +6,7 @@ use crate::lab::columns::paragraph;
 use crate::lab::is_interrupted;
 use dynamo_lab::report::suite::Named;
 use dynamo_models::analyses::shrink::{Costly, Keep, Smaller, Tried, shrink};
-use dynamo_models::check::{Judgement, Options, Report, Verdict};
+use dynamo_models::check::{Gap, Judgement, Options, Report, Verdict};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::scenario::{Feature, Part, Scenario};
@@ -46,11 +46,10 @@ pub(super) fn time_of_the_check(scenario: &Scenario, timeout: Duration) -> Durat
 
 /// If a limit has stopped the check, searches for smaller scenarios that can be checked completely.
 /// This takes about as long as the check did, and stays within `--timeout`, counted from `began`.
-/// Counterexamples from the smaller scenarios are added to `report`.
 pub(super) fn answerable<'a>(
     args: &CheckArgs,
     named: &'a Named,
-    report: &mut Report,
+    report: &Report,
     began: Instant,
 ) -> anyhow::Result<Answerable<'a>> {
     let mut answerable = Answerable {
@@ -85,15 +84,14 @@ pub(super) fn answerable<'a>(
                 return Ok(Tried::TimeIsUp);
             }
             let limits = Limits { time: Some(left), ..args.limits(1, 1) };
-            let mut show = |progress: &Progress| {
+            let show = |progress: &Progress| {
                 let states = grouped(progress.unique);
                 spinner.set_message(format!("looking for what makes it large: {states} states"));
                 spinner.tick();
                 !is_interrupted()
             };
             let how = Options { limits, ..args.options() };
-            let smaller = args.search.check(scenario, &how, &mut show, &|_| ())?;
-            report.adopt(&smaller);
+            let smaller = args.search.check(scenario, &how).progress(show).run()?;
             anyhow::Ok(match smaller.limited_by() {
                 None => Tried::Done(Box::new(smaller)),
                 Some(_) if is_interrupted() => Tried::TimeIsUp,
@@ -116,7 +114,7 @@ impl Answerable<'_> {
     /// The result as text; empty if the check has decided everything.
     pub(super) fn text(&self) -> String {
         let extent = self.extent.filter(|(depth, _)| self.is_safety_open && *depth > 0);
-        let mut text = extent.map(how_far).unwrap_or_default();
+        let mut text = extent.map(|it| how_far(it, self.asked)).unwrap_or_default();
         if self.found.is_empty() {
             let none = "No smaller scenario with the same faults and changes was decided in the time that was \
                         left. Try fewer clients, steps or nodes, or give more time with --timeout.";
@@ -229,13 +227,15 @@ impl Answerable<'_> {
     }
 }
 
-fn how_far((depth, walked): (u32, u64)) -> String {
+fn how_far((depth, walked): (u32, u64), scenario: &Scenario) -> String {
+    let has_gap = Gap::of(scenario).any(|it| it == Gap::Heartbeats);
+    let gap = if has_gap { " without heartbeats" } else { "" };
     let walks = match walked {
         0 => String::new(),
         _ => format!(", nor in {} steps of random runs", grouped(walked)),
     };
     let text = format!(
-        "The inconclusive safety properties have no violation in any run of the model of up to {depth} steps{walks}."
+        "The inconclusive safety properties have no violation in any run of the model of up to {depth} steps{gap}{walks}."
     );
     format!("\n{}\n", paragraph("", &text))
 }

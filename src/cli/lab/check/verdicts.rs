@@ -63,6 +63,8 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     parts.extend(advice::text(args, report));
     parts.extend(unjudged(args, scenario));
     parts.push(limits::text(args, report));
+    parts
+        .extend((args.verbose && !args.is_for_another_verb).then(|| super::searches::text(report)));
     parts.extend(methods(args, checked, elapsed));
     parts.join("\n\n") + "\n"
 }
@@ -208,13 +210,7 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
     lines.join("\n")
 }
 
-/// Formats a progress line for a verdict that is known before the whole check ends.
-pub(super) fn early(one: &Judgement, method: Method, elapsed: Duration) -> String {
-    let verdict = if one.verdict == Verdict::Holds { "holds" } else { "is refuted" };
-    format!("{:6.1} s  {} {verdict}, {}", elapsed.as_secs_f64(), one.property, place(method))
-}
-
-fn place(method: Method) -> &'static str {
+pub(super) fn place(method: Method) -> &'static str {
     match method {
         Method::Abstraction => "in the abstraction",
         Method::Narrowed => "in a part of the model",

@@ -5,7 +5,7 @@
 mod team;
 
 use super::progress::Meters;
-use super::{CheckArgs, OnReport};
+use super::{CheckArgs, OnReport, early};
 use crate::lab::INCONCLUSIVE;
 use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
@@ -123,10 +123,16 @@ impl Large {
                 if let Some(team) = &mut team {
                     check = check.team(*team);
                 }
+                let check = early::announced(
+                    args.with_effort(check),
+                    (args, named),
+                    &meters,
+                    scenarios.len(),
+                );
                 let report = check.progress(|progress| meter.show(progress)).run();
-                let mut report: Report = report.with_context(|| named.name.clone())?;
+                let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
-                tell(named, &mut report)?;
+                tell(named, &report)?;
                 // Decide from the report whether Ctrl-C stopped the search. All workers have the
                 // same report, but the signal may not have reached all of them yet.
                 let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));

@@ -1,0 +1,47 @@
+//! The cached steps of one placement. Those of all placements together would fill the memory.
+
+use super::question::{Pass, Task};
+use crate::cluster_model::{Abstraction, ClusterModel, Packed};
+use std::rc::Rc;
+
+/// How a searched model differs from the task's.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Extras {
+    pub(super) heartbeats: bool,
+    pub(super) disk_check: bool,
+    pub(super) unpruned: bool,
+}
+
+/// The model on which runs are replayed, and the form that is searched.
+pub(super) type Space = Rc<(ClusterModel, Packed)>;
+
+#[derive(Default)]
+pub(super) struct Caches {
+    pub(super) model: Option<ClusterModel>,
+    pub(super) spaces: Vec<((Pass, Extras), Space)>,
+    pub(super) abstractions: Vec<(Pass, Abstraction)>,
+}
+
+impl Caches {
+    pub(super) fn space(&mut self, task: &Task, extras: Extras) -> Space {
+        if let Some((_, known)) = self.spaces.iter().find(|it| it.0 == (task.pass, extras)) {
+            return known.clone();
+        }
+        let model = match extras.disk_check.then(|| task.model.checking_disks()) {
+            Some(None) => return self.space(task, Extras { disk_check: false, ..extras }),
+            checking => checking.flatten().unwrap_or_else(|| task.model.clone()),
+        };
+        let model = if extras.unpruned { model.without_pruning() } else { model };
+        let wider = extras.heartbeats.then(|| model.clone().with_heartbeats());
+        let space = Rc::new((model.clone(), wider.unwrap_or(model).packed()));
+        self.spaces.push(((task.pass, extras), space.clone()));
+        space
+    }
+}
+
+impl Drop for Caches {
+    fn drop(&mut self) {
+        let models = self.spaces.iter().map(|(_, space)| &space.0);
+        models.chain(&self.model).for_each(ClusterModel::forget_steps);
+    }
+}

@@ -1,0 +1,36 @@
+//! The limits of a whole check. All its searches share one clock.
+
+use crate::clock::Instant;
+use crate::search::{Limits, Progress, Stopped};
+
+#[derive(Clone, Copy)]
+pub(crate) struct Deadline {
+    pub(super) limits: Limits,
+    began: Instant,
+}
+
+impl Deadline {
+    pub(crate) fn start(limits: Limits) -> Deadline {
+        Deadline { limits, began: Instant::now() }
+    }
+
+    pub(super) fn halved(self) -> Deadline {
+        Deadline { limits: self.limits.halved(), ..self }
+    }
+
+    /// The limits for a search that starts now.
+    pub(crate) fn left(&self) -> Limits {
+        let time = self.limits.time.map(|all| all.saturating_sub(self.began.elapsed()));
+        Limits { time, ..self.limits }
+    }
+
+    /// Whether the time is up, or the user has interrupted.
+    pub(super) fn met(&self) -> Option<Stopped> {
+        let Limits { time, stop, .. } = self.limits;
+        Limits { time, stop, ..Limits::default() }.met(
+            &Progress::default(),
+            0,
+            self.began.elapsed(),
+        )
+    }
+}

@@ -1,0 +1,86 @@
+//! Items for the other crates of this project. They are not an API, and may change in any version.
+
+use super::question::{Goal, Question, Task};
+use super::record::{End, Record};
+use super::schedule::UNLIMITED;
+use super::{Check, Method, Report};
+use std::time::Duration;
+
+/// The value of [`Report::limited_by`] at the end of a quick check.
+pub const QUICK_EFFORT: &str = "the effort of a quick check";
+
+/// A result that is known before a check ends.
+pub enum Interim<'a> {
+    Outcome {
+        name: &'static str,
+        is_possible: bool,
+        method: Method,
+    },
+    /// The answer of a quick check. This check goes on.
+    Quick(&'a Report),
+}
+
+pub fn with_interim<'a>(mut check: Check<'a>, tell: impl FnMut(Interim<'_>) + 'a) -> Check<'a> {
+    check.early.interim = Some(Box::new(tell));
+    check
+}
+
+/// All searches of a check, in the order in which they ran.
+pub fn searches(report: &Report) -> &[Searched] {
+    &report.details.searches
+}
+
+/// The record of one search, by names.
+#[derive(Clone, Debug)]
+pub struct Searched {
+    pub kind: &'static str,
+    pub delays: Option<u8>,
+    pub placement: Option<String>,
+    pub budget: Option<u64>,
+    /// For random walks, their steps.
+    pub states: u64,
+    pub probes: u64,
+    pub elapsed: Duration,
+    pub end: &'static str,
+    pub asked: Vec<&'static str>,
+    pub refuted: Vec<&'static str>,
+    pub cleared: Vec<&'static str>,
+}
+
+impl Searched {
+    pub(super) fn all(question: &Question<'_>) -> Vec<Searched> {
+        let all =
+            question.tasks.iter().flat_map(|task| task.records.iter().map(move |it| (task, it)));
+        let mut all = Vec::from_iter(all);
+        all.sort_by_key(|(_, record)| record.number);
+        all.into_iter().filter_map(|(task, record)| Searched::of(task, record)).collect()
+    }
+
+    fn of(task: &Task, record: &Record) -> Option<Searched> {
+        let (plan, name) = (record.plan, |goal: &Goal| goal.name(task.model.scenario()));
+        Some(Searched {
+            kind: plan.search.name(),
+            delays: plan.search.delays(),
+            placement: task.model.placement(),
+            budget: Some(plan.budget).filter(|it| *it != UNLIMITED),
+            states: if plan.search.is_random() {
+                record.counts.progress.generated
+            } else {
+                record.states()
+            },
+            probes: record.probes,
+            elapsed: record.time,
+            end: match record.end {
+                End::Refused => return None,
+                End::Complete => "complete",
+                End::AllFound => "all found",
+                End::Budget => "budget",
+                End::MovesToDisk => "moves to disk",
+                End::Limit(limit) => limit.reason(),
+            },
+            asked: record.asked.iter().map(name).collect(),
+            refuted: record.runs.iter().map(|it| name(&it.goal)).collect(),
+            cleared: record.cleared.iter().map(name).collect(),
+        })
+    }
+}

@@ -1,0 +1,143 @@
+//! The input of the loop. Every verb and the library turn their arguments into a [`Question`].
+
+use super::deadline::Deadline;
+use super::placed::Placed;
+use super::record::Record;
+use super::schedule::first_states;
+use super::storage::Storage;
+use crate::cluster_model::{Class, ClusterModel};
+use crate::scenario::{Property, Scenario, Sought};
+
+/// The loop finds a run for each goal, or shows that there is none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Goal {
+    Violation(Property),
+    Outcome(Sought),
+}
+
+/// Goals that one model can judge together. Each pass has its own count for the limit on states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pass {
+    Main,
+    /// `linearizable`. Its states record the order of all operations, so there are many more.
+    History,
+    Outcome(Sought),
+    /// A property that the scenario does not list, but that some step has violated (`premise.rs`).
+    Premise(Property),
+}
+
+/// One pass in one placement of the keys.
+pub(super) struct Task {
+    pub(super) pass: Pass,
+    pub(super) model: ClusterModel,
+    pub(super) goals: Vec<Goal>,
+    pub(super) records: Vec<Record>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Aim {
+    Verdicts,
+    /// The loop ends at the first run for any goal.
+    FirstRun,
+    /// Each goal gets a run for each minimal set of faults.
+    EveryWay,
+}
+
+pub(super) struct Question<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) tasks: Vec<Task>,
+    pub(super) aim: Aim,
+    pub(super) deadline: Deadline,
+    pub(super) storage: Storage<'a>,
+    pub(super) first_states: u64,
+    /// Whether the abstraction and parts of the model may be searched before the full model.
+    pub(super) takes_shortcuts: bool,
+    pub(super) is_quick: bool,
+    /// Whether the search with heartbeats adds the check of the disk. Its runs then have their own model.
+    pub(super) checks_disks: bool,
+    pub(super) reports_premises: bool,
+}
+
+impl Goal {
+    /// The flag that the model sets in a state that meets this goal. The released types of the model
+    /// have no flag for an outcome, see [`Scenario::seeking`].
+    pub(super) fn flag(self) -> Property {
+        match self {
+            Goal::Violation(property) => property,
+            Goal::Outcome(_) => Property::Linearizable,
+        }
+    }
+
+    pub(super) fn class(self) -> Class {
+        Class::of(self.flag())
+    }
+
+    pub(super) fn name(self, scenario: &Scenario) -> &'static str {
+        match self {
+            Goal::Violation(property) => property.name(),
+            Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
+            Goal::Outcome(_) => "another outcome",
+        }
+    }
+}
+
+impl Task {
+    pub(super) fn new(model: ClusterModel, asked: &[Property]) -> Task {
+        let violations = asked.iter().copied().map(Goal::Violation).collect();
+        let (pass, goals) = match model.scenario().sought() {
+            Some(sought) => (Pass::Outcome(sought), vec![Goal::Outcome(sought)]),
+            None if model.has_history() => (Pass::History, violations),
+            None => (Pass::Main, violations),
+        };
+        Task { pass, model, goals, records: Vec::new() }
+    }
+}
+
+impl<'a> Question<'a> {
+    pub(super) fn new(scenario: &'a Scenario, deadline: Deadline) -> Question<'a> {
+        Question {
+            scenario,
+            tasks: Vec::new(),
+            aim: Aim::Verdicts,
+            deadline,
+            storage: Storage::Memory(None),
+            first_states: first_states(scenario),
+            takes_shortcuts: true,
+            is_quick: false,
+            checks_disks: true,
+            reports_premises: false,
+        }
+    }
+
+    /// Adds the tasks of `all`. Every goal gets its first placement before any gets its second.
+    pub(super) fn ask<'p>(
+        &mut self,
+        all: impl IntoIterator<Item = &'p Placed>,
+        is_wanted: impl Fn(Property) -> bool,
+    ) {
+        let mut models =
+            Vec::from_iter(all.into_iter().flat_map(|it| it.in_order().into_iter().enumerate()));
+        models.sort_by_key(|(place, _)| *place);
+        for model in models.into_iter().flat_map(|(_, it)| [it.clone(), it.clone().with_history()])
+        {
+            let asked = Vec::from_iter(model.asked().filter(|it| is_wanted(*it)));
+            self.tasks.extend((!asked.is_empty()).then(|| Task::new(model, &asked)));
+        }
+    }
+
+    pub(super) fn tasks_in(&self, pass: Pass) -> impl Iterator<Item = &Task> + Clone {
+        self.tasks.iter().filter(move |task| task.pass == pass)
+    }
+
+    pub(super) fn tasks_for(&self, goal: Goal) -> impl Iterator<Item = &Task> + Clone {
+        self.tasks.iter().filter(move |task| task.goals.contains(&goal))
+    }
+
+    /// Saved searches and other engines take only the scenario's properties, and no bound on delays.
+    pub(super) fn storage_of(&self, task: &Task) -> Storage<'a> {
+        match (self.storage, task.pass, self.scenario.delays()) {
+            (Storage::Memory(_), ..) | (_, Pass::Main | Pass::History, None) => self.storage,
+            _ => Storage::Memory(None),
+        }
+    }
+}

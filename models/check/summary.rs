@@ -1,0 +1,152 @@
+//! Converts the records to the released types [`Report`] and [`Decision`].
+
+use super::internal::Searched;
+use super::placed::Placed;
+use super::question::{Goal, Pass, Question, Task};
+use super::record::{Record, Search};
+use super::{Cleared, Decision, Judgement, Method, Report, Runs};
+use crate::cluster_model::{Action, Class, ClusterModel};
+use crate::scenario::{Expectation, Property};
+use crate::search::{Exploration, Limits, Stopped};
+
+/// The private part of a report.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Details {
+    /// The model of each counterexample. It may have a moved key, other clocks, or the check of the disk.
+    pub(super) refuting: Vec<(Property, ClusterModel)>,
+    pub(super) cleared: Vec<(Property, Cleared)>,
+    /// The delays that were searched with heartbeats in all placements.
+    pub(super) heartbeats: Vec<(Property, u8)>,
+    pub(super) extent: Option<(u32, u64)>,
+    pub(super) searches: Vec<Searched>,
+    /// Whether a longer check would go on.
+    pub(super) is_paused: bool,
+    pub(super) limits_left: Limits,
+}
+
+impl Question<'_> {
+    /// The report on the properties, or on the outcome that the models of `placed` seek.
+    pub(super) fn report(&self, placed: &Placed) -> Report {
+        let (model, sought) = (&placed.models[0], placed.models[0].scenario().sought());
+        let second = sought.map_or(Pass::History, Pass::Outcome);
+        let asked = |pass| self.tasks_in(pass).next().map(|_| self.decision(pass, model));
+        let passes = [sought.map_or_else(|| asked(Pass::Main), |_| None), asked(second)];
+        let premises = self.tasks.iter().filter(|it| matches!(it.pass, Pass::Premise(_)));
+        let listed = self.scenario.expect.iter().map(|it| Goal::Violation(it.0));
+        let listed = listed.filter(|it| self.tasks_for(*it).next().is_some());
+        let properties = listed.chain(premises.map(|it| it.goals[0])).collect();
+        let goals = sought.map_or(properties, |it| vec![Goal::Outcome(it)]);
+        let judgements = goals.iter().map(|it| self.judgement(*it)).collect();
+        let report = Report::of(model, passes, judgements, self.methods(&goals));
+        let searches = if sought.is_none() { Searched::all(self) } else { Vec::new() };
+        let details = Details { searches, ..self.details(&goals) };
+        Report { placed: placed.clone(), details, ..report }
+    }
+
+    pub(super) fn judgement(&self, goal: Goal) -> Judgement {
+        let listed = self.scenario.expect.iter().find(|it| Goal::Violation(it.0) == goal);
+        let of_premise = matches!(goal, Goal::Violation(_)).then_some(Expectation::Holds);
+        let expected = listed.map_or(of_premise, |it| it.1);
+        Judgement { property: goal.flag(), verdict: self.verdict(goal).0, expected }
+    }
+
+    fn methods(&self, goals: &[Goal]) -> Vec<(Property, Method)> {
+        goals.iter().filter_map(|it| Some((it.flag(), self.verdict(*it).1?))).collect()
+    }
+
+    fn details(&self, goals: &[Goal]) -> Details {
+        let is_paused = self.tasks.iter().any(|it| self.is_paused(it));
+        let (extent, limits_left) = (self.extent(goals), self.deadline.left());
+        let mut details = Details { is_paused, extent, limits_left, ..Details::default() };
+        for &goal in goals {
+            let (flag, tasks) = (goal.flag(), self.tasks_for(goal));
+            details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));
+            let delays = tasks.clone().map(|it| it.bound(Search::Heartbeats, goal)).min().flatten();
+            details.heartbeats.extend(delays.map(|it| (flag, it)));
+            // A "holds" names the bound of the heartbeats as a gap.
+            let bound = self.scenario.delays().filter(|_| self.verdict(goal).1.is_some());
+            for task in tasks {
+                let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
+                details.cleared.push((flag, Cleared { placement: task.model.placement(), runs }));
+            }
+        }
+        details
+    }
+
+    /// See [`Report::extent`].
+    fn extent(&self, goals: &[Goal]) -> Option<(u32, u64)> {
+        let pairs = goals.iter().flat_map(|&goal| self.tasks_for(goal).map(move |it| (it, goal)));
+        let open = Vec::from_iter(pairs.filter(|(task, goal)| self.is_open(task, *goal)));
+        let least = |search, count: fn(&Record) -> u64| {
+            let safety = open.iter().filter(|(_, goal)| goal.class() == Class::Safety);
+            safety.map(|(task, goal)| task.tries(search, *goal).map(count).max()).min().flatten()
+        };
+        let depth = least(Search::Full, |it| it.counts.progress.depth.saturating_sub(1).into());
+        let steps = least(Search::Walks, |it| it.counts.progress.generated);
+        open.first().map(|_| (depth.unwrap_or(0) as u32, steps.unwrap_or(0)))
+    }
+
+    /// The sum of `pass` over all placements, with the counterexamples in the placement of `model`.
+    pub(super) fn decision(&self, pass: Pass, model: &ClusterModel) -> Decision {
+        let own = self.tasks_in(pass).find(|it| it.model.scenario() == model.scenario());
+        let own = own.expect("the scenario's own placement has all goals");
+        let runs = own.records.iter().flat_map(|it| &it.runs);
+        let refuted = runs.map(|it| (it.goal.flag(), it.actions.clone())).collect();
+        let mut sum = Exploration { refuted, stopped: self.stopped(own), ..Exploration::empty() };
+        self.tasks_in(pass).for_each(|task| self.add_counts(&mut sum, task));
+        let no_abstraction = self.tasks_in(pass).find_map(|it| self.doubt(it)).map(String::from);
+        Decision { exploration: sum, methods: self.methods(&own.goals), no_abstraction }
+    }
+
+    fn stopped(&self, own: &Task) -> Option<Stopped> {
+        let mut tasks = self.tasks_in(own.pass);
+        if tasks.clone().all(|it| self.is_done(it)) {
+            let is_refuted = own.goals.iter().all(|it| self.runs(*it).next().is_some());
+            let is_early = is_refuted && own.complete(Search::Full).is_none();
+            return is_early.then_some(Stopped::AllRefuted);
+        }
+        let limit = self.ended_by(own.pass).or(self.limits_met(own.pass).last());
+        // If no search is left, the bound on delays has kept the replicas from agreeing.
+        let is_paused = tasks.any(|it| self.is_paused(it));
+        limit.or(Some(if is_paused { Stopped::States } else { Stopped::StatesAhead }))
+    }
+
+    fn add_counts(&self, sum: &mut Exploration<Action>, task: &Task) {
+        let mut elapsed = task.records.iter().map(|it| it.time).sum();
+        for Record { plan, counts, .. } in task.counted() {
+            let before = sum.progress;
+            sum.progress = before.and(&counts.progress);
+            sum.progress.agreed += before.agreed;
+            sum.progress.agreed_on_something += before.agreed_on_something;
+            sum.progress.exchanged_bytes += before.exchanged_bytes;
+            let is_bounded = matches!(plan.search, Search::Delays(_));
+            if plan.search == Search::Full || (is_bounded && self.scenario.delays().is_some()) {
+                sum.coverage = sum.coverage.with(counts.coverage);
+            }
+            // A resumed search includes the time of its earlier parts.
+            elapsed = counts.elapsed.max(elapsed);
+        }
+        sum.elapsed += elapsed;
+        sum.marks = sum.marks.with(task.marks());
+        sum.unkept =
+            sum.unkept.take().or(task.records.iter().rev().find_map(|it| it.counts.unkept.clone()));
+    }
+
+    fn doubt<'t>(&self, task: &'t Task) -> Option<&'t str> {
+        let is_unreal = task.goals.iter().any(|it| self.unconfirmed(task, *it).next().is_some());
+        let has_bounds = task.records.iter().any(|it| it.plan.search == Search::Delays(0));
+        let is_skipped = has_bounds && self.scenario.delays().is_none() && !task.has_reached_all();
+        let unreal = is_unreal.then_some("it has a counterexample for which no real run was found");
+        let skipped = is_skipped.then_some("a mechanism of `reaches` was not reached early");
+        task.records.iter().find_map(|it| it.doubt.as_deref()).or(unreal).or(skipped)
+    }
+}
+
+impl Report {
+    /// How far an inconclusive check came: the depth up to which it has searched the full model,
+    /// and the steps of its random runs.
+    #[doc(hidden)]
+    pub fn extent(&self) -> Option<(u32, u64)> {
+        self.details.extent
+    }
+}

@@ -1,0 +1,149 @@
+//! Derives verdicts and bounds from the records.
+//!
+//! A goal has no run if each placement has a *proof*, and owes no search with heartbeats. A limit can
+//! only take records away, so it can only make a verdict inconclusive.
+
+use super::question::{Aim, Goal, Pass, Question, Task};
+use super::record::{Candidate, Record, Run, Search};
+use super::schedule::THOROUGH_STATES;
+use super::{Method, Runs, Verdict};
+use crate::scenario::FaultCounts;
+use crate::search::{Marks, Stopped};
+use std::collections::BTreeMap;
+
+impl Question<'_> {
+    pub(super) fn verdict(&self, goal: Goal) -> (Verdict, Option<Method>) {
+        match (self.runs(goal).next(), self.holds(goal)) {
+            (Some((run, method)), _) => (Verdict::Refuted(run.actions.clone()), Some(method)),
+            (None, Some(method)) => (Verdict::Holds, Some(method)),
+            (None, None) => (Verdict::Inconclusive, None),
+        }
+    }
+
+    pub(super) fn runs(&self, goal: Goal) -> impl Iterator<Item = (&Run, Method)> {
+        self.tasks_for(goal).flat_map(|task| &task.records).flat_map(move |record| {
+            let method = if record.plan.search == Search::Full {
+                Method::Exhaustive
+            } else {
+                Method::Narrowed
+            };
+            record.runs.iter().filter(move |run| run.goal == goal).map(move |run| (run, method))
+        })
+    }
+
+    /// Whether a known run makes one with these faults needless.
+    pub(super) fn is_covered(&self, goal: Goal, faults: FaultCounts) -> bool {
+        self.runs(goal).any(|(run, _)| self.aim != Aim::EveryWay || run.faults.is_within(faults))
+    }
+
+    pub(super) fn is_found(&self, goal: Goal) -> bool {
+        self.is_covered(goal, FaultCounts::default())
+    }
+
+    pub(super) fn is_open(&self, task: &Task, goal: Goal) -> bool {
+        !self.is_found(goal) && self.holds_in(task, goal).is_none()
+    }
+
+    pub(super) fn is_done(&self, task: &Task) -> bool {
+        !task.goals.iter().any(|goal| self.is_open(task, *goal))
+    }
+
+    /// The weakest method among all placements.
+    fn holds(&self, goal: Goal) -> Option<Method> {
+        let methods: Option<Vec<_>> =
+            self.tasks_for(goal).map(|it| self.holds_in(it, goal)).collect();
+        methods?.into_iter().max_by_key(|it| *it == Method::Abstraction)
+    }
+
+    /// A premise never holds, because some step was seen to violate it.
+    fn holds_in(&self, task: &Task, goal: Goal) -> Option<Method> {
+        self.proof(task, goal)
+            .filter(|_| !task.owes(goal) && !matches!(task.pass, Pass::Premise(_)))
+    }
+
+    /// The search that has covered all runs of the scenario as it is written.
+    pub(super) fn proof(&self, task: &Task, goal: Goal) -> Option<Method> {
+        task.clearing(goal).find_map(|search| match search {
+            Search::Full => Some(Method::Exhaustive),
+            Search::Abstraction if self.unconfirmed(task, goal).next().is_none() => {
+                Some(Method::Abstraction)
+            }
+            Search::Delays(delays) if self.scenario.delays() == Some(delays) => {
+                Some(Method::Bounded)
+            }
+            _ => None,
+        })
+    }
+
+    /// The candidates without a real run.
+    pub(super) fn unconfirmed<'t>(
+        &self,
+        task: &'t Task,
+        goal: Goal,
+    ) -> impl Iterator<Item = &'t Candidate> {
+        let all = task.records.iter().flat_map(|it| &it.candidates);
+        all.filter(move |it| it.goal == goal && !self.is_covered(goal, it.faults))
+    }
+
+    /// The runs that do not meet `goal`. A bound counts only if it was searched with heartbeats too.
+    pub(super) fn cleared(&self, task: &Task, goal: Goal) -> Runs {
+        let written = match self.proof(task, goal) {
+            None | Some(Method::Bounded) => task.bound(Search::Delays, goal),
+            Some(_) if task.owes(goal) => Some(u8::MAX),
+            Some(_) => return Runs::All,
+        };
+        let real = if task.needs_heartbeats(goal) {
+            task.bound(Search::Heartbeats, goal)
+        } else {
+            written
+        };
+        written.min(real).filter(|delays| *delays > 0).map_or(Runs::None, Runs::UpTo)
+    }
+
+    /// The limit that has ended `pass`. Memory and a probe's limit end only one kind of search.
+    pub(super) fn ended_by(&self, pass: Pass) -> Option<Stopped> {
+        self.limits_met(pass).find(|it| !matches!(it, Stopped::Memory | Stopped::StatesAhead))
+    }
+
+    pub(super) fn limits_met(&self, pass: Pass) -> impl Iterator<Item = Stopped> {
+        self.tasks_in(pass).flat_map(|task| &task.records).filter_map(Record::limit)
+    }
+}
+
+impl Task {
+    fn clearing(&self, goal: Goal) -> impl Iterator<Item = Search> {
+        self.records.iter().filter(move |it| it.cleared.contains(&goal)).map(|it| it.plan.search)
+    }
+
+    /// The most delays with which this kind of search has cleared `goal`.
+    pub(super) fn bound(&self, kind: fn(u8) -> Search, goal: Goal) -> Option<u8> {
+        self.clearing(goal).filter_map(|it| it.delays().filter(|delays| kind(*delays) == it)).max()
+    }
+
+    /// Whether a limit has stopped a search with heartbeats early. No proof makes up for that.
+    pub(super) fn is_cut_short(&self, goal: Goal) -> bool {
+        let mut stopped =
+            self.records.iter().filter(|it| it.limit().is_some() && it.states() < THOROUGH_STATES);
+        self.needs_heartbeats(goal)
+            && stopped.any(|it| {
+                it.plan.search.adds_heartbeats()
+                    && it.asked.contains(&goal)
+                    && !it.has_finished(goal)
+            })
+    }
+
+    /// The largest try of each search, so that a restart counts no state twice.
+    pub(super) fn counted(&self) -> impl Iterator<Item = &Record> {
+        let mut all = Vec::from_iter(self.records.iter().filter(|it| !it.plan.is_owed));
+        all.sort_by_key(|it| (it.states(), it.counts.progress.generated));
+        BTreeMap::from_iter(all.into_iter().map(|it| (it.plan.search, it))).into_values().rev()
+    }
+
+    pub(super) fn marks(&self) -> Marks {
+        self.records.iter().fold(Marks::default(), |all, it| all.with(it.counts.marks))
+    }
+
+    pub(super) fn has_reached_all(&self) -> bool {
+        self.marks().include(self.model.wanted())
+    }
+}

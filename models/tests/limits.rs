@@ -1,0 +1,164 @@
+//! Stops checks by each kind of limit, at seeded points. A verdict may only become inconclusive.
+
+use crate::false_holds::scenario;
+use crate::is_thorough;
+use dynamo_models::check::{Check, Report, Runs, Status};
+use dynamo_models::cluster_model::{Bound, Bounded};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::{Limits, ProcessMemory};
+use dynamo_models::trace::model_for;
+use rand::{RngExt as _, SeedableRng as _};
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Limit {
+    States,
+    Time,
+    EstimatedMemory,
+    /// The process is over its limit from some moment on.
+    FullMemory,
+    /// It is over its limit for one moment, so only one search stops.
+    MemoryPeak,
+    Callback,
+    Signal,
+}
+
+use Limit::{Callback, EstimatedMemory, FullMemory, MemoryPeak, Signal, States, Time};
+
+thread_local!(static FULL_READINGS: Cell<u64> = const { Cell::new(0) });
+
+/// The memory of the process. It is full for the next `FULL_READINGS` calls.
+fn taken() -> Option<u64> {
+    Some(FULL_READINGS.replace(FULL_READINGS.get().saturating_sub(1)).min(1) << 40)
+}
+
+/// The size of a check without limits.
+#[derive(Default)]
+struct Size {
+    reports: u64,
+    bytes: u64,
+}
+
+/// Runs a check that meets `limit` after the part `share` of the work in `whole`. Also returns each bound
+/// that it has claimed, early or at its end.
+fn stopped(
+    (whole, size): (&Report, &Size),
+    limit: Limit,
+    share: f64,
+) -> (Report, Vec<(Property, Runs)>) {
+    let part = |all: u64| (all as f64 * share) as u64;
+    let stop = &*Box::leak(Box::<AtomicBool>::default());
+    let limits = Limits {
+        // Without the search that refutes, a large check would not end.
+        states: Some(if limit == States { part(whole.unique()) } else { 2 * whole.unique() }),
+        memory_bytes: (limit == EstimatedMemory).then(|| part(size.bytes)),
+        process: Some(ProcessMemory { limit_bytes: 1 << 40, taken, explorations: 1 }),
+        time: (limit == Time).then(|| whole.elapsed().mul_f64(share)),
+        threads: 1.try_into().ok(),
+        stop: Some(stop),
+    };
+    let (mut reports, mut bounds, moment) = (0, Vec::new(), part(size.reports) + 1);
+    let check = Check::new(whole.model.scenario()).limits(limits).progress(|_| {
+        reports += 1;
+        if reports == moment {
+            FULL_READINGS.set(if limit == FullMemory {
+                u64::MAX
+            } else {
+                (limit == MemoryPeak).into()
+            });
+            stop.store(limit == Signal, Ordering::Relaxed);
+        }
+        reports != moment || limit != Callback
+    });
+    let check = check.early_bounds(|all, it| bounds.extend(all.iter().map(|one| (*one, it.runs))));
+    let report = check.quick().run().unwrap();
+    FULL_READINGS.set(0);
+    for &(property, _) in &whole.model.scenario().expect {
+        bounds.extend(report.cleared(property).iter().map(|it| (property, it.runs)));
+    }
+    (report, bounds)
+}
+
+/// Asks the bounded search itself, with and without heartbeats.
+fn is_refuted_within(scenario: &Scenario, property: Property, delays: u8) -> bool {
+    let model = model_for(scenario, Some(property)).unwrap();
+    [model.packed(), model.with_heartbeats().packed()].iter().any(|packed| {
+        let space = Bounded::new(packed, Bound::Delays(delays));
+        space.search(&[property], Limits::default(), &mut |_| true).trace(property).is_some()
+    })
+}
+
+/// Returns the number of distinct bounds that were claimed.
+fn stop_everywhere(scenario: &Scenario) -> usize {
+    let mut size = Size::default();
+    let check = Check::new(scenario).progress(|it| {
+        size = Size { reports: size.reports + 1, bytes: size.bytes.max(it.memory_bytes) };
+        true
+    });
+    let whole = check.run().unwrap();
+    assert!(
+        whole.limited_by().is_none() && whole.findings().any(|it| it.trace.is_some()),
+        "{whole}"
+    );
+    let rng = &mut rand_xoshiro::Xoshiro256PlusPlus::seed_from_u64(7);
+    let points = if is_thorough() { 24 } else { 6 };
+    let (mut claimed, mut effective) = (BTreeSet::new(), BTreeSet::new());
+    for limit in [States, Time, EstimatedMemory, FullMemory, MemoryPeak, Callback, Signal] {
+        for share in (0..points).map(|it| (f64::from(it) + rng.random::<f64>()) / f64::from(points))
+        {
+            let (report, bounds) = stopped((&whole, &size), limit, share);
+            for (now, right) in report.findings().zip(whole.findings()) {
+                let is_open = now.status == Status::Inconclusive;
+                assert!(is_open || now.status == right.status, "{limit:?} at {share}: {now}");
+                assert!(!is_open || report.limited_by().is_some(), "{limit:?} at {share}: {now}");
+                effective.extend(is_open.then_some(limit));
+            }
+            assert!(bounds.iter().all(|it| it.1 != Runs::All), "{limit:?} at {share}");
+            claimed.extend(bounds.iter().filter_map(|it| Some((it.0, it.1.delays()?))));
+        }
+    }
+    assert!(effective.len() >= 5, "only {effective:?} have stopped a check");
+    for &(property, delays) in &claimed {
+        assert!(!is_refuted_within(scenario, property, delays), "{property} with {delays} delays");
+    }
+    claimed.len()
+}
+
+/// Only heartbeats refute `regular` here.
+fn fallback(rest: &str) -> Scenario {
+    let cluster = "nodes = 3, n = 2, r = 1, w = 2, read-repair = 'off', anti-entropy = 'off'";
+    let expect = "expect = { regular = 'refuted', no-lost-write = 'holds' }";
+    scenario(
+        cluster,
+        "put k, get k",
+        &format!("past.writes = ['v1 on 0 1']\nfaults.crashes = 1\n{expect}\n{rest}"),
+    )
+}
+
+#[test]
+fn no_limit_changes_a_verdict_of_the_full_model() {
+    stop_everywhere(&fallback(""));
+}
+
+#[test]
+fn no_limit_changes_a_verdict_within_a_bound() {
+    assert!(stop_everywhere(&fallback("search.delays = 2")) > 0);
+}
+
+#[test]
+fn no_limit_changes_an_outcome_or_a_property_about_the_future() {
+    let rest = "faults.crashes = 1
+        expect = { converges = 'holds', available-writes = 'refuted', available-reads = 'holds' }
+        outcomes = { 'c0.1 = stored, c0.2 = none' = 'never', 'c0.1 = failed' = 'possible' }";
+    stop_everywhere(&scenario("nodes = 2, n = 2, r = 1, w = 2", "put k@0, get k@1", rest));
+}
+
+#[test]
+fn no_limit_clears_a_bound_within_which_heartbeats_refute() {
+    let faults = "faults = { crashes = 1, disk-check = 'on' }";
+    let large = scenario("nodes = 4, n = 3, r = 2, w = 2", "put cart@1, get cart", faults);
+    assert!(is_refuted_within(&large, Property::ReadYourWrites, 1));
+    stop_everywhere(&Scenario { expect: vec![(Property::ReadYourWrites, None)], ..large });
+}

@@ -1,0 +1,150 @@
+//! Each test has a scenario that a simpler order of searches would lose.
+
+use crate::false_holds::scenario;
+use crate::named;
+use dynamo_models::check::internal::{Interim, QUICK_EFFORT, searches, with_interim};
+use dynamo_models::check::{Check, Method, Report, Status};
+use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::Limits;
+use dynamo_models::trace::{Found, counterexample};
+use std::cell::RefCell;
+
+fn asking(scenario: Scenario, property: Property) -> Scenario {
+    Scenario { expect: vec![(property, None)], reaches: Vec::new(), ..scenario }
+}
+
+fn ordinary(name: &str) -> Scenario {
+    Scenario::load(format!("{}/ordinary/{name}.toml", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+fn up_to(states: u64) -> Limits {
+    Limits { states: Some(states), ..Limits::default() }
+}
+
+/// The kind of search with which a quick check refutes `property`.
+fn refuter(scenario: Scenario, property: Property) -> &'static str {
+    let report = Check::new(&asking(scenario, property)).quick().run().unwrap();
+    assert!(report.finding(property.name()).unwrap().trace.unwrap().refutes());
+    searches(&report).iter().find(|it| it.refuted == [property.name()]).unwrap().kind
+}
+
+fn states_of(report: &Report, kinds: &[&str]) -> u64 {
+    searches(report).iter().filter(|it| kinds.contains(&it.kind)).map(|it| it.states).sum()
+}
+
+#[test]
+fn a_proof_gets_more_states_than_the_other_searches() {
+    let report =
+        Check::new(&asking(ordinary("replaced-disk"), Property::NoLostWrite)).run().unwrap();
+    assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
+    let others = states_of(&report, &["full", "delays", "heartbeats"]);
+    assert!(others < states_of(&report, &["abstraction"]), "{:#?}", searches(&report));
+}
+
+#[test]
+fn a_hopeless_full_model_is_tried_once() {
+    let join = "membership = { founders = 3, operators = [['join 3@0']] }";
+    let join = scenario("nodes = 4, n = 3, r = 2, w = 2, partitions = 16", "put k, get k", join);
+    let report = Check::new(&asking(join, Property::Regular)).limits(up_to(60_000)).run().unwrap();
+    assert!(searches(&report).iter().any(|it| it.delays == Some(1) && it.budget > Some(10_000)));
+    assert_eq!(searches(&report).iter().filter(|it| it.kind == "full").count(), 1);
+}
+
+#[test]
+fn a_candidate_gets_a_second_attempt() {
+    assert_eq!(refuter(ordinary("five-copies"), Property::Linearizable), "candidate-walks");
+}
+
+#[test]
+fn a_livelock_is_found_if_the_full_model_is_too_large() {
+    let mut livelock = named("reap-livelock");
+    (livelock.cluster.nodes, livelock.cluster.n) = (3, 3);
+    assert_eq!(refuter(livelock, Property::Converges), "livelocks");
+}
+
+#[test]
+fn rival_layouts_race() {
+    let rest = "setup = ['call 0']
+        faults.disk-losses = 1
+        policy.rival-layouts = 'both-stay'
+        [membership]
+        founders = 3
+        operators = [['leave 2@0', 'down 2@0'], ['leave 1@2', 'abort@2']]
+        gossips = ['1-0', '1-2', '2-0']";
+    let cluster = "nodes = 3, n = 2, r = 1, w = 2, read-repair = 'off', partitions = 4";
+    assert_eq!(refuter(scenario(cluster, "get a@0", rest), Property::Converges), "races");
+}
+
+#[test]
+fn probes_spend_the_budget_and_starve_no_other_property() {
+    let rest = "setup = ['call 0']\nfaults.crashes = 2";
+    let mut pinned = scenario("nodes = 5, n = 3, r = 2, w = 2", "put k@0 pw=all, get k@3", rest);
+    pinned.expect = vec![(Property::NoLostWrite, None), (Property::AvailableWrites, None)];
+    let report = Check::new(&pinned).limits(up_to(50_000)).run().unwrap();
+    let first = &searches(&report)[0];
+    assert_eq!((first.end, first.states, Some(first.probes)), ("budget", 1, first.budget));
+    assert_eq!(
+        Vec::from_iter(report.findings().map(|it| it.status)),
+        [Status::Holds, Status::Inconclusive]
+    );
+}
+
+#[test]
+fn many_short_probes_spend_the_budget_too() {
+    let report =
+        Check::new(&asking(ordinary("slow-node"), Property::AvailableReads)).run().unwrap();
+    let first = &searches(&report)[0];
+    assert!(
+        (first.states + 1..=first.states + first.probes).contains(&first.budget.unwrap()),
+        "{first:?}"
+    );
+}
+
+#[test]
+fn a_trace_has_the_run_of_the_check() {
+    let cluster = "nodes = 4, n = 3, r = 2, w = 2, reap = 'on'";
+    let reaping = scenario(cluster, "put k@0, get k", "faults.crashes = 1");
+    let reaping = asking(reaping, Property::Regular);
+    let found = counterexample(&reaping, Some(Property::Regular), up_to(300_000), &mut |_| true);
+    let Found::Trace(trace) = found.unwrap() else { panic!("no run") };
+    let report = Check::new(&reaping).run().unwrap();
+    assert_eq!(trace.to_string(), report.finding("regular").unwrap().trace.unwrap().to_string());
+}
+
+#[test]
+fn a_hard_line_starves_no_other() {
+    let rest = "setup = ['call 0', 'partition 2']
+        faults.partitions = 1
+        outcomes = { 'c1.2 = failed' = 'never', 'c2.2 = stored' = 'possible' }";
+    let clients = "put A w=all; get A@0, put B@0; get A@2, put B@2";
+    let split = scenario("nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict'", clients, rest);
+    let mut told = Vec::new();
+    let check = with_interim(Check::new(&split).progress(|it| it.unique < 100_000), |it| {
+        if let Interim::Outcome { name, is_possible: true, .. } = it {
+            told.push(name);
+        }
+    });
+    let report = check.run().unwrap();
+    assert_eq!(
+        Vec::from_iter(report.outcomes().iter().map(|it| it.name())),
+        ["inconclusive", "possible"]
+    );
+    assert_eq!(told, ["c2.2 = stored"]);
+    assert!(searches(&report).iter().all(|it| it.asked != ["linearizable"]));
+}
+
+#[test]
+fn a_long_check_gives_the_quick_answer_and_goes_on() {
+    let faults = "faults = { drops = 3, duplicates = 3, suspicions = 3 }";
+    let large = scenario("nodes = 3, n = 3, r = 2, w = 2", "put k@0", faults);
+    let (large, interim) = (asking(large, Property::NoLostWrite), RefCell::new(None));
+    let answer = |it: &Report| (it.limited_by(), it.unique(), it.cleared(Property::NoLostWrite));
+    let check = with_interim(Check::new(&large).progress(|_| interim.borrow().is_none()), |it| {
+        if let Interim::Quick(report) = it {
+            interim.replace(Some(answer(report)));
+        }
+    });
+    assert_eq!(check.run().unwrap().limited_by(), Some("an interruption"));
+    let quick = answer(&Check::new(&large).quick().run().unwrap());
+    assert_eq!((quick.0, interim.take()), (Some(QUICK_EFFORT), Some(quick)));
+}
