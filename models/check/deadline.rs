@@ -27,10 +27,7 @@ impl Deadline {
     /// Whether the time is up, or the user has interrupted.
     pub(super) fn met(&self) -> Option<Stopped> {
         let Limits { time, stop, .. } = self.limits;
-        Limits { time, stop, ..Limits::default() }.met(
-            &Progress::default(),
-            0,
-            self.began.elapsed(),
-        )
+        let clock = Limits { time, stop, ..Limits::default() };
+        clock.met(&Progress::default(), 0, self.began.elapsed())
     }
 }

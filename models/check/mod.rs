@@ -36,7 +36,7 @@ mod summary;
 mod verdicts;
 
 pub use builder::{Check, Encoding, Engine};
-pub(crate) use deadline::Deadline;
+use deadline::Deadline;
 pub use decide::Method;
 pub(crate) use decide::ways;
 #[doc(hidden)]
@@ -131,9 +131,7 @@ pub struct Options {
     /// messages that can no longer have an effect (see [`ClusterModel::without_pruning`]). The
     /// third replaces a large model by a smaller over-approximation.
     pub reductions: Switch,
-    /// The limits of the check. A check has up to two passes: one for `linearizable`, and one for
-    /// all other properties. The passes share the time limit, but the other limits apply to each
-    /// pass separately.
+    /// The limits of the check. `linearizable` and each outcome have their own count of states.
     pub limits: Limits,
     /// The folder for checkpoints. Without one, no checkpoint is written.
     pub checkpoints: Option<PathBuf>,

@@ -51,11 +51,8 @@ impl Placed {
     /// The owners of the keys in each placement.
     pub(super) fn owners(&self) -> Vec<String> {
         let mut seen = std::collections::BTreeSet::new();
-        self.models
-            .iter()
-            .filter_map(ClusterModel::placement)
-            .filter(|it| seen.insert(it.clone()))
-            .collect()
+        let all = self.models.iter().filter_map(ClusterModel::placement);
+        all.filter(|it| seen.insert(it.clone())).collect()
     }
 }
 

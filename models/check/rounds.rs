@@ -36,7 +36,8 @@ impl Question<'_> {
         let mut caches = Caches::default();
         for round in self.rounds() {
             let mut turns = VecDeque::from_iter(0..self.tasks.len());
-            if round == UNLIMITED && self.aim != Aim::FirstRun {
+            let is_last = round == UNLIMITED || self.storage == Storage::OtherEngine;
+            if is_last && self.aim != Aim::FirstRun {
                 // The other passes usually end early, and leave their share of the time to the main one.
                 turns.make_contiguous().sort_by_key(|it| self.tasks[*it].pass == Pass::Main);
             }
@@ -52,8 +53,8 @@ impl Question<'_> {
                     (calls.observe)(self, Event::Searched(&self.tasks[index]));
                 }
             }
-            let is_long = |it: &Task| !it.records.is_empty() && self.is_paused(it);
-            if round == QUICK_BUDGET && !self.is_quick && self.tasks.iter().any(is_long) {
+            let goes_on = round == QUICK_BUDGET && !self.is_quick;
+            if goes_on && self.tasks.iter().any(|it| self.is_paused(it)) {
                 (calls.observe)(self, Event::PastQuick);
             }
         }

@@ -26,7 +26,7 @@ const SAMPLE_SHARE: u64 = 16;
 /// The first search of the full model. Without anti-entropy it takes under a second.
 pub(super) const FIRST_STATES: u64 = 250_000;
 /// The most that one search spends to make a "holds" stronger. The suite's largest model fits.
-pub(super) const THOROUGH_STATES: u64 = 640_000;
+const THOROUGH_STATES: u64 = 640_000;
 /// The sample before a "holds", if a request can turn to another node. Such stale reads take many steps.
 const FALLBACK_STATES: u64 = 20_000;
 /// The delays before a "holds" with fallbacks: a get of a fallback and a slow owner needs two.
@@ -88,7 +88,13 @@ impl Question<'_> {
             let plan = |&goal: &Goal| match self.proof(task, goal) {
                 Some(_) => task.owed(row, goal).filter(|_| !task.is_cut_short(goal)),
                 None if has_ended || !self.allows(task, row, round) => None,
-                None => self.plan(task, row, goal, round),
+                // A saved check skips rows when time is short, and that must not change a verdict.
+                None => self.plan(task, row, goal, round).filter(|it| {
+                    let is_wider = it.search.adds_heartbeats() && task.needs_heartbeats(goal);
+                    let is_owed =
+                        || task.owed(row, goal).is_some_and(|all| it.budget <= all.budget);
+                    !is_wider || !self.storage_of(task).is_saved() || is_owed()
+                }),
             };
             let first = open.iter().filter_map(plan).min()?;
             Some((first, open.iter().copied().filter(|it| plan(it) == Some(first)).collect()))
@@ -97,7 +103,9 @@ impl Question<'_> {
 
     /// Whether a larger budget would give `task` another search.
     pub(super) fn is_paused(&self, task: &Task) -> bool {
-        self.next(task, UNLIMITED).is_some()
+        let is_other = self.is_quick && self.storage_of(task) == Storage::OtherEngine;
+        let is_open = || self.ended_by(task.pass).is_none() && !self.is_done(task);
+        self.next(task, UNLIMITED).is_some() || (is_other && is_open())
     }
 
     /// Whether the settings of the check let `row` run for a goal without a proof.
@@ -106,9 +114,10 @@ impl Question<'_> {
             return row == Row::Delays || (row == Row::Heartbeats && round != UNLIMITED);
         }
         match (self.storage_of(task), row) {
-            (Storage::Memory(_), Row::Full) => true,
-            (_, Row::Full) => self.rounds().last() <= Some(&round),
-            (Storage::OtherEngine, _) => false,
+            (Storage::OtherEngine, _) => row == Row::First,
+            // The try without a budget would at once repeat that of the last round.
+            (Storage::Memory(_), Row::Full) => round != LAST_BUDGET,
+            (_, Row::Full) => round == UNLIMITED,
             (_, Row::First) => true,
             _ if !self.takes_shortcuts => false,
             (storage, _) if storage.is_saved() && self.deadline.halved().met().is_some() => false,
@@ -132,6 +141,9 @@ impl Question<'_> {
         let fitting = |search, budget| plan(search, budget).filter(|_| fits(search, budget));
         let may_abstract = || self.allows(task, Row::Abstraction, round);
         match row {
+            Row::First if self.storage_of(task) == Storage::OtherEngine => {
+                plan(Search::Full, self.rounds().pop()?)
+            }
             Row::First => plan(Search::Full, self.first_states),
             Row::Abstraction => plan(Search::Abstraction, round),
             Row::Candidates => self.unconfirmed(task, goal).find_map(|it| {

@@ -105,7 +105,8 @@ impl Question<'_> {
             let is_early = is_refuted && own.complete(Search::Full).is_none();
             return is_early.then_some(Stopped::AllRefuted);
         }
-        let limit = self.ended_by(own.pass).or(self.limits_met(own.pass).last());
+        let last = tasks.clone().flat_map(|it| &it.records).filter_map(Record::limit).last();
+        let limit = self.ended_by(own.pass).or(last);
         // If no search is left, the bound on delays has kept the replicas from agreeing.
         let is_paused = tasks.any(|it| self.is_paused(it));
         limit.or(Some(if is_paused { Stopped::States } else { Stopped::StatesAhead }))

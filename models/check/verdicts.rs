@@ -5,7 +5,6 @@
 
 use super::question::{Aim, Goal, Pass, Question, Task};
 use super::record::{Candidate, Record, Run, Search};
-use super::schedule::THOROUGH_STATES;
 use super::{Method, Runs, Verdict};
 use crate::scenario::FaultCounts;
 use crate::search::{Marks, Stopped};
@@ -100,13 +99,12 @@ impl Question<'_> {
         written.min(real).filter(|delays| *delays > 0).map_or(Runs::None, Runs::UpTo)
     }
 
-    /// The limit that has ended `pass`. Memory and a probe's limit end only one kind of search.
+    /// The limit that has ended `pass`. Memory and a probe's limit end only one kind of search. Each
+    /// worker of a team runs the owed searches by its own clock, so they must not end it either.
     pub(super) fn ended_by(&self, pass: Pass) -> Option<Stopped> {
-        self.limits_met(pass).find(|it| !matches!(it, Stopped::Memory | Stopped::StatesAhead))
-    }
-
-    pub(super) fn limits_met(&self, pass: Pass) -> impl Iterator<Item = Stopped> {
-        self.tasks_in(pass).flat_map(|task| &task.records).filter_map(Record::limit)
+        let all = self.tasks_in(pass).flat_map(|task| &task.records).filter(|it| !it.plan.is_owed);
+        all.filter_map(Record::limit)
+            .find(|it| ![Stopped::Memory, Stopped::StatesAhead].contains(it))
     }
 }
 
@@ -120,16 +118,11 @@ impl Task {
         self.clearing(goal).filter_map(|it| it.delays().filter(|delays| kind(*delays) == it)).max()
     }
 
-    /// Whether a limit has stopped a search with heartbeats early. No proof makes up for that.
+    /// Whether a limit has stopped a search with heartbeats. No proof makes up for that.
     pub(super) fn is_cut_short(&self, goal: Goal) -> bool {
-        let mut stopped =
-            self.records.iter().filter(|it| it.limit().is_some() && it.states() < THOROUGH_STATES);
-        self.needs_heartbeats(goal)
-            && stopped.any(|it| {
-                it.plan.search.adds_heartbeats()
-                    && it.asked.contains(&goal)
-                    && !it.has_finished(goal)
-            })
+        let wider = self.records.iter().filter(|it| it.plan.search.adds_heartbeats());
+        let mut stopped = wider.filter(|it| it.limit().is_some() && it.asked.contains(&goal));
+        self.needs_heartbeats(goal) && stopped.any(|it| !it.has_finished(goal))
     }
 
     /// The largest try of each search, so that a restart counts no state twice.

@@ -3,7 +3,7 @@
 use crate::false_holds::scenario;
 use crate::named;
 use dynamo_models::check::internal::{Interim, QUICK_EFFORT, searches, with_interim};
-use dynamo_models::check::{Check, Method, Report, Status};
+use dynamo_models::check::{Check, Engine, Method, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};
@@ -131,6 +131,13 @@ fn a_hard_line_starves_no_other() {
     );
     assert_eq!(told, ["c2.2 = stored"]);
     assert!(searches(&report).iter().all(|it| it.asked != ["linearizable"]));
+
+    let both = asking(split, Property::DurableF);
+    let both = Scenario { f: 2, ..both };
+    let check = Check::new(&both).engine(Engine::StaterightBfs).progress(|it| it.unique < 100_000);
+    let report = check.run().unwrap();
+    let asked = Vec::from_iter(searches(&report).iter().map(|it| it.asked[0]));
+    assert!(asked.contains(&"durable-f") && asked.last() == Some(&"c1.2 = failed"), "{asked:?}");
 }
 
 #[test]

@@ -14,31 +14,19 @@ pub(in crate::lab) fn again(seed: u64) -> String {
     format!("{} --seed {seed}", this_without(&["--seed", "--data", "--history", "--minimise"]))
 }
 
-/// Returns this process's command line with `options`, in place of its limits.
+/// The flags that choose another search than the default.
+const OTHER_SEARCH: [&str; 7] =
+    ["--engine", "--encoding", "--checkpoint", "--spill", "--resume", "--workers", "--worker"];
+
+/// Returns this process's command line with `options`, for the default search and without limits.
 pub(super) fn unlimited_and(options: &str) -> String {
-    let flags = [
-        "--timeout",
-        "--max-states",
-        "--checkpoint",
-        "--spill",
-        "--workers",
-        "--engine",
-        "--encoding",
-    ];
+    let flags = [&OTHER_SEARCH[..], &["--timeout", "--max-states"]].concat();
     format!("{} {options}", this_without(&flags))
 }
 
 /// Returns this process's command line with `options`, for the default search.
 pub(super) fn by_default_and(options: &str) -> String {
-    let flags = [
-        "--engine",
-        "--encoding",
-        "--checkpoint",
-        "--spill",
-        "--workers",
-        "--reductions",
-        "--max-states",
-    ];
+    let flags = [&OTHER_SEARCH[..], &["--reductions", "--max-states"]].concat();
     format!("{} {options}", this_without(&flags))
 }
 

@@ -44,6 +44,11 @@ impl CheckArgs {
                 (None, Some(_)) if named.scenario.delays().is_some() => {
                     eprintln!("{}: it is not kept: its delays are bounded", named.name);
                 }
+                (None, Some(_)) if self.quick => eprintln!(
+                    "{}: kept in {}; without --quick, the command goes on from there",
+                    named.name,
+                    folder.display()
+                ),
                 (None, Some(_)) => eprintln!(
                     "{}: kept in {}; the same command goes on from there, with a higher limit if it \
                      gets no further",
