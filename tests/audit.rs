@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 /// Runs `dynamo audit --json` on `journal`, and returns the exit code and the parsed output.
-fn audit(journal: &Path) -> (Option<i32>, Json) {
+pub(crate) fn audit(journal: &Path) -> (Option<i32>, Json) {
     let output = run(journal, &["--json"]);
     let object = serde_json::from_slice(&output.stdout);
     (output.status.code(), object.unwrap_or_else(|_| panic!("{output:?}")))
@@ -51,7 +51,7 @@ fn key(i: usize) -> Key {
 }
 
 /// Returns the journal's files (segments) in `folder`, oldest first.
-fn segments(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn segments(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect();
     files.sort();
     files
@@ -298,9 +298,9 @@ fn nodes_of_a_named_cluster_conform() {
     assert_eq!(code, Some(0), "{object:#}");
 }
 
-/// Creates the journal of a single node that handles two puts of one key, and then imports an
+/// Creates the journal of a single node that handles two puts and a get of one key, and then imports an
 /// object.
-fn journal_of(settings: Settings, policy: Policy) -> tempfile::TempDir {
+pub(crate) fn journal_of(settings: Settings, policy: Policy) -> tempfile::TempDir {
     let (folder, id) = (tempfile::tempdir().unwrap(), NodeId(0));
     let me = Member { id, name: "n0".into(), weight: 1, zone: None, address: String::new() };
     let config = Config::founded_on(settings, settings.layout(vec![me]).unwrap()).unwrap();
@@ -314,9 +314,12 @@ fn journal_of(settings: Settings, policy: Policy) -> tempfile::TempDir {
         let request = Request { id, key: key(0), operation, quorum: None };
         Input::Client { request, ambient: Ambient::default() }
     };
+    let id = RequestId { client: ClientId(1), sequence: 3 };
+    let request = Request { id, key: key(0), operation: Operation::Get, quorum: None };
+    let get = Input::Client { request, ambient: Ambient::default() };
     let import = Input::Import { key: key(1), object: settings.versioning.empty_object() };
     let start = Input::Start(Start::Bootstrap { incarnation: Incarnation(1) });
-    [start, put(1), put(2), import].into_iter().for_each(|input| drop(node.handle(input)));
+    [start, put(1), put(2), get, import].into_iter().for_each(|input| drop(node.handle(input)));
     recorder::end_turn(&mut node, 1, 1).unwrap();
     folder
 }
@@ -326,7 +329,7 @@ fn a_core_that_deviates_from_the_proved_model_is_found_although_the_node_conform
     let (settings, mut wrong) = (Settings::new(1, 1, 1), Policy::default());
     let (code, said) = audit(journal_of(settings, wrong).path());
     let expected = serde_json::json!({
-        "followed": 3, "deviated": 0, "outside": { "imported objects": 1 }, "first-deviation": null,
+        "followed": 4, "deviated": 0, "outside": { "imported objects": 1 }, "first-deviation": null,
     });
     assert_eq!((code, &said["refinement"]), (Some(0), &expected));
 

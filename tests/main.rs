@@ -2,6 +2,7 @@
 
 mod answers_cli;
 mod audit;
+mod audit_answers;
 mod balancer;
 mod bench;
 mod cart;

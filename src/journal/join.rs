@@ -28,6 +28,8 @@ const PATIENCE_US: u64 = 10_000_000;
 pub struct Joined<R> {
     nodes: Vec<Node<R>>,
     sent: RecordCache<u64, ()>,
+    /// The sender of the last event's message, if no earlier event has sent it.
+    pub(crate) unrecorded: Option<NodeId>,
 }
 
 struct Node<R> {
@@ -48,7 +50,11 @@ impl<R: Iterator<Item = Event>> Joined<R> {
             node.advance();
             node
         });
-        Joined { nodes: nodes.collect(), sent: RecordCache::new(MESSAGES * LEAST) }
+        Joined {
+            nodes: nodes.collect(),
+            sent: RecordCache::new(MESSAGES * LEAST),
+            unrecorded: None,
+        }
     }
 
     /// Whether the next step of `node` must wait. It must wait if it receives a message that the
@@ -115,6 +121,8 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
         // message. If all nodes wait, a sending step is missing from the journals, so pick the
         // earliest of all.
         let (at, _) = left.min_by_key(|(_, node)| (self.waits(node), node.time_us()))?;
+        let unsent = self.nodes[at].awaits.filter(|(hash, _)| self.sent.get(hash).is_none());
+        self.unrecorded = unsent.map(|(_, from)| from);
         let event = self.nodes[at].advance()?;
         if let Event::Step(step) = &event {
             self.note_sent(self.nodes[at].id, step);

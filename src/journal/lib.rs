@@ -36,3 +36,14 @@ pub mod segment;
 pub mod words;
 
 pub use answers::Content;
+
+/// Items for the other crates of this project. They are not an API, and may change in any version.
+#[doc(hidden)]
+pub mod internal {
+    /// The node whose journal lacks the step that sent the message of the last event.
+    pub fn unrecorded_sender<R>(
+        joined: &crate::join::Joined<R>,
+    ) -> Option<dynamo_protocol::ids::NodeId> {
+        joined.unrecorded
+    }
+}

@@ -44,7 +44,7 @@ const TELLING: &[&str] = &[
 /// requests and faults, but the timing still depends on the operating system.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 nothing is lost, 1 a write is lost, the replicas stay different or a node differs from the core, 2 Ctrl-C came first, 64 \
+Exit codes: 0 nothing is lost, 1 a write is lost, the replicas stay different or a node differs from the core, 2 Ctrl-C came first or no put was acknowledged, 64 \
 bad usage or input.
 
 Examples:
@@ -142,6 +142,10 @@ pub(crate) fn run(args: TortureArgs) -> Result<ExitCode> {
     }
     Ok(match (report.wrongs.is_empty(), report.interrupted, report.is_good() && conforms) {
         (true, true, _) => INCONCLUSIVE.into(),
+        (_, _, true) if !report.operations.contains_key("put stored") => {
+            tell("inconclusive: no put was acknowledged, so none could be lost");
+            INCONCLUSIVE.into()
+        }
         (_, _, true) => ExitCode::SUCCESS,
         _ => {
             temporary.disable_cleanup(true);

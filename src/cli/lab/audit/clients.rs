@@ -8,7 +8,8 @@ use dynamo_judge::clients::{Event, EventKind, Finding, Judge, Name, Operation, S
 use dynamo_models::analyses::incident::Incident;
 use dynamo_models::analyses::promises::words::broken;
 use dynamo_models::analyses::promises::{Promise, known};
-use dynamo_models::scenario::{Fault, Op, Property};
+use dynamo_models::cluster_model::hashed::fingerprint;
+use dynamo_models::scenario::{Fault, Op, Property, Versioning};
 use dynamo_node::client::{context_name, value_name};
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId};
@@ -22,7 +23,8 @@ use std::collections::{BTreeMap, BTreeSet};
 ///
 /// Checking stops at the first gap in the journals, such as a node without a journal or a journal
 /// that starts late. After a gap, a get may return the value of an unrecorded write. If a gap
-/// concerns one put, checking stops only for the key of that put.
+/// concerns one put, checking stops only for the key of that put. A property holds only if every
+/// answer was judged, and nothing shows that the journals lack some.
 pub(super) struct Clients {
     judge: Judge,
     latest: BTreeMap<ClientId, Latest>,
@@ -43,6 +45,12 @@ pub(super) struct Clients {
     gaps: BTreeMap<Key, u64>,
     /// Whether nodes remove tombstones. An unrecorded delete may then leave no trace in an answer.
     reaps: bool,
+    /// The successful answers in the journals, each with a hash of its values. A repeated one counts once.
+    answers: BTreeSet<(RequestId, u64)>,
+    /// The number of those that the history checker was given.
+    judged: u64,
+    /// The first sign of answers that are in no journal.
+    doubt: Option<String>,
 }
 
 struct Latest {
@@ -54,6 +62,8 @@ struct Latest {
 
 pub(super) struct ClientVerdicts {
     operations: u64,
+    answers: u64,
+    judged: u64,
     /// The reason why checking stopped early; `None` if all operations were checked.
     end: Option<String>,
     findings: Vec<Finding>,
@@ -72,8 +82,9 @@ impl ClientVerdicts {
         }
         let end = self.end.as_ref().map(|end| format!(" After them, {end}.")).unwrap_or_default();
         let mut text = format!(
-            "Judged operations of clients: {}.{end}\n\n{}",
-            HumanCount(self.operations),
+            "Judged {} of {} answers to clients.{end}\n\n{}",
+            HumanCount(self.judged),
+            HumanCount(self.answers),
             history::text(&self.findings).trim_end()
         );
         if self.broken().next().is_some() {
@@ -88,6 +99,8 @@ impl ClientVerdicts {
     pub(super) fn json(&self) -> Value {
         json!({
             "operations": self.operations,
+            "answers": self.answers,
+            "judged-answers": self.judged,
             "not-judged-after": self.end,
             "properties": self.findings.iter().map(history::as_json).collect::<Vec<_>>(),
         })
@@ -119,9 +132,10 @@ impl ClientVerdicts {
 }
 
 impl Clients {
-    pub(super) fn new(nodes: &[NodeId], reaps: bool) -> Clients {
+    pub(super) fn new(nodes: &[NodeId], settings: &Settings) -> Clients {
+        let is_register = settings.versioning == Versioning::LastWriterWins;
         Clients {
-            judge: Judge::new(Store::Siblings),
+            judge: Judge::new(if is_register { Store::Register } else { Store::Siblings }),
             latest: BTreeMap::new(),
             nodes: nodes.iter().map(|node| (*node, false)).collect(),
             steps: 0,
@@ -130,12 +144,26 @@ impl Clients {
             end: None,
             puts: BTreeSet::new(),
             gaps: BTreeMap::new(),
-            reaps,
+            reaps: settings.reap,
+            answers: BTreeSet::new(),
+            judged: 0,
+            doubt: None,
         }
     }
 
+    /// Notes that the journals may lack answers. Those that they have are still judged.
+    pub(super) fn doubt(&mut self, why: String) {
+        self.doubt.get_or_insert(why);
+    }
+
     pub(super) fn take(&mut self, (node, name): (NodeId, &str), event: &RunEvent) {
-        self.steps += u64::from(matches!(event, RunEvent::Step(_)));
+        match event {
+            RunEvent::Step(step) => {
+                self.steps += 1;
+                self.answers.extend(step.effects.0.iter().filter_map(success));
+            }
+            _ => self.doubt(format!("{name} took steps that were not re-executed")),
+        }
         if self.end.is_none() {
             self.end = match event {
                 RunEvent::Step(step) => self.step((node, name), step).err(),
@@ -147,7 +175,8 @@ impl Clients {
     }
 
     pub(super) fn verdicts(self, cluster: (u32, Settings)) -> ClientVerdicts {
-        let Clients { judge, restarts, losses, end, gaps, .. } = self;
+        let Clients { judge, restarts, losses, end, gaps, judged, doubt, .. } = self;
+        let answers = self.answers.len() as u64;
         // Journals do not record network faults, so assume that they may have happened.
         let faults = vec![
             (Fault::Crash, restarts),
@@ -160,16 +189,21 @@ impl Clients {
         // Drop the properties without a verdict. A check for lost writes needs a converged cluster,
         // and journals do not show whether the cluster has converged.
         findings.retain(|finding| finding.verdict != Verdict::NotJudged);
-        if let Some((key, step)) = gaps.iter().min_by_key(|(_, step)| **step) {
-            let why = format!(
-                "A put of {key} is missing from the journals or out of order, so that key is not checked from line {step} on. Keys with such a gap: {}.",
+        let gap = gaps.iter().min_by_key(|(_, step)| **step).map(|(key, step)| {
+            format!(
+                "a put of {key} is missing from the journals or out of order, so that key is not checked from line {step} on. Keys with such a gap: {}",
                 gaps.len()
-            );
+            )
+        });
+        let skipped = (judged < answers)
+            .then(|| "the others are out of order, or second answers to one get".into());
+        if let Some(cause) = end.clone().or(gap).or(doubt).or(skipped) {
+            let why = format!("No violation in {judged} of {answers} answers, but {cause}.");
             for finding in findings.iter_mut().filter(|it| it.verdict == Verdict::Holds) {
                 (finding.verdict, finding.why) = (Verdict::NotJudged, Some(why.clone()));
             }
         }
-        ClientVerdicts { operations, end, findings, cluster, faults }
+        ClientVerdicts { operations, answers, judged, end, findings, cluster, faults }
     }
 
     fn step(&mut self, (node, name): (NodeId, &str), step: &Step) -> Result<(), String> {
@@ -277,11 +311,21 @@ impl Clients {
             return Ok(());
         }
         latest.is_open = false;
-        self.tell(id.client, what)
+        self.tell(id.client, what).inspect(|()| self.judged += 1)
     }
 
     fn tell(&mut self, client: ClientId, what: EventKind) -> Result<(), String> {
         self.judge.take(&Event { line: self.steps, client: client.to_string().into(), what })
+    }
+}
+
+/// Identifies a successful answer to a client.
+fn success(effect: &Effect) -> Option<(RequestId, u64)> {
+    let Effect::Reply { id, answer } = effect else { return None };
+    match answer {
+        Answer::Stored { .. } | Answer::NotFound { .. } => Some((*id, 0)),
+        Answer::Found { siblings, .. } => Some((*id, fingerprint(siblings))),
+        _ => None,
     }
 }
 
@@ -310,7 +354,7 @@ mod tests {
     /// The verdict on `regular` after these puts of one client, and gets of another. Each is a key
     /// and the sequence number of a put.
     fn regular(puts: &[(&str, u64)], gets: &[(&str, u64)]) -> Verdict {
-        let mut clients = Clients::new(&[], false);
+        let mut clients = Clients::new(&[], &Settings::new(1, 1, 1));
         let mut ask = |id, key: &str, operation, answer| {
             clients.call(&Request { id, key: key.into(), operation, quorum: None }).unwrap();
             clients.end(id, &answer).unwrap();
@@ -341,7 +385,7 @@ mod tests {
 
     #[test]
     fn a_non_members_refusal_and_its_duplicate_leave_no_gap() {
-        let mut clients = Clients::new(&[], false);
+        let mut clients = Clients::new(&[], &Settings::new(1, 1, 1));
         clients.nodes.insert(NodeId(0), true);
         let refusal = Effect::Reply { id: id(1, 2), answer: Answer::Refused(Refusal::NotAMember) };
         let duplicate = Effect::Note(Note::Ignored(Ignored::Duplicate));
@@ -356,6 +400,29 @@ mod tests {
         }
         assert_eq!(clients.gaps, BTreeMap::new());
         assert_eq!(clients.puts, BTreeSet::from([id(1, 1), id(1, 3)]));
+    }
+
+    #[test]
+    fn a_get_that_is_out_of_order_is_counted_and_forbids_holds() {
+        for (gets, judged, verdict) in
+            [([1, 2, 2], 2, Verdict::Holds), ([2, 1, 2], 1, Verdict::NotJudged)]
+        {
+            let settings = Settings::new(1, 1, 1);
+            let mut clients = Clients::new(&[], &settings);
+            clients.nodes.insert(NodeId(0), true);
+            for id in gets.map(|get| id(1, get)) {
+                let request = Request { id, key: "a".into(), operation: Asked::Get, quorum: None };
+                let (context, replicas) =
+                    (Context::Dotted(Default::default()), Replicas::default());
+                let answer = Answer::NotFound { context, replicas, deletes: Vec::new() };
+                let input = Input::Client { request, ambient: Ambient::default() };
+                let effects = Effects(vec![Effect::Reply { id, answer }]);
+                let step = Step { number: 0, time_us: 0, input, effects, writes: Vec::new() };
+                clients.take((NodeId(0), "n0"), &RunEvent::Step(step));
+            }
+            let all = clients.verdicts((1, settings));
+            assert_eq!((all.judged, all.answers, all.findings[0].verdict), (judged, 2, verdict));
+        }
     }
 
     #[test]

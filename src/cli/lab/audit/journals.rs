@@ -14,6 +14,7 @@ use anyhow::{Context as _, Error, Result, anyhow, bail, ensure};
 use comfy_table::presets;
 use dynamo_journal::files::ENDING;
 use dynamo_journal::format::Header;
+use dynamo_journal::internal::unrecorded_sender;
 use dynamo_journal::join::Joined;
 use dynamo_journal::replay::{Difference, Mismatch, Step};
 use dynamo_journal::run::{Event, Run, Skipped};
@@ -145,13 +146,13 @@ fn journals(paths: &[PathBuf]) -> Result<Vec<Journal>> {
 }
 
 /// Merges the events of all journals, in the order of [`Joined`].
-/// Each event is paired with its node's index in `journals`. Shows a progress bar.
+/// Each event is paired with its node's index in `journals`, and its [`unrecorded_sender`]. Shows a progress bar.
 ///
 /// `refiners` compare the steps with the proved model. Pass one for each journal, or none.
 fn joined<'a>(
     journals: &[Journal],
     refiners: &'a [RefCell<Refiner>],
-) -> impl Iterator<Item = (usize, Event)> + use<'a> {
+) -> impl Iterator<Item = (usize, Event, Option<NodeId>)> + use<'a> {
     let size = |path: &PathBuf| path.metadata().map_or(0, |it| it.len());
     let all = journals.iter().flat_map(|it| it.segments.values());
     let progress = ProgressBar::new(all.map(size).sum());
@@ -174,12 +175,14 @@ fn joined<'a>(
         };
         (header.node, std::iter::from_fn(next))
     });
-    let joined = Joined::new(runs.collect::<Vec<_>>());
-    // Clear the progress bar after the last event.
-    joined.chain(std::iter::from_fn(move || {
-        progress.finish_and_clear();
-        None
-    }))
+    let mut joined = Joined::new(runs.collect::<Vec<_>>());
+    std::iter::from_fn(move || {
+        let Some((at, event)) = joined.next() else {
+            progress.finish_and_clear();
+            return None;
+        };
+        Some((at, event, unrecorded_sender(&joined)))
+    })
 }
 
 /// Re-executes all nodes from their journals, and checks the answers to clients. With `steps`,
@@ -191,7 +194,11 @@ fn judge(
     mut coverage: Option<Coverage>,
 ) -> Result<Audit> {
     let nodes: Vec<NodeId> = journals.iter().map(|journal| journal.header.node).collect();
-    let mut clients = Clients::new(&nodes, journals[0].header.settings.reap);
+    let mut clients = Clients::new(&nodes, &journals[0].header.settings);
+    for founder in journals[0].header.founding.members().iter().filter(|it| !nodes.contains(&it.id))
+    {
+        clients.doubt(format!("the journal of {} is missing", founder.name));
+    }
     let mut verdicts: Vec<Verdict> = journals
         .iter()
         .map(|journal| Verdict { name: journal.header.name.clone(), ..Verdict::default() })
@@ -199,7 +206,10 @@ fn judge(
     let refiners = journals.iter().filter(|_| refines).map(|it| Refiner::of(&it.header.name));
     let refiners = Vec::from_iter(refiners.map(RefCell::new));
     let mut number = 0;
-    for (at, event) in joined(journals, &refiners) {
+    for (at, event, unrecorded) in joined(journals, &refiners) {
+        if let Some(sender) = journals.iter().find(|it| Some(it.header.node) == unrecorded) {
+            clients.doubt(format!("{} sent a message that its journal lacks", sender.header.name));
+        }
         let verdict = &mut verdicts[at];
         if let Event::Step(step) = &event {
             number += 1;
@@ -214,6 +224,7 @@ fn judge(
         verdict.take(event);
         if is_interrupted() {
             verdicts.iter_mut().for_each(|verdict| verdict.is_interrupted = true);
+            clients.doubt("the audit was interrupted".into());
             break;
         }
     }
@@ -238,7 +249,7 @@ fn from(
     );
     let mut moment = Moment::of(key.into());
     let (mut now, mut time_us) = (0, 0);
-    for (at, event) in joined(journals, &[]) {
+    for (at, event, _) in joined(journals, &[]) {
         let Header { node, name, .. } = &journals[at].header;
         match event {
             Event::Step(step) => {

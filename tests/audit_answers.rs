@@ -1,0 +1,75 @@
+//! `dynamo audit` says "holds" only if it has judged every answer.
+#![cfg(feature = "lab")]
+
+use crate::audit::{audit, journal_of, segments};
+use crate::support::{Cluster, patient};
+use dynamo_node::local::Plan;
+use dynamo_protocol::policy::Policy;
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::versions::Versioning;
+use rand::{RngExt as _, SeedableRng as _};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+fn journalled(cluster: Settings) -> (Cluster, PathBuf) {
+    let plan = Plan { cluster, journal: Some("journals".into()), ..patient(cluster.n.into()) };
+    let cluster = Cluster::start_plan(&plan);
+    let folder = cluster.folder().join("journals");
+    (cluster, folder)
+}
+
+fn regular(folder: &Path) -> String {
+    let (_, said) = audit(folder);
+    let mut all = said["clients"]["properties"].as_array().into_iter().flatten();
+    let regular = all.find(|it| it["property"] == "regular");
+    regular.and_then(|it| it["verdict"].as_str()).unwrap_or("no verdict").into()
+}
+
+#[test]
+fn no_cut_or_dropped_journal_makes_a_stale_read_hold() {
+    let (mut cluster, folder) =
+        journalled(Settings { anti_entropy: false, ..Settings::new(2, 1, 1) });
+    cluster.client(0).put(&"cart".into(), "apples".into(), None).unwrap();
+    let _ = cluster.client(0).get(&"cart".into()).unwrap();
+    cluster.stop(1);
+    cluster.client(0).put(&"bag".into(), "pears".into(), None).unwrap();
+    // The restart ends the retries of that put.
+    cluster.stop(0);
+    (0..2).for_each(|node| cluster.restart(node));
+    let _ = cluster.client(1).get(&"bag".into()).unwrap();
+    crate::support::wait_until("the other node has answered", || {
+        cluster.status(0).pending + cluster.status(1).pending == 0
+    });
+    (0..2).for_each(|node| drop(cluster.stop(node)));
+    assert_eq!(regular(&folder), "refuted");
+    let rng = &mut rand_xoshiro::Xoshiro256PlusPlus::seed_from_u64(1);
+    for file in segments(&folder) {
+        let whole = fs::read(&file).unwrap();
+        for length in (0..10).map(|_| rng.random_range(0..whole.len())) {
+            fs::write(&file, &whole[..length]).unwrap();
+            assert_ne!(regular(&folder), "holds", "{length} bytes of {file:?}");
+        }
+        fs::remove_file(&file).unwrap();
+        assert_ne!(regular(&folder), "holds", "without {file:?}");
+        fs::write(&file, whole).unwrap();
+    }
+}
+
+#[test]
+fn nothing_holds_after_an_import() {
+    assert_eq!(regular(journal_of(Settings::new(1, 1, 1), Policy::default()).path()), "not judged");
+}
+
+#[test]
+fn with_last_writer_wins_a_put_replaces_the_value() {
+    let (mut cluster, folder) =
+        journalled(Settings { versioning: Versioning::LastWriterWins, ..Settings::new(1, 1, 1) });
+    for value in ["apples", "pears"] {
+        cluster.client(0).put(&"cart".into(), value.into(), None).unwrap();
+    }
+    let _ = cluster.client(0).get(&"cart".into()).unwrap();
+    cluster.client(0).delete(&"cart".into(), None).unwrap();
+    let _ = cluster.client(0).get(&"cart".into()).unwrap();
+    cluster.stop(0);
+    assert_eq!(regular(&folder), "holds");
+}
