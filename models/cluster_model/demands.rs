@@ -2,7 +2,9 @@
 //! premise of the property. `witness.rs` looks for these runs.
 
 use crate::client::Answered;
+use crate::placements::has_changes;
 use crate::{Action, ClusterModel, Kind, Premise, State};
+use dynamo_protocol::membership::Phase;
 use dynamo_scenario::{Durability, Edit, Fault, FaultMode, Mechanism, Property, Scenario};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +42,7 @@ struct Switch {
     absence: &'static str,
 }
 
-const SWITCHES: [Switch; 7] = [
+const SWITCHES: [Switch; 8] = [
     Switch {
         is_on: |it| it.faults.restored_disks,
         kind: Kind::Crash,
@@ -96,6 +98,17 @@ const SWITCHES: [Switch; 7] = [
         mechanism: None,
         takes_effect: |_, step| matches!(step.action, Action::ExpireHint { .. }),
         absence: "no hint ever expires",
+    },
+    Switch {
+        is_on: has_changes,
+        kind: Kind::Order,
+        mechanism: Some(Mechanism::LayoutMoves),
+        takes_effect: |model, step| {
+            let founding = model.config().founding().map(|it| it.current());
+            let mut all = step.after.nodes.iter().filter_map(|host| host.up()?.membership());
+            all.any(|it| it.view().phase != Phase::Settled || Some(it.current()) != founding)
+        },
+        absence: "no change reaches the stage \"moving\"",
     },
 ];
 

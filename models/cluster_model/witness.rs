@@ -1,9 +1,14 @@
-//! Looks for a *witness* of each [`Demand`]: a run that meets it.
+//! Looks for a *witness* of each [`Demand`]: a run that meets it, within the scenario's bound on delays.
 
 use crate::demands::Taken;
 use crate::driver::Driver;
 use crate::hashed::{fingerprint, long_fingerprint};
-use crate::{Action, ClusterModel, Demand, Kind, Premise, State};
+use crate::search::{Marks, Space as _};
+use crate::{
+    Action, Bound, Bounded, BoundedAction, BoundedState, ClusterModel, Demand, Kind, Packed,
+    Premise, State,
+};
+use dynamo_scenario::Mechanism;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The most states of the depth-first search.
@@ -37,7 +42,12 @@ impl std::fmt::Display for Unmet {
     }
 }
 
+/// A state, and the same state of the bounded model if there is one.
+type Position = (State, Option<BoundedState>);
+type Move = (Action, Option<BoundedAction>);
+
 struct Search<'a> {
+    bounded: Option<(&'a Packed, Bounded<'a>)>,
     model: &'a ClusterModel,
     open: BTreeMap<Demand, BTreeSet<String>>,
     goes_on: &'a dyn Fn() -> bool,
@@ -60,18 +70,30 @@ impl ClusterModel {
         }
         let possible = wanted.iter().filter(|it| it.is_possible(self));
         let open = possible.map(|it| (*it, BTreeSet::new())).collect();
-        let (mut search, founded) = (Search { model: self, open, goes_on }, self.founded());
+        let packed = self.scenario().delays().map(|it| (self.packed(), Bound::Delays(it)));
+        let bounded = packed.as_ref().map(|(packed, bound)| (packed, Bounded::new(packed, *bound)));
+        let (mut search, founded) =
+            (Search { model: self, bounded, open, goes_on }, self.founded());
         let first = self.setup().iter().fold(founded, |state, action| search.step(&state, action));
+        let first = (first, bounded.map(|(_, space)| space.initial()));
         let is_whole = search.depth_first(&first);
         (0..WALKS)
             .take_while(|_| !is_whole && goes_on())
             .for_each(|seed| search.walk(&first, seed));
+        // A command that never happens already explains why its change does not.
+        if search.open.keys().any(|it| matches!(it, Demand::Order(..))) {
+            search.open.retain(|it, _| it.mechanism() != Some(Mechanism::LayoutMoves));
+        }
         let unmet = |demand: Demand| {
             let (is_certain, refusals) = match demand.is_possible(self) {
                 true => (is_whole, search.open.remove(&demand)?),
                 false => (true, BTreeSet::new()),
             };
-            Some(Unmet { demand, is_certain, absence: demand.absence(self), refusals })
+            let mut absence = demand.absence(self);
+            absence.extend(
+                bounded.filter(|_| demand.is_possible(self)).map(|_| " within the bound on delays"),
+            );
+            Some(Unmet { demand, is_certain, absence, refusals })
         };
         wanted.into_iter().filter_map(unmet).collect()
     }
@@ -87,38 +109,56 @@ impl ClusterModel {
 
 impl Search<'_> {
     /// Returns whether it has visited all states.
-    fn depth_first(&mut self, first: &State) -> bool {
+    fn depth_first(&mut self, first: &Position) -> bool {
         let (mut seen, mut stack) = (HashSet::new(), vec![first.clone()]);
         while !self.open.is_empty()
             && (self.goes_on)()
             && seen.len() < MOST_STATES
             && let Some(state) = stack.pop()
         {
-            let mut actions = self.model.actions(&state);
+            let mut actions = self.moves(&state);
             // The last action is followed first: a calm run has most witnesses.
             actions.reverse();
-            actions.sort_by_key(|it| {
+            actions.sort_by_key(|(it, _)| {
                 (!it.is_fault(), Kind::of(it) == Kind::Deliver, Kind::of(it) == Kind::Recover)
             });
-            let next = actions.iter().map(|action| self.step(&state, action));
+            let next = actions.iter().map(|action| self.take(&state, action));
             stack.extend(next.filter(|after| seen.insert(long_fingerprint(after))));
         }
         stack.is_empty()
     }
 
-    fn walk(&mut self, first: &State, seed: usize) {
+    fn walk(&mut self, first: &Position, seed: usize) {
         let mut state = first.clone();
         for step in 0..if self.open.is_empty() { 0 } else { WALK_STEPS } {
             // Faults come late, and last long.
-            let weight = |it: &Action| match Kind::of(it) {
+            let weight = |(it, _): &Move| match Kind::of(it) {
                 Kind::Recover | Kind::Heal => 1,
                 _ if it.is_fault() => 2,
                 _ => 16,
             };
-            let (actions, random) = (self.model.actions(&state), fingerprint(&(seed, step)));
+            let (actions, random) = (self.moves(&state), fingerprint(&(seed, step)));
             let Some(action) = dynamo_engine::weighted(&actions, weight, random) else { break };
-            state = self.step(&state, &action);
+            state = self.take(&state, &action);
         }
+    }
+
+    fn moves(&self, (state, at): &Position) -> Vec<Move> {
+        let Some(((packed, space), at)) = self.bounded.zip(at.as_ref()) else {
+            return self.model.actions(state).into_iter().map(|it| (it, None)).collect();
+        };
+        space
+            .actions(at)
+            .into_iter()
+            .map(|it| (packed.unpack_action(it.action), Some(it)))
+            .collect()
+    }
+
+    fn take(&mut self, (state, at): &Position, (action, next): &Move) -> Position {
+        let bounded = self.bounded.zip(at.as_ref().zip(next.as_ref()));
+        let at =
+            bounded.map(|((_, space), (at, next))| space.step(at, next, &mut Marks::default()));
+        (self.step(state, action), at)
     }
 
     fn step(&mut self, before: &State, action: &Action) -> State {

@@ -172,3 +172,40 @@ fn a_bug_in_the_check_of_the_disk_is_found_without_the_switch() {
     let trace = check.run().unwrap().finding("no-lost-write").unwrap().trace.unwrap();
     assert!(trace.refutes() && trace.model.scenario().to_toml().contains("disk-check"));
 }
+
+#[test]
+fn a_premature_timeout_costs_one_delay_in_all() {
+    let rest = "faults.timeouts = 1\nsearch.delays = 1";
+    let sloppy = scenario("nodes = 5, n = 3, r = 2, w = 2", "put k@0, get k", rest);
+    assert!(refutation(sloppy, Property::Regular).is_some());
+    let rest = format!("{rest}\noutcomes.'c0.1 = failed' = 'possible'");
+    let report =
+        Check::new(&scenario("nodes = 4, n = 4, r = 2, w = 2", "put k", &rest)).run().unwrap();
+    assert_eq!(report.outcomes()[0].name(), "possible");
+}
+
+#[test]
+fn a_witness_lies_within_the_bound() {
+    // The client repeats its put only while it waits, and then three messages are in flight.
+    let never = |delays| {
+        let rest = format!(
+            "faults.repeated-puts = 1\nsearch.delays = {delays}\nexpect.unique-dots = 'holds'"
+        );
+        let cluster = "nodes = 4, n = 4, r = 2, w = 2, anti-entropy = 'off'";
+        Check::new(&scenario(cluster, "put k@0", &rest)).run().unwrap().never_happens().concat()
+    };
+    assert_eq!([1, 3].map(never), ["no run has repeated puts within the bound on delays", ""]);
+}
+
+#[test]
+fn a_change_that_stays_proposed_gives_an_empty_verdict() {
+    let why = |gossips| {
+        let join = format!("founders = 2, operators = [['join 2@0']], gossips = {gossips}");
+        let rest =
+            format!("membership = {{ {join} }}\nsearch.delays = 1\nexpect.no-lost-write = 'holds'");
+        let join = scenario("nodes = 3, n = 2, r = 1, w = 2, partitions = 8", "put k@0", &rest);
+        Check::new(&join).run().unwrap().why_empty(Property::NoLostWrite)
+    };
+    assert!(why("['0-1']").unwrap().starts_with("no change reaches the stage \"moving\""));
+    assert_eq!(why("['0-1', '0-2']"), None);
+}

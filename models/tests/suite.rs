@@ -159,13 +159,19 @@ fn changed_verdicts_are_listed_apart_from_changed_counts() {
 }
 
 /// These scenarios ask for something that the nodes must prevent, or that an injected bug does.
-const PREVENTING: [&str; 6] = [
+const PREVENTING: [&str; 11] = [
     "defaults-reap-no-tombstone",
     "join-down-refused",
     "replace-reap-hint",
     "resize-down-refused",
     "resize-down-second-change",
     "resize-down-w1",
+    // A node hears no gossip, so the change must stay proposed.
+    "down-ends-a-refill",
+    "join-ghost",
+    "joins-without-seed",
+    "level-above-n",
+    "replace-ghost-abort",
 ];
 
 #[test]

@@ -3,7 +3,8 @@
 //! Without a delay, messages arrive at once in the order of the network, due timeouts fire at once,
 //! and background rounds take turns. Each of these is one delay:
 //!
-//! - a message is overtaken. It is then *late*, and may arrive at any later time;
+//! - a message is overtaken. It is then *late*, and arrives for free once all others are late too;
+//! - a premature timeout overtakes all messages in flight;
 //! - a round starts out of turn, or a step comes before a due timeout or heartbeat.
 //!
 //! Requests, commands, faults, restarts and the reaper's timer are free whenever only late messages
@@ -83,7 +84,8 @@ impl Bounded<'_> {
             ahead += usize::from(!is_late);
         }
         let keeps_duties = self.checks_convergence;
-        if keeps_duties || punctual <= self.left(at) {
+        let may_time_out = self.whole.parts.scenes[at.state.scene].left[Fault::Timeout] > 0;
+        if keeps_duties || punctual <= self.left(at) || (may_time_out && self.left(at) > 0) {
             self.other_moves(caches, at, punctual, &mut moves);
         }
         moves.retain(|it| it.cost.is_some() || (keeps_duties && !self.whole.is_fault(&it.action)));
@@ -131,7 +133,13 @@ impl Bounded<'_> {
             };
             let has_rivals = round.is_some() && actions.last().is_some_and(|it| *it.1 != action);
             is_taken |= !must_wait && has_rivals && self.changes_a_node(caches, state, action);
-            let cost = if must_wait { out_of_turn } else { in_turn };
+            let cost = match action.kind {
+                Kind::PrematureTimeout if punctual > 0 && self.counts_delays() => {
+                    self.cost(at, 1, false)
+                }
+                _ if must_wait => out_of_turn,
+                _ => in_turn,
+            };
             moves.push(BoundedAction { action, overtakes: state.network.len(), cost });
         }
     }
