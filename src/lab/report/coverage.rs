@@ -106,7 +106,8 @@ pub fn json(report: &Report) -> Value {
     let coverage = report.coverage();
     let kinds = Kind::ALL.iter().filter_map(|&kind| {
         let Taken { steps, new } = coverage.of(kind as u8);
-        (steps > 0).then(|| (kind.to_string(), json!({ "steps": steps, "new": new })))
+        let is_shown = steps > 0 || report.allowed().any(|it| it == kind);
+        is_shown.then(|| (kind.to_string(), json!({ "steps": steps, "new": new })))
     });
     let never: Vec<&str> = report.never_taken().map(Kind::name).collect();
     json!({ "taken": kinds.collect::<serde_json::Map<_, _>>(), "never-taken": never })
