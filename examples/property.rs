@@ -1,53 +1,77 @@
-//! Checks your own properties and goal. Each is a closure over a [`Snapshot`] of the cluster.
+//! Checks your own invariant and goal while a node joins. Each is a function of a [`Snapshot`].
 //!
 //!     cargo run --release --example property
 
-use dynamo::protocol::message::Answer;
+use dynamo::model::Disk;
+use dynamo::protocol::door::{Effect, Effects, Input};
+use dynamo::protocol::membership::Stage;
+use dynamo::protocol::message::{Answer, Message, SameLayout};
+use dynamo::protocol::node::Node;
 use dynamo::{Check, Report, Scenario, Snapshot};
 use std::error::Error;
 
 const SCENARIO: &str = r#"
     format = 1
-    title = "Two owners and a fallback, and any of them may crash"
-    cluster = { nodes = 3, n = 2, r = 1, w = 2, anti-entropy = "off" }
-    client = [{ steps = ["put cart@0"] }]
-    faults = { crashes = 1 }
+    title = "A fourth node joins, and a put may come at any time"
+    cluster = { nodes = 4, n = 3, r = 2, w = 2 }
+    membership = { founders = 3, operators = [["join 3@0"]] }
+    client = [{ steps = ["put cart"] }]
+    search = { delays = 1 }
     expect = { no-lost-write = "holds" }
 "#;
 
-fn is_stored(state: &Snapshot) -> bool {
-    state.answers().any(|(_client, answer)| matches!(answer, Answer::Stored { .. }))
+const INVARIANT: &str = "a stored put is on two of the owners that a get would ask";
+
+fn is_where_gets_ask(state: &Snapshot) -> bool {
+    let is_stored = state.answers().any(|(_client, it)| matches!(it, Answer::Stored { .. }));
+    let key = state.keys().next().expect("the scenario has a key");
+    let mut members = state.nodes().filter(|node| node.is_member()).map(|node| node.id());
+    !is_stored
+        || members.all(|node| {
+            let asked = match state.stage(node) {
+                Some(Stage::Reading) => state.next_owners(node, key),
+                _ => state.owners(node, key),
+            };
+            state.copies().filter(|copy| asked.contains(&copy.node)).count() >= 2
+        })
 }
 
-fn check() -> Result<Report, Box<dyn Error>> {
+/// A variant of the protocol: the old owners send a new owner none of their data.
+fn sends_empty_pages(node: &mut Node<Disk>, input: Input) -> Effects {
+    let mut effects = node.handle(input);
+    for effect in &mut effects.0 {
+        if let Effect::Send { message: Message::SameLayout(sent), .. } = effect
+            && let SameLayout::RefillPage { objects, .. } = sent
+        {
+            objects.clear();
+        }
+    }
+    effects
+}
+
+/// The reports on the protocol and on the variant.
+fn check() -> Result<[Report; 2], Box<dyn Error>> {
     let scenario = Scenario::parse(SCENARIO, "property.rs")?;
-    let report = Check::new(&scenario)
-        .always("a stored put is on two disks", |state| {
-            !is_stored(state) || state.copies().chain(state.hints()).count() >= 2
-        })
-        .always("a stored put is on two owners", |state| {
-            !is_stored(state) || state.copies().count() >= 2
-        })
-        .sometimes("a hint waits in a quiet network", |state| {
-            state.hints().any(|hint| hint.values() == ["v1"]) && state.messages().count() == 0
-        })
-        .run()?;
-    Ok(report)
+    let check = || Check::new(&scenario).always(INVARIANT, is_where_gets_ask);
+    let with_goal = check().sometimes("gets ask old and new owners at once", |state| {
+        let is_in = |stage| state.nodes().any(|node| state.stage(node.id()) == Some(stage));
+        is_in(Stage::Moving) && is_in(Stage::Reading)
+    });
+    Ok([with_goal.run()?, check().variant(sends_empty_pages).run()?])
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let report = check()?;
-    println!("{report}");
-    for finding in report.findings() {
-        finding.trace.iter().for_each(|trace| println!("\n{finding}\n{trace}"));
-    }
+    let [protocol, variant] = check()?;
+    println!("The protocol:\n{protocol}\n\nThe variant:\n{variant}\n");
+    println!("{}", variant.finding(INVARIANT).and_then(|it| it.trace).ok_or("no counterexample")?);
     Ok(())
 }
 
 #[test]
-fn a_sloppy_quorum_counts_disks_and_not_owners() {
+fn the_invariant_holds_only_if_the_new_owner_gets_the_data() {
     use dynamo::Status::{Holds, Reached, Refuted};
-    let report = check().unwrap();
-    let statuses: Vec<_> = report.findings().map(|finding| finding.status).collect();
-    assert_eq!(statuses, [Holds, Holds, Refuted, Reached], "{report}");
+    let [protocol, variant] = check().unwrap();
+    let statuses: Vec<_> = protocol.findings().map(|finding| finding.status).collect();
+    assert_eq!(statuses, [Holds, Holds, Reached], "{protocol}");
+    assert_eq!(variant.finding(INVARIANT).unwrap().status, Refuted, "{variant}");
 }

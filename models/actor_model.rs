@@ -6,14 +6,15 @@
 //! | the wrapper | says which actions are within the scenario's bounds, plays the clients, holds and loses messages, loses disks |
 //!
 //! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
-//! So the wrapper reuses the fault limits, the clients and the property checks of the cluster model
-//! (`cluster_model/model.rs`). Both models therefore have the same actions, and a counterexample from one
+//! So the wrapper reuses the fault limits, the bound on delays, the clients and the property checks of the
+//! cluster model (`cluster_model/model.rs`). Both models therefore have the same actions, and a counterexample from one
 //! model can be replayed in the other.
 
 use crate::cluster_model::hashed::Hashed;
-use crate::cluster_model::{Action, ClusterModel, Event, ModelError, State, client_of};
+use crate::cluster_model::internal::{DelayBound, Delayed, is_dropped};
+use crate::cluster_model::{Action, ClusterModel, Event, ModelError, Packed, State, client_of};
 use crate::properties::Claim;
-use crate::scenario::{Property, Scenario};
+use crate::scenario::Scenario;
 use crate::search::{self, Duty, Goal, Known, Marks, Space, Spent};
 use crate::stateright::history::{History, reaped};
 use crate::stateright::steps::{Slot, Steps};
@@ -40,6 +41,7 @@ pub struct ActorCluster {
     /// The search looks for one run that uses all of these protocol mechanisms, such as read
     /// repair. The set is empty if the search has no such goal.
     pub(crate) goal: Marks,
+    pub(crate) bound: Option<DelayBound>,
     /// The history of the initial state.
     history: Hashed<History>,
     steps: Arc<Steps>,
@@ -57,25 +59,43 @@ pub struct ActorState {
     /// scenario's `reaches` is in the set if the last step used it. A mechanism from
     /// `ActorCluster::goal` is in the set if any step of the run used it.
     pub(crate) reached: Marks,
+    /// `None` without a bound on delays, and after an action beyond the bound.
+    pub(crate) delayed: Option<Arc<Delayed>>,
 }
 
 impl ActorCluster {
     /// Builds the actors of a scenario. To check `linearizable`, use
     /// `ActorCluster::new(cluster.with_history())` instead. If nodes have zones or weights, a key's
     /// position on the ring can change a verdict. This model tries only one position for each key,
-    /// whereas [`Check`](crate::check::Check) tries all positions.
+    /// whereas [`Check`](crate::check::Check) tries all positions. It has no bound on delays,
+    /// even if the scenario has one: see [`ActorCluster::with_delays`].
     pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
         Ok(ActorCluster::new(ClusterModel::new(scenario)?))
+    }
+
+    /// Like [`ActorCluster::of`], with only the runs that have at most this many delays. Such a
+    /// search can follow a layout change to its end. `docs/search.md` says what a delay is.
+    pub fn with_delays(scenario: &Scenario, delays: u8) -> Result<ActorCluster, ModelError> {
+        let cluster = ClusterModel::new(scenario)?;
+        Ok(ActorCluster::over(cluster.packed().into(), cluster, Some(delays)))
+    }
+
+    /// The actors of a check. `whole` is `cluster` in packed form, and learns of all their steps.
+    pub(crate) fn over(whole: Arc<Packed>, cluster: ClusterModel, delays: Option<u8>) -> Self {
+        let steps = Steps::new(cluster.clone(), Some(whole.clone())).into();
+        let bound = delays.map(|delays| DelayBound { whole, delays });
+        ActorCluster { steps, bound, ..ActorCluster::new(cluster) }
     }
 
     /// Builds the actors for a cluster model. The actors get the same fault limits and state-space
     /// reductions as that model.
     pub fn new(cluster: ClusterModel) -> ActorCluster {
         let (history, steps) =
-            (Hashed::new(History::of(&cluster)), Arc::new(Steps::new(cluster.clone())));
+            (Hashed::new(History::of(&cluster)), Arc::new(Steps::new(cluster.clone(), None)));
         ActorCluster {
             claims: Claim::all_of(&cluster),
             goal: Marks::default(),
+            bound: None,
             cluster,
             history,
             steps,
@@ -93,7 +113,13 @@ impl ActorCluster {
     fn founded(&self) -> ActorState {
         let cluster = self.cluster.founded();
         let actors = cluster.nodes.iter().map(|host| Slot::of(host)).collect();
-        ActorState { actors, history: self.history.clone(), cluster, reached: Marks::default() }
+        ActorState {
+            actors,
+            history: self.history.clone(),
+            cluster,
+            reached: Marks::default(),
+            delayed: None,
+        }
     }
 
     fn after(&self, before: &ActorState, action: &Action, marks: &mut Marks) -> ActorState {
@@ -123,13 +149,17 @@ impl ActorCluster {
             if asked.is_some() || !answers.is_empty() {
                 history.record(asked, answers, &reaped(&self.cluster, &cluster));
             }
-            cluster.violated.judge(Property::Linearizable, history.is_linearizable);
+            history.judge(&mut cluster);
         }
         *marks = marks.with(reached);
         let of_goal = before.reached.with(reached).0 & self.goal.0;
+        let bounded = self.bound.as_ref().zip(before.delayed.as_ref());
         ActorState {
             actors,
             history,
+            delayed: bounded
+                .and_then(|(bound, at)| bound.after(at, action, &cluster))
+                .map(Arc::new),
             cluster,
             reached: Marks(reached.0 & self.cluster.wanted().0 | of_goal),
         }
@@ -152,11 +182,12 @@ impl Model for ActorCluster {
     }
 
     fn actions(&self, state: &ActorState, actions: &mut Vec<Action>) {
-        actions.extend(self.cluster.actions(&state.cluster));
+        actions.extend(Space::actions(self, state));
     }
 
     fn next_state(&self, state: &ActorState, action: Action) -> Option<ActorState> {
-        Some(self.after(state, &action, &mut Marks::default()))
+        let after = self.after(state, &action, &mut Marks::default());
+        (self.bound.is_some() == after.delayed.is_some()).then_some(after)
     }
 
     fn properties(&self) -> Vec<::stateright::Property<Self>> {
@@ -186,12 +217,19 @@ impl Space for ActorCluster {
         let mut state = self.cluster.setup().iter().fold(self.founded(), step);
         // If the scenario's setup already violated a property, record that in the initial state.
         state.cluster.violated = self.cluster.initial().violated;
-        state.cluster.violated.judge(Property::Linearizable, state.history.is_linearizable);
-        ActorState { reached: Marks::default(), ..state }
+        state.history.judge(&mut state.cluster);
+        let delayed = self.bound.as_ref().map(|bound| bound.initial(&state.cluster).into());
+        ActorState { reached: Marks::default(), delayed, ..state }
     }
 
     fn actions(&self, state: &ActorState) -> Vec<Action> {
-        self.cluster.actions(&state.cluster)
+        match (&self.bound, &state.delayed) {
+            (Some(bound), Some(at)) => bound.actions(at),
+            (None, _) if !is_dropped(&self.cluster, &state.cluster) => {
+                self.cluster.actions(&state.cluster)
+            }
+            _ => Vec::new(),
+        }
     }
 
     fn step(&self, state: &ActorState, action: &Action, marks: &mut Marks) -> ActorState {
@@ -235,6 +273,10 @@ impl Space for ActorCluster {
         self.cluster.kind(action)
     }
 
+    fn bytes(&self) -> u64 {
+        self.steps.bytes()
+    }
+
     fn spent(&self, state: &ActorState) -> Spent {
         search::spent(state.cluster.spent)
     }
@@ -253,7 +295,13 @@ impl ActorState {
     /// Returns the fields that equality and hashing use. `cluster` has the rest of each actor's state.
     fn identity(&self) -> impl Hash + PartialEq + '_ {
         let callers: Vec<_> = self.actors.iter().filter_map(|slot| slot.callers()).collect();
-        (&self.cluster, callers, &self.history, self.reached)
+        (
+            &self.cluster,
+            callers,
+            &self.history,
+            self.reached,
+            self.delayed.as_ref().map(|it| it.fingerprint),
+        )
     }
 }
 

@@ -28,6 +28,8 @@ mod compat;
 #[cfg(feature = "stateright")]
 mod properties;
 #[cfg(feature = "stateright")]
+mod snapshot;
+#[cfg(feature = "stateright")]
 pub mod stateright;
 
 #[doc(hidden)]

@@ -1,28 +1,24 @@
-//! Defines the properties that Stateright checks on the actors. Also defines `Snapshot`, the view
-//! of a state that user-defined properties inspect.
+//! Defines the properties that Stateright checks on the actors.
 //!
 //! | property | Stateright checks |
 //! |---|---|
 //! | `no-lost-write` and the other invariants | `always`. `src/judge/property.rs` says what each means, and `cluster_model/properties/` evaluates it |
 //! | `converges` | `always`: if nothing has to happen any more, the replicas agree |
 //! | `linearizable` | `always`: its `LinearizabilityTester` accepts the clients' history |
-//! | a mechanism of `reaches` | `sometimes` |
+//! | a mechanism of `reaches`, a line of `[outcomes]` | `sometimes` |
 //!
 //! `converges` is not checked with Stateright's `eventually`. In Stateright 0.31, `eventually`
 //! misses cycles, and its result depends on the order of actions.
 
 use crate::actor_model::{ActorCluster, ActorState};
-use crate::cluster_model::{ClusterModel, Disk, Envelope, client_of};
+use crate::cluster_model::ClusterModel;
 use crate::scenario::{Mechanism, Property};
 use crate::search::{Goal, Space};
+use crate::snapshot::Snapshot;
 use crate::stateright::numbered::{Numbered, numbered};
 use ::stateright::Expectation;
-use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::message::Answer;
-use dynamo_protocol::node::Node;
-use dynamo_protocol::store::{Record, RecordKey};
-use dynamo_protocol::versions::Object;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The maximum number of user-defined properties and goals in one model.
 const MAX_OWN: usize = 16;
@@ -33,6 +29,8 @@ pub(crate) enum Claim {
     Reaches(Mechanism),
     /// Asks for a single run that exercises all protocol mechanisms in [`ActorCluster::goal`].
     Goal,
+    /// The outcome that the scenario seeks.
+    Outcome,
     User(UserProperty),
 }
 
@@ -41,10 +39,34 @@ pub(crate) enum Claim {
 pub(crate) struct UserProperty {
     pub(crate) name: &'static str,
     pub(crate) is_goal: bool,
-    pub(crate) condition: Arc<dyn Fn(&Snapshot<'_>) -> bool + Send + Sync>,
+    condition: Arc<dyn Fn(&Snapshot<'_>) -> bool + Send + Sync>,
+    reads_messages: Arc<AtomicBool>,
 }
 
 impl UserProperty {
+    pub(crate) fn new(
+        name: &'static str,
+        is_goal: bool,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> UserProperty {
+        UserProperty {
+            name,
+            is_goal,
+            condition: Arc::new(condition),
+            reads_messages: Arc::default(),
+        }
+    }
+
+    pub(crate) fn is_true(&self, actors: &ActorCluster, state: &ActorState) -> bool {
+        let (keys, reads_messages) = (actors.cluster.plan().keys(), &*self.reads_messages);
+        (self.condition)(&Snapshot { state, keys, reads_messages })
+    }
+
+    /// Whether the condition has looked at the network in some state.
+    pub(crate) fn reads_messages(&self) -> bool {
+        self.reads_messages.load(Ordering::Relaxed)
+    }
+
     /// Returns the reason why the user-defined properties in `all` cannot be checked together, or
     /// `None` if they can.
     pub(crate) fn refusal(all: &[UserProperty]) -> Option<&'static str> {
@@ -64,6 +86,9 @@ impl UserProperty {
 
 impl Claim {
     pub(crate) fn all_of(cluster: &ClusterModel) -> Vec<Claim> {
+        if cluster.has_history() && cluster.scenario().sought().is_some() {
+            return vec![Claim::Outcome];
+        }
         let can_judge = |it: &Property| *it == Property::Converges || !it.is_about_continuations();
         let is_wanted = |it: &Mechanism| cluster.wanted().has(*it as u32);
         let reaches = cluster.scenario().reaches.iter().copied().filter(is_wanted);
@@ -75,11 +100,21 @@ impl Claim {
             .collect()
     }
 
-    fn heading(&self) -> (Expectation, &'static str) {
+    /// The flag of the cluster model that a discovery of this claim stands for.
+    pub(crate) fn flag(&self) -> Option<Property> {
+        match self {
+            Claim::Holds(property) => Some(*property),
+            Claim::Outcome => Some(Property::Linearizable),
+            Claim::Reaches(_) | Claim::Goal | Claim::User(_) => None,
+        }
+    }
+
+    pub(crate) fn heading(&self) -> (Expectation, &'static str) {
         match self {
             Claim::Holds(property) => (Expectation::Always, property.name()),
             Claim::Reaches(mechanism) => (Expectation::Sometimes, mechanism.name()),
             Claim::Goal => (Expectation::Sometimes, "goal"),
+            Claim::Outcome => (Expectation::Sometimes, "outcome"),
             Claim::User(UserProperty { name, is_goal: true, .. }) => (Expectation::Sometimes, name),
             Claim::User(UserProperty { name, .. }) => (Expectation::Always, name),
         }
@@ -92,13 +127,14 @@ impl Numbered for ActorCluster {
             Claim::Holds(Property::Converges) => {
                 let has_to_happen = |action| self.duty(state, action).is_some();
                 !state.cluster.network.is_empty()
-                    || self.actions(state).iter().any(has_to_happen)
+                    || self.cluster.actions(&state.cluster).iter().any(has_to_happen)
                     || self.goal(state) != Goal::Missed
             }
             Claim::Holds(property) => !state.cluster().violated.has(*property),
             Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
             Claim::Goal => state.reached.include(self.goal),
-            Claim::User(own) => (own.condition)(&Snapshot { state }),
+            Claim::Outcome => state.cluster.violated.has(Property::Linearizable),
+            Claim::User(own) => own.is_true(self, state),
         }
     }
 }
@@ -115,7 +151,7 @@ impl ActorCluster {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> ActorCluster {
-        self.with(UserProperty { name, is_goal: false, condition: Arc::new(condition) })
+        self.with(UserProperty::new(name, false, condition))
     }
 
     /// Adds a goal: a condition that must be true in some state. Panics in the same cases as
@@ -126,7 +162,7 @@ impl ActorCluster {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> ActorCluster {
-        self.with(UserProperty { name, is_goal: true, condition: Arc::new(condition) })
+        self.with(UserProperty::new(name, true, condition))
     }
 
     pub(crate) fn with(mut self, own: UserProperty) -> ActorCluster {
@@ -144,93 +180,5 @@ impl ActorCluster {
 
     pub(crate) fn stateright_properties(&self) -> Vec<::stateright::Property<ActorCluster>> {
         numbered(self.claims.iter().map(Claim::heading))
-    }
-}
-
-/// One state of a cluster, as seen by a user-defined property.
-///
-/// Nodes are named n0, n1, ..., in the order of the first key's preference list. Puts write the
-/// values `v1`, `v2`, ..., in the order in which the scenario lists them. If nodes have zones or
-/// weights, the search moves a key around the ring by renaming it (`cart~5`). Any node may then be
-/// the key's first owner.
-pub struct Snapshot<'a> {
-    state: &'a ActorState,
-}
-
-/// The versions of one key on one disk: a copy, or a hint.
-#[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
-pub struct Stored<'a> {
-    /// The node that stores it.
-    pub node: NodeId,
-    /// For a hint, the owner to which it must be delivered. For an owner's own copy, this equals
-    /// `node`.
-    pub home: NodeId,
-    /// The key.
-    pub key: &'a Key,
-    /// The siblings with their clocks.
-    pub object: &'a Object,
-}
-
-impl Stored<'_> {
-    /// Returns the values of the siblings, sorted. Tombstones have no value, so they are omitted.
-    pub fn values(&self) -> Vec<String> {
-        let values = self.object.siblings().filter_map(|written| written.value.as_ref());
-        let mut values: Vec<String> = values.map(ToString::to_string).collect();
-        values.sort();
-        values
-    }
-}
-
-impl<'a> Snapshot<'a> {
-    /// Returns the copies that nodes store as owners, without hints. Includes the disks of nodes
-    /// that are down.
-    pub fn copies(&self) -> impl Iterator<Item = Stored<'a>> + use<'a> {
-        self.stored(|node, name| match name {
-            RecordKey::Object(key) => Some((node, key)),
-            _ => None,
-        })
-    }
-
-    /// The hints that fallbacks keep for owners.
-    pub fn hints(&self) -> impl Iterator<Item = Stored<'a>> + use<'a> {
-        self.stored(|_, name| match name {
-            RecordKey::Hint { home, key } => Some((*home, key)),
-            _ => None,
-        })
-    }
-
-    /// Returns the messages in flight between nodes. If state-space reductions are on, messages
-    /// that can no longer have an effect are missing.
-    pub fn messages(&self) -> impl Iterator<Item = &'a Envelope> + use<'a> {
-        self.state.cluster.network.iter().map(|envelope| &**envelope)
-    }
-
-    /// Returns the answers that clients have received so far, each with the client's index. They
-    /// are sorted by client, and then in request order. The checker adds one read at the end of a
-    /// run; its answer belongs to an extra, last client. Writes from the scenario's `[past]` have
-    /// no answers here.
-    pub fn answers(&self) -> impl Iterator<Item = (usize, &'a Answer)> + use<'a> {
-        let answers = self.state.history.answers.iter().flatten();
-        answers.map(|(id, answer)| (client_of(id.client), answer))
-    }
-
-    /// The nodes that are up.
-    pub fn nodes(&self) -> impl Iterator<Item = &'a Node<Disk>> + use<'a> {
-        self.state.cluster.nodes.iter().filter_map(|host| host.up())
-    }
-
-    fn stored(
-        &self,
-        place: fn(NodeId, &RecordKey) -> Option<(NodeId, &Key)>,
-    ) -> impl Iterator<Item = Stored<'a>> + use<'a> {
-        (0..).map(NodeId).zip(&self.state.cluster.nodes).flat_map(move |(node, host)| {
-            host.disk().records().filter_map(move |(name, record)| {
-                let (Record::Object(object), (home, key)) = (record, place(node, name)?) else {
-                    return None;
-                };
-                Some(Stored { node, home, key, object })
-            })
-        })
     }
 }

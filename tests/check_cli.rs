@@ -153,12 +153,26 @@ fn check_and_trace_take_the_actors() {
     for (words, shown) in [
         (&["trace", "hint-handoff-off", "--property", "converges"][..], "converges is false"),
         (&["trace", "hint"], "hint-released"),
+        (&["trace", "hint", "--delays", "1"], "hint-released"),
+        (&["trace", "hint", "--outcome", "c0.1 = stored"], "c0.1 = stored"),
+        (&["check", "hint", "--delays", "1"], "ran as Stateright actors"),
     ] {
         let (code, stdout) = as_actors(words);
         assert!(code == Some(0) && stdout.contains(shown), "{stdout}");
     }
     assert_eq!(as_actors(&["trace", "hint", "--property", "no-lost-write"]).0, Some(1));
     assert_eq!(as_actors(&["check", "hint", "--engine", "dynamo-dfs"]).0, Some(64));
+}
+
+#[test]
+fn the_first_line_says_what_another_engine_has_not_searched() {
+    for (words, part) in [
+        ("defaults-join --engine dynamo-dfs --max-states 1", "a bound on delays"),
+        ("hint --encoding actor", "missed heartbeats"),
+    ] {
+        let (_, stdout, _) = run(&Vec::from_iter(words.split(' ')));
+        assert!(stdout.starts_with(&format!("Searches with {part} use the default")), "{stdout}");
+    }
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn json_has_the_delays_of_each_placement() {
 
 #[test]
 fn an_impossible_bound_is_refused() {
-    for flags in ["--delays 0", "--delays 9", "--delays 1 --encoding actor"] {
+    for flags in ["--delays 0", "--delays 9", "--delays 1 --engine dynamo-dfs"] {
         let (code, _, errors) = ask("check", flags);
         assert!(code == 64 && errors.contains("delays"), "{flags}: {errors}");
     }

@@ -7,14 +7,14 @@ use super::question::Question;
 use super::rounds::{Callbacks, Event};
 use super::storage::Storage;
 use super::{
-    CheckError, Cleared, Deadline, Judgement, Method, Options, OutcomeVerdict, Report,
+    CheckError, Cleared, Deadline, Finding, Judgement, Method, Options, OutcomeVerdict, Report,
     can_judge_depth_first, key,
 };
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::{Property, Scenario, Sought, Switch};
 use crate::search::{Exploration, Limits, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
-use crate::stateright::{self, Order, Snapshot, UserProperty};
+use crate::stateright::{self, Snapshot, UserProperty};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
 use std::path::Path;
@@ -76,8 +76,8 @@ impl Engine {
 
 /// A builder that checks a scenario. By default, `Check::new(&scenario).run()` runs in memory and
 /// has no limits. For each property it uses the cheapest search that gives a verdict. The other
-/// methods change these defaults. A scenario with a [bound on delays](Scenario::delays) is always
-/// searched by our breadth-first engine, on the cluster model and in memory.
+/// methods change these defaults. On the cluster model, a scenario with a
+/// [bound on delays](Scenario::delays) is always searched by our breadth-first engine, in memory.
 #[must_use]
 pub struct Check<'a> {
     pub(super) scenario: &'a Scenario,
@@ -170,8 +170,8 @@ impl<'a> Check<'a> {
         Check { variant: Variant::new(handle), ..self }
     }
 
-    /// Adds an invariant: a condition that must be true in every state. Stateright checks the
-    /// invariant on the actor model, in an extra search with the same limits. You can add up to 16
+    /// Adds an invariant: a condition that must be true in every state. It is checked on the
+    /// actors, with the bounds and limits of the scenario's own properties. You can add up to 16
     /// invariants and goals in total. Each needs a unique name that no built-in property or
     /// mechanism has.
     #[cfg(feature = "stateright")]
@@ -180,11 +180,7 @@ impl<'a> Check<'a> {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.own.push(UserProperty {
-            name,
-            is_goal: false,
-            condition: std::sync::Arc::new(condition),
-        });
+        self.own.push(UserProperty::new(name, false, condition));
         self
     }
 
@@ -196,11 +192,7 @@ impl<'a> Check<'a> {
         name: &'static str,
         condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        self.own.push(UserProperty {
-            name,
-            is_goal: true,
-            condition: std::sync::Arc::new(condition),
-        });
+        self.own.push(UserProperty::new(name, true, condition));
         self
     }
 
@@ -240,6 +232,13 @@ impl<'a> Check<'a> {
         self
     }
 
+    /// Calls `found` when a property or goal of your own is decided, or [cleared](Finding::cleared) for
+    /// more delays, while a large scenario is still being searched.
+    pub fn early_findings(mut self, found: impl FnMut(&Finding) + 'a) -> Self {
+        self.early.findings = Some(Box::new(found));
+        self
+    }
+
     /// Runs the check. Fails if the scenario's cluster is invalid, if the settings conflict, or on
     /// an I/O error; a refuted property is not an error.
     pub fn run(mut self) -> Result<Report, CheckError> {
@@ -258,18 +257,24 @@ impl<'a> Check<'a> {
         let placed = Placed::of(scenario, &self.variant, self.options.reductions)?;
         let lines = (0..scenario.outcomes().len()).map(|line| placed.seeking(Sought::Line(line)));
         let lines = lines.collect::<Result<Vec<_>, _>>()?;
-        let mut question = Question { storage, reports_premises: true, ..self.question(deadline) };
+        let actors = (encoding != Encoding::Cluster).then_some(engine);
+        let mut question =
+            Question { storage, actors, reports_premises: true, ..self.question(deadline) };
         let can_judge = |it| scenario.delays().is_some() || engine.can_judge(encoding, it);
         question.ask(lines.iter().chain([&placed]), can_judge);
+        #[cfg(feature = "stateright")]
+        question.ask_own(self.own, &placed)?;
         let report = |question: &Question<'_>| {
             let outcomes =
                 lines.iter().zip(scenario.outcomes()).enumerate().map(|(line, (placed, claim))| {
                     let (finding, search) = question.outcome(placed, Sought::Line(line))?;
                     Ok(OutcomeVerdict { claim, finding, search })
                 });
-            outcomes
-                .collect::<Result<_, CheckError>>()
-                .map(|outcomes| Report { outcomes, ..question.report(&placed) })
+            outcomes.collect::<Result<_, CheckError>>().map(|outcomes| Report {
+                outcomes,
+                own: question.own_results(),
+                ..question.report(&placed)
+            })
         };
         question.run(Callbacks {
             progress: &mut self.progress,
@@ -278,7 +283,7 @@ impl<'a> Check<'a> {
                     let (packed, spill) = (model.packed(), Spill::new(folder, &key(model, asked)));
                     Ok(packed.unpacked(packed.in_team(asked, limits, &spill, *team, progress)?))
                 }
-                _ => Ok(search_with((encoding, engine), model, asked, limits, progress)),
+                _ => Ok(search_with(engine, model, asked, limits, progress)),
             }),
             observe: &mut |question, event| match (event, &mut self.early.interim) {
                 (Event::Searched(task), _) => self.early.announce(question, task),
@@ -288,10 +293,7 @@ impl<'a> Check<'a> {
                 (Event::PastQuick, None) => {}
             },
         })?;
-        let report = report(&question);
-        #[cfg(feature = "stateright")]
-        let report = report?.with_own(&self.own, deadline, &mut self.progress);
-        report
+        report(&question)
     }
 
     pub(super) fn question(&self, deadline: Deadline) -> Question<'a> {
@@ -326,11 +328,7 @@ impl<'a> Check<'a> {
         }
         let is_ours = matches!(engine, Engine::Dynamo | Engine::DynamoDfs);
         #[cfg(feature = "stateright")]
-        let is_ours = {
-            UserProperty::refusal(&self.own)
-                .map_or(Ok(()), |why| Err(CheckError::Unsupported(why)))?;
-            is_ours && self.own.is_empty()
-        };
+        UserProperty::refusal(&self.own).map_or(Ok(()), |why| Err(CheckError::Unsupported(why)))?;
         if !is_ours && self.options.limits.memory_bytes.is_some() {
             return Err(CheckError::Memory);
         }
@@ -338,28 +336,18 @@ impl<'a> Check<'a> {
     }
 }
 
-/// Searches the full model with another engine or encoding than the default.
-pub(super) fn search_with(
-    (encoding, engine): (Encoding, Engine),
+/// Searches the full cluster model with another engine than the default.
+fn search_with(
+    engine: Engine,
     model: &ClusterModel,
     asked: &[Property],
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Exploration<Action> {
     #[cfg(feature = "stateright")]
-    {
-        let order = match engine {
-            Engine::StaterightBfs => Some(Order::BreadthFirst),
-            Engine::StaterightDfs => Some(Order::DepthFirst),
-            Engine::Dynamo | Engine::DynamoDfs => None,
-        };
-        if encoding == Encoding::Actor {
-            return stateright::on_actors(model, asked, order, limits, report);
-        }
-        if let Some(order) = order {
-            return stateright::run(model.clone(), asked, order, limits, report);
-        }
+    if let Some(order) = engine.order() {
+        return stateright::run(model.clone(), asked, order, limits, report);
     }
-    assert_eq!((encoding, engine), (Encoding::Cluster, Engine::DynamoDfs));
+    assert_eq!(engine, Engine::DynamoDfs);
     model.search_depth_first(asked, limits, report)
 }

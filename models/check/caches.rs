@@ -2,7 +2,7 @@
 
 use super::question::{Pass, Task};
 use crate::cluster_model::{Abstraction, ClusterModel, Packed};
-use std::rc::Rc;
+use std::sync::Arc;
 
 /// How a searched model differs from the task's.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -13,7 +13,7 @@ pub(super) struct Extras {
 }
 
 /// The model on which runs are replayed, and the form that is searched.
-pub(super) type Space = Rc<(ClusterModel, Packed)>;
+pub(super) type Space = (ClusterModel, Arc<Packed>);
 
 #[derive(Default)]
 pub(super) struct Caches {
@@ -33,7 +33,7 @@ impl Caches {
         };
         let model = if extras.unpruned { model.without_pruning() } else { model };
         let wider = extras.heartbeats.then(|| model.clone().with_heartbeats());
-        let space = Rc::new((model.clone(), wider.unwrap_or(model).packed()));
+        let space = (model.clone(), Arc::new(wider.unwrap_or(model).packed()));
         self.spaces.push(((task.pass, extras), space.clone()));
         space
     }

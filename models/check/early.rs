@@ -3,11 +3,12 @@
 use super::internal::Interim;
 use super::question::{Goal, Question, Task};
 use super::record::End;
-use super::{Cleared, Judgement, Method, Runs, Verdict};
+use super::{Cleared, Finding, Judgement, Method, Runs, Verdict};
 use crate::scenario::Property;
 
 type OnVerdict<'a> = dyn FnMut(&Judgement, Method) + 'a;
 type OnBound<'a> = dyn FnMut(&[Property], &Cleared) + 'a;
+type OnFinding<'a> = dyn FnMut(&Finding) + 'a;
 type OnInterim<'a> = dyn FnMut(Interim<'_>) + 'a;
 
 #[derive(Default)]
@@ -15,6 +16,7 @@ pub(super) struct Early<'a> {
     pub(super) verdicts: Option<Box<OnVerdict<'a>>>,
     pub(super) bounds: Option<Box<OnBound<'a>>>,
     pub(super) interim: Option<Box<OnInterim<'a>>>,
+    pub(super) findings: Option<Box<OnFinding<'a>>>,
     is_large: bool,
     announced: Vec<Goal>,
 }
@@ -44,6 +46,14 @@ impl Early<'_> {
         }
         for goal in goals {
             let (verdict, method) = question.verdict(goal);
+            let is_further =
+                || record.cleared.contains(&goal) && question.cleared(task, goal) != Runs::None;
+            if let (Goal::Own { .. }, Some(tell)) = (goal, &mut self.findings)
+                && !self.announced.contains(&goal)
+                && (method.is_some() || is_further())
+            {
+                tell(&question.own_finding(goal));
+            }
             let Some(method) = method.filter(|_| !self.announced.contains(&goal)) else { continue };
             self.announced.push(goal);
             match (goal, &mut self.verdicts, &mut self.interim) {

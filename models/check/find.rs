@@ -1,11 +1,8 @@
 //! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
 //! shortest one, unless [`Trace::may_be_longer`] is set.
 
-use super::builder::search_with;
 use super::placed::Placed;
 use super::question::{Aim, Goal, Question};
-use super::rounds::Callbacks;
-use super::storage::Storage;
 use super::{Deadline, Encoding, Method, reach, ways};
 use crate::cluster_model::internal::{check_comparable, model_like};
 use crate::cluster_model::{Action, ModelError, Variant};
@@ -157,21 +154,12 @@ fn look(
     let mut asked = scenario.clone();
     let is_new = |property: &&Property| scenario.expect.iter().all(|(it, _)| it != *property);
     asked.expect.extend(properties.iter().filter(is_new).map(|&property| (property, None)));
-    let storage =
-        if encoding == Encoding::Cluster { Storage::Memory(None) } else { Storage::OtherEngine };
-    let mut question = Question { aim: Aim::FirstRun, storage, ..Question::new(&asked, deadline) };
+    let actors = (encoding != Encoding::Cluster).then(|| encoding.usual_engine());
+    let mut question = Question { aim: Aim::FirstRun, actors, ..Question::new(&asked, deadline) };
     question.ask([&Placed::of(&asked, &Variant::default(), Switch::On)?], |it| {
         properties.contains(&it)
     });
-    let how = (encoding, encoding.usual_engine());
-    let answered = question.run(Callbacks {
-        progress,
-        engine: Some(&mut |model, asked, limits, report| {
-            Ok(search_with(how, model, asked, limits, report))
-        }),
-        observe: &mut |_, _| (),
-    });
-    answered.expect("a search in memory cannot fail");
+    question.answer(progress);
     let Some((run, method)) =
         properties.iter().find_map(|it| question.runs(Goal::Violation(*it)).next())
     else {

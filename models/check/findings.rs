@@ -1,7 +1,7 @@
 //! Looks up the results in a [`Report`] by name. This works for built-in and user-defined
 //! properties, and each result includes its trace.
 
-use super::{Judgement, Report, Verdict};
+use super::{Cleared, Judgement, Report, Verdict};
 use crate::cluster_model::numbers::counted;
 use crate::trace::Trace;
 use std::fmt;
@@ -16,6 +16,21 @@ pub struct Finding {
     pub status: Status,
     /// The counterexample of a refuted property, or the run that reaches a goal.
     pub trace: Option<Trace>,
+    pub(super) cleared: Vec<Cleared>,
+}
+
+impl Finding {
+    /// How far each placement was searched, if the verdict is inconclusive or rests on a bound on delays.
+    pub fn cleared(&self) -> &[Cleared] {
+        &self.cleared
+    }
+
+    /// The words that a verdict within a bound on delays ends with.
+    fn bound(&self) -> String {
+        let first = self.cleared.first().filter(|_| self.status != Status::Inconclusive);
+        let delays = first.and_then(|it| it.runs.delays());
+        delays.map_or(String::new(), |it| format!(" {}", super::with_delays(it)))
+    }
 }
 
 /// The verdict on a property, or on a goal.
@@ -44,7 +59,7 @@ impl Report {
     }
 
     fn others(&self) -> impl Iterator<Item = &Finding> {
-        self.own.iter().chain(self.outcomes.iter().map(|it| &it.finding))
+        self.own.findings.iter().chain(self.outcomes.iter().map(|it| &it.finding))
     }
 
     /// The result for the property or goal of this name, such as `no-lost-write`; `None` if it was
@@ -64,43 +79,7 @@ impl Report {
                 Some(Trace::new(&self.model_of(property), Some(property), actions)),
             ),
         };
-        Finding { name: property.name(), status, trace }
-    }
-
-    /// Checks the user-defined properties and goals for each position of the keys on the ring, and
-    /// adds the results to this report. Symmetry reduction is off, because a user's condition may
-    /// refer to a particular client.
-    #[cfg(feature = "stateright")]
-    pub(super) fn with_own(
-        mut self,
-        own: &[crate::stateright::UserProperty],
-        deadline: super::Deadline,
-        report: &mut dyn FnMut(&crate::search::Progress) -> bool,
-    ) -> Result<Report, super::CheckError> {
-        use crate::{cluster_model::internal::model_like, stateright::own_on_actors};
-        if own.is_empty() {
-            return Ok(self);
-        }
-        let (mut traces, mut is_limited) = (vec![None; own.len()], false);
-        for placed in &self.placed.models {
-            let model = model_like(placed, placed.scenario())?;
-            let (runs, is_whole) = own_on_actors(&model, own, deadline.left(), report);
-            for (trace, run) in traces.iter_mut().zip(runs).filter(|(trace, _)| trace.is_none()) {
-                *trace = run.map(|actions| Trace::new(&model, None, &actions));
-            }
-            is_limited |= !is_whole;
-        }
-        for (own, trace) in own.iter().zip(traces) {
-            let status = match (own.is_goal, trace.is_some()) {
-                (false, true) => Status::Refuted,
-                (true, true) => Status::Reached,
-                _ if is_limited => Status::Inconclusive,
-                (false, false) => Status::Holds,
-                (true, false) => Status::Unreachable,
-            };
-            self.own.push(Finding { name: own.name, status, trace });
-        }
-        Ok(self)
+        Finding { name: property.name(), status, trace, cleared: self.cleared(property) }
     }
 }
 
@@ -141,9 +120,7 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for finding in self.findings() {
             let empty = finding.name.parse().ok().and_then(|property| self.why_empty(property));
-            let delays = finding.name.parse().ok().and_then(|property| self.delays(property));
-            let bound = delays.filter(|_| finding.status == Status::Holds).map(super::with_delays);
-            let bound = bound.map_or(String::new(), |bound| format!(" {bound}"));
+            let bound = finding.bound();
             writeln!(
                 f,
                 "{finding}{bound}{}",

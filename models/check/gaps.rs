@@ -134,22 +134,27 @@ impl Report {
         let scenario = self.model.scenario();
         let named = move |gap: Gap| {
             let searched = self.holding().filter(|(_, it)| Class::of(*it) != Class::Availability);
-            let bound = match searched.map(|(report, it)| report.delays_in(gap, it)).min().flatten()
-            {
+            let own = self.own.heartbeats.iter().map(|it| it.filter(|_| self.searches_gap(gap)));
+            let delays = searched.map(|(report, it)| report.delays_in(gap, it)).chain(own);
+            let bound = match delays.min().flatten() {
                 None => String::new(),
                 Some(0) => " (searched only without delays)".into(),
                 Some(delays) => format!(" (searched {})", with_delays(delays)),
             };
             Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
         };
-        Gap::of(scenario).filter(|_| self.holding().next().is_some()).filter_map(named)
+        let claims = self.holding().next().is_some() || !self.own.heartbeats.is_empty();
+        Gap::of(scenario).filter(move |_| claims).filter_map(named)
     }
 
     /// No run with this many delays violates `property`, even if nodes do what `gap` names. `None` if
     /// no such search has ended.
     pub fn delays_in(&self, gap: Gap, property: Property) -> Option<u8> {
         let &(_, delays) = self.details.heartbeats.iter().find(|it| it.0 == property)?;
-        let checks_disks = || gap == Gap::DiskCheck && self.model.checking_disks().is_some();
-        (gap == Gap::Heartbeats || checks_disks()).then_some(delays)
+        self.searches_gap(gap).then_some(delays)
+    }
+
+    fn searches_gap(&self, gap: Gap) -> bool {
+        gap == Gap::Heartbeats || (gap == Gap::DiskCheck && self.model.checking_disks().is_some())
     }
 }

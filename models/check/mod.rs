@@ -5,9 +5,11 @@
 //! | `question.rs` | the input: goals, and a model for each placement |
 //! | `rounds.rs` | the loop |
 //! | `schedule.rs` | the table of searches, and their budgets |
-//! | `searches.rs`, `record.rs` | one search, and what it leaves |
+//! | `searches.rs`, `actors.rs`, `record.rs` | one search, and what it leaves |
 //! | `verdicts.rs`, `summary.rs` | from records to verdicts, and from those to a report |
 
+#[cfg(feature = "stateright")]
+mod actors;
 mod builder;
 mod caches;
 mod deadline;
@@ -22,6 +24,7 @@ mod header;
 #[doc(hidden)]
 pub mod internal;
 mod outcomes;
+mod own;
 mod placed;
 mod premise;
 mod question;
@@ -116,8 +119,7 @@ pub struct Report {
     pub no_abstraction: Option<String>,
     placed: placed::Placed,
     details: summary::Details,
-    /// The results for user-defined properties and goals.
-    own: Vec<Finding>,
+    own: own::OwnResults,
     outcomes: Vec<OutcomeVerdict>,
     /// The demands without a witness, computed on first use.
     unmet: OnceLock<Vec<Unmet>>,
@@ -251,7 +253,7 @@ impl Report {
             methods,
             no_abstraction,
             placed: placed::Placed { models: vec![model.clone()], missed: 0 },
-            own: Vec::new(),
+            own: own::OwnResults::default(),
             outcomes: Vec::new(),
             unmet: OnceLock::new(),
             details: summary::Details::default(),
@@ -275,7 +277,7 @@ impl Report {
             Some(_) if self.limited_by().is_some() => Outcome::Inconclusive,
             Some(_) => Outcome::Different,
         };
-        let own = self.own.iter().map(|finding| finding.status.outcome());
+        let own = self.own.findings.iter().map(|finding| finding.status.outcome());
         let own = own.chain(self.outcomes.iter().map(OutcomeVerdict::outcome));
         self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
@@ -316,10 +318,11 @@ impl Report {
         Kind::ALL.iter().copied().filter(|kind| kind.is_allowed(self.model.scenario()))
     }
 
-    /// Returns the results of the main search, of the one for `linearizable`, and of those for outcomes.
+    /// Returns the results of the main search, of the one for `linearizable`, and of those for outcomes
+    /// and for your own properties.
     pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
         let outcomes = self.outcomes.iter().flat_map(|it| &it.search.report.history);
-        self.main.iter().chain(&self.history).chain(outcomes)
+        self.main.iter().chain(&self.history).chain(outcomes).chain(&self.own.search)
     }
 
     /// The number of unique states, summed over the main search and the search for `linearizable`.

@@ -93,16 +93,17 @@ impl Question<'_> {
             None if self.verdict(goal).0 == Verdict::Holds => (Status::Unreachable, None),
             None => (Status::Inconclusive, None),
         };
+        let search = OutcomeSearch { report: self.report(placed) };
         Ok((
-            Finding { name: goal.name(self.scenario), status, trace },
-            OutcomeSearch { report: self.report(placed) },
+            Finding { name: goal.name(self.scenario), status, trace, cleared: search.cleared() },
+            search,
         ))
     }
 }
 
 impl Check<'_> {
-    /// Lists all that the clients can see, in place of a check. Like the lines of `[outcomes]`, the list
-    /// always comes from our breadth-first engine, in memory.
+    /// Lists all that the clients can see, in place of a check. The list always comes
+    /// from our breadth-first engine, in memory.
     pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
         let (deadline, reductions) =
             (Deadline::start(self.options.limits), self.options.reductions);

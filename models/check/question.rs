@@ -6,13 +6,19 @@ use super::record::Record;
 use super::schedule::first_states;
 use super::storage::Storage;
 use crate::cluster_model::{Class, ClusterModel, internal::dropping_hopeless};
-use crate::scenario::{Property, Scenario, Sought};
+use crate::scenario::{Property, Scenario, Sought, Subject};
 
 /// The loop finds a run for each goal, or shows that there is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Goal {
     Violation(Property),
     Outcome(Sought),
+    /// A state that violates a user's invariant, or that meets a user's wanted condition.
+    #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
+    Own {
+        name: &'static str,
+        is_wanted: bool,
+    },
 }
 
 /// Goals that one model can judge together. Each pass has its own count for the limit on states.
@@ -24,6 +30,8 @@ pub(super) enum Pass {
     Outcome(Sought),
     /// A property that the scenario does not list, but that some step has violated (`premise.rs`).
     Premise(Property),
+    /// A user's properties. Their states record the answers.
+    Own,
 }
 
 /// One pass in one placement of the keys.
@@ -49,6 +57,10 @@ pub(super) struct Question<'a> {
     pub(super) aim: Aim,
     pub(super) deadline: Deadline,
     pub(super) storage: Storage<'a>,
+    /// The engine, if the nodes run as actors.
+    pub(super) actors: Option<super::Engine>,
+    #[cfg(feature = "stateright")]
+    pub(super) own: Vec<crate::stateright::UserProperty>,
     pub(super) first_states: u64,
     /// Whether the abstraction and parts of the model may be searched before the full model.
     pub(super) takes_shortcuts: bool,
@@ -65,11 +77,16 @@ impl Goal {
         match self {
             Goal::Violation(property) => property,
             Goal::Outcome(_) => Property::Linearizable,
+            Goal::Own { .. } => unreachable!("only the actors judge a user's property"),
         }
     }
 
     pub(super) fn class(self) -> Class {
-        Class::of(self.flag())
+        if let Goal::Violation(property) = self { Class::of(property) } else { Class::Safety }
+    }
+
+    pub(super) fn reads_answers(self) -> bool {
+        !matches!(self, Goal::Violation(it) if it.subject() != Subject::Answer)
     }
 
     pub(super) fn name(self, scenario: &Scenario) -> &'static str {
@@ -77,6 +94,7 @@ impl Goal {
             Goal::Violation(property) => property.name(),
             Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
             Goal::Outcome(_) => "another outcome",
+            Goal::Own { name, .. } => name,
         }
     }
 }
@@ -101,6 +119,9 @@ impl<'a> Question<'a> {
             aim: Aim::Verdicts,
             deadline,
             storage: Storage::Memory(None),
+            actors: None,
+            #[cfg(feature = "stateright")]
+            own: Vec::new(),
             first_states: first_states(scenario),
             takes_shortcuts: true,
             is_quick: false,
@@ -133,9 +154,12 @@ impl<'a> Question<'a> {
         self.tasks.iter().filter(move |task| task.goals.contains(&goal))
     }
 
-    /// Saved searches and other engines take only the scenario's properties, and no bound on delays.
+    /// On the cluster model, saved searches and other engines take only the scenario's properties, and no
+    /// bound on delays.
     pub(super) fn storage_of(&self, task: &Task) -> Storage<'a> {
         match (self.storage, task.pass, self.scenario.delays()) {
+            _ if self.actors.is_some() => Storage::OtherEngine,
+            (_, Pass::Own, _) => Storage::Memory(None),
             (Storage::Memory(_), ..) | (_, Pass::Main | Pass::History, None) => self.storage,
             _ => Storage::Memory(None),
         }

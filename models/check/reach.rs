@@ -87,18 +87,19 @@ pub(super) fn search(
     let mut goal = Marks::default();
     mechanisms.iter().for_each(|&mechanism| goal.add(mechanism as u32));
     let model = model.clone().up_to_symmetry();
-    let packed = model.packed();
+    let packed = std::sync::Arc::new(model.packed());
     let done = packed.unpacked(match (model.scenario().delays(), encoding) {
-        (Some(delays), _) => {
+        (Some(delays), Encoding::Cluster) => {
             let space = Reaching { space: &Bounded::new(&packed, Bound::Delays(delays)), goal };
             search::of(&space, &[GOAL], limits, report).breadth_first().map(|it| it.action)
         }
         (None, Encoding::Cluster) => {
-            search::of(&Reaching { space: &packed, goal }, &[GOAL], limits, report).breadth_first()
+            search::of(&Reaching { space: &*packed, goal }, &[GOAL], limits, report).breadth_first()
         }
         #[cfg(feature = "stateright")]
-        (None, Encoding::Actor) => {
-            return crate::stateright::example_on_actors(&model, goal, limits, report);
+        (delays, Encoding::Actor) => {
+            let actors = crate::stateright::ActorCluster::over(packed.clone(), model, delays);
+            return crate::stateright::example_on_actors(actors, goal, limits, report);
         }
     });
     (done.trace(GOAL).map(<[Action]>::to_vec), done)

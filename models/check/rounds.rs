@@ -72,7 +72,9 @@ impl Question<'_> {
         let mut record = Record::new(records().count(), plan, goals);
         let before = self.counts_beside(task, plan.search);
         let deadline = Deadline::start(self.limits(task, plan, before.unique));
-        let is_other = plan.search == Search::Full && self.storage_of(task) == Storage::OtherEngine;
+        let is_other = plan.search == Search::Full
+            && self.actors.is_none()
+            && self.storage_of(task) == Storage::OtherEngine;
         let stop = records().filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
         let spent = (deadline.limits.states == Some(0)).then_some(Stopped::States);
         let progress = &mut |now: &Progress| progress(&before.and(now));
@@ -110,7 +112,8 @@ impl Question<'_> {
             limits.states.filter(|_| !plan.is_owed).map(|it| it.saturating_sub(counted));
         if self.precedes_saved(task, plan) {
             limits.time = half.left().time;
-        } else if plan.budget == UNLIMITED && plan.search == Search::Full {
+        } else if plan.budget == UNLIMITED && (plan.search == Search::Full || self.actors.is_some())
+        {
             if self.storage_of(task).is_saved() {
                 // Loading may have taken all the time, and a resumed check must make progress.
                 limits.time = limits.time.max(half.halved().limits.time);

@@ -3,13 +3,13 @@
 //! Budgets count states and not seconds, so the choice is the same on every machine.
 
 use super::Gap;
-use super::question::{Goal, Question, Task};
+use super::question::{Goal, Pass, Question, Task};
 use super::record::Search::{Delays, Heartbeats};
 use super::record::{End, Plan, Record, Search};
 use super::storage::Storage;
 use crate::cluster_model::Class::{Availability, Convergence, Safety};
 use crate::cluster_model::placements::has_changes;
-use crate::scenario::{MAX_BUDGET, Scenario, Subject};
+use crate::scenario::{MAX_BUDGET, Scenario};
 
 /// The first round takes about a second in each placement.
 const FIRST_BUDGET: u64 = 40_000;
@@ -120,6 +120,7 @@ impl Question<'_> {
             (_, Row::Full) => round == UNLIMITED,
             (_, Row::First) => true,
             _ if !self.takes_shortcuts => false,
+            (_, Row::Abstraction | Row::Samples) if task.pass == Pass::Own => false,
             (storage, _) if storage.is_saved() && self.deadline.halved().met().is_some() => false,
             // The abstraction cannot show that a mechanism of `reaches` is unreachable.
             (_, Row::Abstraction) => task.has_reached_all(),
@@ -139,6 +140,7 @@ impl Question<'_> {
         };
         let fits = |search, budget| self.estimate(task, goal, search) <= budget;
         let fitting = |search, budget| plan(search, budget).filter(|_| fits(search, budget));
+        let is_due = |it: &Search| it.delays() <= Some(1) || fits(*it, round);
         let may_abstract = || self.allows(task, Row::Abstraction, round);
         match row {
             Row::First if self.storage_of(task) == Storage::OtherEngine => {
@@ -154,9 +156,11 @@ impl Question<'_> {
             // The abstraction has fewer states, so it must end first.
             Row::Full if may_abstract() && plan(Search::Abstraction, UNLIMITED).is_some() => None,
             Row::Full => fitting(Search::Full, round),
+            Row::Delays if self.actors.is_some() => {
+                plan(next(Delays).filter(is_due)?, self.rounds().pop()?)
+            }
             // No other search can decide, and no line of `[outcomes]` waits, so a restart gains nothing.
             Row::Delays if bound.is_some() && self.scenario.outcomes().is_empty() => {
-                let is_due = |it: &Search| it.delays() <= Some(1) || fits(*it, round);
                 let budget = if round <= QUICK_BUDGET { QUICK_BUDGET } else { UNLIMITED };
                 plan(next(Delays).filter(is_due)?, budget)
             }
@@ -221,7 +225,7 @@ impl Task {
         let has_spares = scenario.cluster.nodes > scenario.cluster.n;
         match (row, goal.class()) {
             (Row::Heartbeats, _) => {
-                let reads = goal.flag().subject() == Subject::Answer && scenario.asks_sloppily();
+                let reads = goal.reads_answers() && scenario.asks_sloppily();
                 let usual = if reads && has_spares { FALLBACK_DELAYS } else { 1 };
                 let search =
                     self.next_bound(Heartbeats, goal, scenario.delays().unwrap_or(usual))?;
@@ -230,6 +234,7 @@ impl Task {
                 let plan = self.first_new(&[(search, THOROUGH_STATES)], goal, true);
                 plan.filter(|it| estimate <= it.budget)
             }
+            _ if self.pass == Pass::Own => None,
             (Row::Samples, Safety) if has_spares => self.sample(goal, FALLBACK_STATES, true),
             (Row::Samples, Safety) => self.sample(goal, FIRST_BUDGET / SAMPLE_SHARE, true),
             _ => None,

@@ -1,6 +1,6 @@
 //! Runs one search, and fills in its record.
 
-use super::caches::{Caches, Extras};
+use super::caches::{Caches, Extras, Space};
 use super::question::{Aim, Goal, Question, Task};
 use super::record::{Candidate, End, Record, Run, Search};
 use super::schedule::UNLIMITED;
@@ -49,6 +49,8 @@ impl<'a> Searcher<'a> {
                 self.conclude(model, &found, None);
             }
             (None, Search::Abstraction) => self.abstraction(),
+            #[cfg(feature = "stateright")]
+            (None, _) if self.question.runs_actors(self.task, search) => self.actors(extras),
             (None, _) => self.concrete(extras)?,
         }
         if heartbeats {
@@ -66,7 +68,7 @@ impl<'a> Searcher<'a> {
         let (space, search) = (self.caches.space(self.task, extras), self.record.plan.search);
         // The full model has many nodes that no other search meets.
         self.caches.spaces.retain(|it| search != Search::Full || it.0 != (self.task.pass, extras));
-        let ((model, whole), mut refuted) = (&*space, self.flags());
+        let ((model, whole), mut refuted) = (&space, self.flags());
         let (found, ended) = self.explore(model, whole)?;
         refuted.retain(|it| found.trace(*it).is_some());
         // A run without the check of the disk is easier to understand.
@@ -77,11 +79,16 @@ impl<'a> Searcher<'a> {
             self.conclude(&plain.0, &found, None);
         }
         self.conclude(model, &found, ended);
-        let claims = model.prunes() && (search == Search::Full || search.delays() > Some(0));
-        match claims && self.broken_premise(|it| whole.late_answers_are_idle(it)).is_some() {
+        match self.has_pruned_wrongly(&space) {
             true => self.concrete(Extras { unpruned: true, ..extras }),
             false => Ok(()),
         }
+    }
+
+    pub(super) fn has_pruned_wrongly(&mut self, (model, whole): &Space) -> bool {
+        let search = self.record.plan.search;
+        let claims = model.prunes() && (search == Search::Full || search.delays() > Some(0));
+        claims && self.broken_premise(|it| whole.late_answers_are_idle(it)).is_some()
     }
 
     fn explore(
@@ -138,7 +145,7 @@ impl<'a> Searcher<'a> {
     }
 
     /// Records the runs in `found`, and the goals that it clears.
-    fn conclude(&mut self, model: &ClusterModel, found: &Found, ended: Ended) {
+    pub(super) fn conclude(&mut self, model: &ClusterModel, found: &Found, ended: Ended) {
         let (search, every_way) = (self.record.plan.search, self.is_every_way());
         self.record.cleared.clear();
         for goal in self.record.asked.clone() {
@@ -208,7 +215,7 @@ impl<'a> Searcher<'a> {
     }
 
     /// Records the counts of `found`, and why it ended.
-    fn count<A: Clone>(&mut self, found: &Exploration<A>) {
+    pub(super) fn count<A: Clone>(&mut self, found: &Exploration<A>) {
         let plan = self.record.plan;
         let is_own_limit = self.limits().states == Some(plan.budget) || plan.search.is_random();
         let may_move = self.question.storage_of(self.task).overflow(plan.search).is_some();
@@ -222,11 +229,11 @@ impl<'a> Searcher<'a> {
         self.record.counts = Exploration { refuted: Vec::new(), ..found.clone().map(drop) };
     }
 
-    fn flags(&self) -> Vec<Property> {
+    pub(super) fn flags(&self) -> Vec<Property> {
         self.record.asked.iter().copied().map(Goal::flag).collect()
     }
 
-    fn limits(&self) -> Limits {
+    pub(super) fn limits(&self) -> Limits {
         let (left, budget) =
             (self.deadline.left(), Some(self.record.plan.budget).filter(|it| *it != UNLIMITED));
         Limits { states: left.states.into_iter().chain(budget).min(), ..left }

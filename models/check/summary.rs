@@ -59,18 +59,25 @@ impl Question<'_> {
         let (extent, limits_left) = (self.extent(goals), self.deadline.left());
         let mut details = Details { is_paused, extent, limits_left, ..Details::default() };
         for &goal in goals {
-            let (flag, tasks) = (goal.flag(), self.tasks_for(goal));
+            let flag = goal.flag();
             details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));
-            let delays = tasks.clone().map(|it| it.bound(Search::Heartbeats, goal)).min().flatten();
-            details.heartbeats.extend(delays.map(|it| (flag, it)));
-            // A "holds" names the bound of the heartbeats as a gap.
-            let bound = self.scenario.delays().filter(|_| self.verdict(goal).1.is_some());
-            for task in tasks {
-                let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
-                details.cleared.push((flag, Cleared { placement: task.model.placement(), runs }));
-            }
+            details.heartbeats.extend(self.heartbeats(goal).map(|it| (flag, it)));
+            details.cleared.extend(self.cleared_in_each(goal).map(|it| (flag, it)));
         }
         details
+    }
+
+    pub(super) fn heartbeats(&self, goal: Goal) -> Option<u8> {
+        self.tasks_for(goal).map(|it| it.bound(Search::Heartbeats, goal)).min().flatten()
+    }
+
+    pub(super) fn cleared_in_each(&self, goal: Goal) -> impl Iterator<Item = Cleared> {
+        // A "holds" names the bound of the heartbeats as a gap.
+        let bound = self.scenario.delays().filter(|_| self.verdict(goal).1.is_some());
+        self.tasks_for(goal).map(move |task| {
+            let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
+            Cleared { placement: task.model.placement(), runs }
+        })
     }
 
     /// See [`Report::extent`].
@@ -92,10 +99,16 @@ impl Question<'_> {
         let own = own.expect("the scenario's own placement has all goals");
         let runs = own.records.iter().flat_map(|it| &it.runs);
         let refuted = runs.map(|it| (it.goal.flag(), it.actions.clone())).collect();
-        let mut sum = Exploration { refuted, stopped: self.stopped(own), ..Exploration::empty() };
-        self.tasks_in(pass).for_each(|task| self.add_counts(&mut sum, task));
+        let sum = Exploration { refuted, ..self.counts(own) };
         let no_abstraction = self.tasks_in(pass).find_map(|it| self.doubt(it)).map(String::from);
         Decision { exploration: sum, methods: self.methods(&own.goals), no_abstraction }
+    }
+
+    /// The counts of the pass of `own` in all placements.
+    pub(super) fn counts(&self, own: &Task) -> Exploration<Action> {
+        let mut sum = Exploration { stopped: self.stopped(own), ..Exploration::empty() };
+        self.tasks_in(own.pass).for_each(|task| self.add_counts(&mut sum, task));
+        sum
     }
 
     fn stopped(&self, own: &Task) -> Option<Stopped> {

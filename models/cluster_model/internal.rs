@@ -1,12 +1,14 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
 use crate::search::{Exploration, Limits, Marks, Progress};
-use crate::{Action, Bounded, ClusterModel, DEVIATED, Demand, ModelError, Packed, Unmet};
+use crate::{Action, Bounded, ClusterModel, DEVIATED, Demand, Handled, ModelError, Packed, Unmet};
 use dynamo_scenario::{Property, Scenario};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-pub use crate::properties::outcomes::{dropping_hopeless, sample_outcomes};
+pub use crate::properties::outcomes::{dropping_hopeless, is_dropped, sample_outcomes};
+pub use crate::reductions::bounded::asked_within_bound;
+pub use crate::reductions::bounded::external::{DelayBound, Delayed};
 pub use crate::refinement::{check_comparable, uncompared};
 pub use crate::waits::waits_for_a_change;
 
@@ -20,6 +22,12 @@ pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterMo
 /// The steps that searches of `packed` have taken to test availability.
 pub fn probes(packed: &Packed) -> u64 {
     packed.model.probed.load(Ordering::Relaxed)
+}
+
+/// Adds a step that ran elsewhere to those on which `packed` checks the premise of pruning.
+pub fn note_step(packed: &Packed, node: usize, step: &Handled) {
+    packed.pack_host(node, &step.host);
+    step.sent.iter().for_each(|it| _ = packed.pack_envelope(it));
 }
 
 /// The marks of violated premises, without those of mechanisms.

@@ -5,7 +5,7 @@
 //! `dynamo_judge`.
 
 use crate::cluster_model::{ClusterModel, State, client_of, request_id};
-use crate::scenario::Versioning;
+use crate::scenario::{Property, Versioning};
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -21,7 +21,7 @@ pub(crate) struct History {
     /// The operations so far, for the linearizability check. `None` if the model does not check
     /// `linearizable`.
     operations: Option<Operations>,
-    pub(crate) is_linearizable: bool,
+    is_linearizable: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -114,12 +114,20 @@ impl History {
     /// Creates the history before the first step. It contains only the writes of the scenario's
     /// `[past]`.
     pub(crate) fn of(cluster: &ClusterModel) -> History {
-        let operations = cluster.has_history().then(|| Operations::of(cluster));
+        let is_asked = cluster.has_history() && cluster.scenario().sought().is_none();
+        let operations = is_asked.then(|| Operations::of(cluster));
         History { answers: None, operations, is_linearizable: true }
     }
 
     pub(crate) fn is_kept(&self) -> bool {
         self.answers.is_some() || self.operations.is_some()
+    }
+
+    /// Lets the tester's verdict replace that of the cluster model.
+    pub(crate) fn judge(&self, state: &mut State) {
+        if self.operations.is_some() {
+            state.violated.judge(Property::Linearizable, self.is_linearizable);
+        }
     }
 
     /// Records one step: a call, if there is one, and then the answers.

@@ -5,6 +5,7 @@
 //! | actor | [`ActorCluster`], of [`NodeActor`]s | Stateright's `ActorModel` |
 //! | cluster | [`ClusterModel`](crate::cluster_model::ClusterModel) | the model itself, with a cache |
 
+mod actor_space;
 mod checker;
 pub(crate) mod explorer;
 pub(crate) mod history;
@@ -19,7 +20,7 @@ pub use crate::cluster_model::stateright::{EXPLORE_EVERYTHING, Judged, Msg, Owne
 #[doc(hidden)]
 pub use crate::compat::stateright::*;
 pub(crate) use crate::properties::UserProperty;
-pub use crate::properties::{Snapshot, Stored};
+pub use crate::snapshot::{Snapshot, Stored};
 pub use checker::{Order, can_judge, check, run};
 pub use explorer::{Encodes, Explorer, ExplorerError, free_address, listen};
 pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};

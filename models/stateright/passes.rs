@@ -1,83 +1,108 @@
 //! The searches that [`Check`](crate::check::Check) runs on the actors.
 
+use super::actor_space::ActorSpace;
 use super::checker::{Order, Until, search};
 use crate::actor_model::ActorCluster;
-use crate::cluster_model::{Action, ClusterModel};
+use crate::cluster_model::Action;
+use crate::cluster_model::internal::asked_within_bound;
 use crate::properties::{Claim, UserProperty};
 use crate::scenario::Property;
 use crate::search::{self, Exploration, Limits, Marks, Progress};
-use ::stateright::{Expectation, Model as _};
+use ::stateright::Model as _;
+use dynamo_engine::{self as engine, PropertyKind, Search};
 
 type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
 
 /// Checks the properties in `asked` on the actor model. If `order` is set, Stateright's checker
 /// runs first. Our engine then searches the same model for the violations that Stateright cannot
 /// find: livelocks, and violations of `can-converge` and `available-*`.
+///
+/// If a limit stops only the second search, also returns the properties that the first has decided.
 pub(crate) fn on_actors(
-    cluster: &ClusterModel,
+    mut actors: ActorCluster,
     asked: &[Property],
     order: Option<Order>,
     limits: Limits,
     report: Report<'_>,
-) -> Exploration<Action> {
-    let actors = ActorCluster::new(cluster.clone());
-    let Some(order) = order else {
-        return search::of(&actors, asked, limits, report).breadth_first();
-    };
-    let mut properties = actors.properties();
-    let is_asked = |name| asked.iter().any(|property| property.name() == name);
-    properties.retain(|it| it.expectation == Expectation::Sometimes || is_asked(it.name));
-    let searched = search(actors.clone(), properties, Until::Decided, order, limits, report);
-    let mut first = searched.exploration(asked);
+) -> (Exploration<Action>, Option<Vec<Property>>) {
+    let Some(order) = order else { return (by_our_engine(&actors, asked, limits, report), None) };
+    actors.claims.retain(|it| it.flag().is_none_or(|flag| asked.contains(&flag)));
+    let (mut first, runs) = by_stateright(&actors, order, limits, report);
+    first.refuted.extend(actors.claims.iter().zip(runs).filter_map(|(it, run)| it.flag().zip(run)));
     let is_open = |it: &Property| it.is_about_continuations() && first.trace(*it).is_none();
-    let open: Vec<Property> = asked.iter().copied().filter(is_open).collect();
+    let (open, ended): (Vec<_>, Vec<_>) = asked.iter().copied().partition(is_open);
     if open.is_empty() || first.hit_limit() {
-        return first;
+        return (first, None);
     }
     let time = limits.time.map(|time| time.saturating_sub(first.elapsed));
-    let mut second = search::of(&actors, &open, Limits { time, ..limits }, report).breadth_first();
+    let mut second = by_our_engine(&actors, &open, Limits { time, ..limits }, report);
     first.refuted.append(&mut second.refuted);
     // A `holds` verdict needs only one of the two searches to be exhaustive. So report an early
     // stop only if both searches stopped early, or if the second one hit a limit.
     let is_early = first.stopped.is_some() && second.stopped.is_some();
-    Exploration {
+    let both = Exploration {
         stopped: second.stopped.filter(|_| is_early || second.hit_limit()),
         elapsed: first.elapsed + second.elapsed,
         progress: std::cmp::max_by_key(first.progress, second.progress, |it| it.unique),
         marks: first.marks.with(second.marks),
         ..first
-    }
+    };
+    (both, second.hit_limit().then_some(ended))
 }
 
-/// Searches the actor model breadth-first for each user-defined property in `own`. Returns, for
-/// each, the counterexample that was found, or the example if the property is a goal. Also returns
-/// whether the search was complete and sound.
+/// A search, and the counterexample or example of each claim.
+type Runs = (Exploration<Action>, Vec<Option<Vec<Action>>>);
+
+/// Searches for the runs of user-defined properties, with Stateright if `order` is set.
 pub(crate) fn own_on_actors(
-    cluster: &ClusterModel,
+    mut actors: ActorCluster,
     own: &[UserProperty],
+    order: Option<Order>,
     limits: Limits,
     report: Report<'_>,
-) -> (Vec<Option<Vec<Action>>>, bool) {
-    let actors = own.iter().cloned().fold(ActorCluster::new(cluster.clone()), ActorCluster::with);
-    let mut properties = actors.properties();
-    properties.drain(..properties.len() - own.len());
-    let mut found = search(actors, properties, Until::Decided, Order::BreadthFirst, limits, report);
-    let runs = own.iter().map(|own| found.runs.remove(own.name)).collect();
-    let effort = found.exploration(&[]);
-    (runs, !effort.hit_limit() && !cluster.is_reduced_wrongly(effort.marks))
+) -> Runs {
+    actors.claims.clear();
+    let actors = own.iter().cloned().fold(actors, ActorCluster::with);
+    if let Some(order) = order {
+        return by_stateright(&actors, order, limits, report);
+    }
+    let (space, places) =
+        (ActorSpace { actors: &actors, own, checks_convergence: false }, 0..own.len() as u8);
+    let asked = places.clone().map(|it| engine::Property::new(it, PropertyKind::Invariant));
+    let search = Search::named(&space, asked.collect(), |it| it.number()).limits(limits);
+    let mut found = search.progress(report).breadth_first().map(|it| it.action);
+    let runs = places.map(|it| found.trace(it).map(Vec::from)).collect();
+    found.refuted.clear();
+    (found.map_properties(|_| unreachable!("no run is left")), runs)
 }
 
 /// Searches the actors breadth-first for one run that reaches all mechanisms of `goal`.
 pub(crate) fn example_on_actors(
-    cluster: &ClusterModel,
+    mut actors: ActorCluster,
     goal: Marks,
     limits: Limits,
     report: Report<'_>,
 ) -> (Option<Vec<Action>>, Exploration<Action>) {
-    let mut actors = ActorCluster::new(cluster.clone());
     (actors.goal, actors.claims) = (goal, vec![Claim::Goal]);
-    let properties = actors.properties();
-    let mut found = search(actors, properties, Until::Decided, Order::BreadthFirst, limits, report);
-    let run = found.runs.drain().next().map(|(_, run)| run);
-    (run, found.exploration(&[]))
+    let (effort, mut runs) = by_stateright(&actors, Order::BreadthFirst, limits, report);
+    (runs.remove(0), effort)
+}
+
+fn by_stateright(actors: &ActorCluster, order: Order, limits: Limits, report: Report<'_>) -> Runs {
+    let mut found =
+        search(actors.clone(), actors.properties(), Until::Decided, order, limits, report);
+    let runs = actors.claims.iter().map(|it| found.runs.remove(it.heading().1)).collect();
+    (found.exploration(&[]), runs)
+}
+
+fn by_our_engine(
+    actors: &ActorCluster,
+    asked: &[Property],
+    limits: Limits,
+    report: Report<'_>,
+) -> Exploration<Action> {
+    let checks_convergence = asked.iter().any(|it| it.is_about_convergence());
+    let asked = if actors.bound.is_some() { &asked_within_bound(asked) } else { asked };
+    let space = ActorSpace { actors, own: &[], checks_convergence };
+    search::of(&space, asked, limits, report).breadth_first().map(|it| it.action)
 }

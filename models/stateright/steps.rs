@@ -6,7 +6,10 @@
 use super::{Msg, OwnedTimer};
 use crate::actor::{LocalEvent, Machine, NodeActor, NodeState};
 use crate::cluster_model::hashed::{Hashed, fingerprint};
-use crate::cluster_model::{ClusterModel, Disk, Event, Handled, Host, Process, Table, client_of};
+use crate::cluster_model::internal::note_step;
+use crate::cluster_model::{
+    ClusterModel, Disk, Event, Handled, Host, Packed, Process, Table, client_of,
+};
 use ::stateright::Model as _;
 use ::stateright::actor::{
     ActorModel, ActorModelAction, ActorModelState, Envelope, Id, Network, Timers,
@@ -46,18 +49,25 @@ impl Slot {
 
 pub(crate) struct Steps {
     cluster: ClusterModel,
+    /// Collects the steps, if a check will test the premise of pruning on them.
+    met: Option<Arc<Packed>>,
     actors: ActorModel<NodeActor>,
     cache: Table<(NodeId, Hashed<Slot>, Event), Stepped>,
     slots: Table<Hashed<Slot>, Hashed<Slot>>,
 }
 
 impl Steps {
-    pub(crate) fn new(cluster: ClusterModel) -> Steps {
+    pub(crate) fn new(cluster: ClusterModel, met: Option<Arc<Packed>>) -> Steps {
         let nodes = (0..cluster.scenario().cluster.nodes).map(|node| address(NodeId(node.into())));
         let actors = ActorModel::new((), ())
             .actors(NodeActor::all(&cluster, &nodes.collect()))
             .init_network(Network::new_unordered_nonduplicating([]));
-        Steps { cluster, actors, cache: Table::default(), slots: Table::default() }
+        Steps { cluster, met, actors, cache: Table::default(), slots: Table::default() }
+    }
+
+    /// An estimate of the caches. Each node is kept twice: as an actor, and as a host.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.met.as_ref().map_or(0, |met| 2 * met.bytes())
     }
 
     /// The actor's next slot and its effects; `None` if the event is impossible.
@@ -156,6 +166,7 @@ impl Steps {
             state.network.iter_deliverable().any(|it| (it.dst, it.msg) == (dst, &msg))
         });
         let handled = self.cluster.interned(Host { process, timers: slot.timers.clone() }, effects);
+        self.met.iter().for_each(|met| note_step(met, place, &handled));
         (self.slots.intern(Hashed::new(slot)), Arc::new(handled))
     }
 

@@ -7,6 +7,7 @@ mod actors;
 mod answers;
 mod applications;
 mod bounded;
+mod bounded_actors;
 mod canaries;
 mod checkpoints;
 mod clients;

@@ -65,6 +65,9 @@ pub(crate) fn actors() {
     let mut page = Page::blank(DESKTOP);
     compare(&mut page, "actor", "ActorCluster");
     expect_cycle(&mut page, "actor");
+    let explorer = Explorer::start("E1 --delays 1", "actor");
+    explorer.show(&mut page, &explorer.link);
+    expect_violation(&mut page, "no-lost-write");
 }
 
 /// Opens the Explorer's start page for a scenario with a livelock, and checks that the page shows

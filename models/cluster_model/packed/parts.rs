@@ -291,7 +291,7 @@ impl Packed {
                 ghost: long_fingerprint(&run.ghost),
                 ambients,
                 awaited: waiting.fold(0, |set, waiting| set | 1 << waiting.node.0),
-                is_hopeless: self.model.drops_hopeless && self.model.is_hopeless(state),
+                is_hopeless: crate::internal::is_dropped(&self.model, state),
                 run: run.clone(),
                 spent: *spent,
                 left: self.model.faults().left(*spent),

@@ -41,9 +41,14 @@ const FAILURES: [(Ending, Phase); 3] = [
     (Ending::Unanswered, Phase::Stored),
 ];
 
-/// Ends each packed run at the answer that contradicts the sought line, unless reductions are off.
+/// Ends each searched run at the answer that contradicts the sought line, unless reductions are off.
 pub fn dropping_hopeless(model: ClusterModel) -> ClusterModel {
     ClusterModel { drops_hopeless: model.has_history() && !model.is_unpruned, ..model }
+}
+
+/// Whether [`dropping_hopeless`] ends a run in `state`.
+pub fn is_dropped(model: &ClusterModel, state: &State) -> bool {
+    model.drops_hopeless && model.is_hopeless(state)
 }
 
 impl ClusterModel {

@@ -58,7 +58,7 @@ impl<M: Encodes> Explorer<M> {
         let (starts, lines) = (Starts(Vec::new()), Vec::new());
         let mut explorer = Explorer { report: report.clone(), encode, starts, lines, opening: 0 };
         explorer.add_start(Purpose::Scenario, &Trace::new(&report.model, None, &[]))?;
-        for (index, Finding { name, status, trace }) in report.findings().enumerate() {
+        for (index, Finding { name, status, trace, .. }) in report.findings().enumerate() {
             let subject = match (report.judgements.get(index), status) {
                 (Some(judgement), _) => Purpose::Refutes(judgement.property),
                 (None, Status::Reached | Status::Unreachable) => Purpose::ReachesOwn(name),
@@ -178,9 +178,8 @@ impl<M: Encodes> Explorer<M> {
     ) -> Result<(), ExplorerError> {
         let start = trace.map(|trace| self.add_start(subject, trace)).transpose()?;
         let after = start.map_or(String::new(), |start| format!(" after {}", self.length(start)));
-        let bound = match (subject, status, self.report.model.scenario().delays()) {
-            (Purpose::Refutes(_), Status::Holds, Some(delays))
-            | (Purpose::Reaches(_), Status::Unreachable, Some(delays)) => {
+        let bound = match (status, self.report.model.scenario().delays()) {
+            (Status::Holds | Status::Unreachable, Some(delays)) => {
                 format!(" {}", with_delays(delays))
             }
             _ => String::new(),

@@ -11,7 +11,7 @@ use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Mechanism, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::stateright::{ActorCluster, Encodes, Explorer, ExplorerError, listen};
-use dynamo_models::trace::{Found, Trace, example, replay_on_core};
+use dynamo_models::trace::{Found, Trace, find::example_in, replay_on_core};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -80,6 +80,7 @@ pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
     // Bind the port first, so that a port in use is reported before the long search.
     let listener = listen(SocketAddr::from((Ipv4Addr::LOCALHOST, args.port)))?;
     heed_interruptions()?;
+    args.search.replaced([&scenario]).iter().for_each(|line| eprint!("{line}"));
     let results = args.results(&scenario, saved)?;
     if is_interrupted() {
         eprintln!("interrupted while the scenario was being checked");
@@ -118,7 +119,10 @@ impl ExploreArgs {
         let (began, mut examples) = (Instant::now(), Vec::new());
         for &mechanism in &scenario.reaches {
             let left = limits(self.timeout.saturating_sub(began.elapsed()));
-            let found = example(scenario, &[mechanism], left, &mut |it| meter.show(it))?;
+            let found =
+                example_in(self.search.encoding.into(), scenario, &[mechanism], left, &mut |it| {
+                    meter.show(it)
+                })?;
             examples.push((mechanism, found));
         }
         Ok(Results { report, examples, saved, unfolds: self.unfold })

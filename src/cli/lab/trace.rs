@@ -2,7 +2,7 @@
 //! reaches a given protocol event (*mechanism*).
 
 use super::check::progress::Meters;
-use super::check::{DelaysArg, Encoding, WithArg};
+use super::check::{DelaysArg, Encoding, EngineArgs, WithArg};
 use super::colour::say_findings;
 use super::{INCONCLUSIVE, heed_interruptions, interruptible, is_interrupted, say, write};
 use anyhow::{Context as _, ensure};
@@ -66,7 +66,7 @@ pub(crate) struct TraceArgs {
     with: WithArg,
     /// Show the shortest run with these answers, as in 'c0.1 = stored, c1.1 = none' [default: the first
     /// possible line of the scenario's outcomes]
-    #[arg(long, value_name = "ANSWERS", conflicts_with_all = ["property", "from", "reaches", "encoding"])]
+    #[arg(long, value_name = "ANSWERS", conflicts_with_all = ["property", "from", "reaches"])]
     outcome: Option<String>,
     /// Show each step of the setup and of gossip
     #[arg(long)]
@@ -120,6 +120,7 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
         args.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
         return args.show(args.example(&scenario, &args.reaches)?);
     }
+    EngineArgs::from(args.encoding).replaced([&scenario]).iter().for_each(|it| eprint!("{it}"));
     if let Some(text) = &args.outcome {
         scenario.set_outcomes([(ClientOutcome::parse(text, &scenario)?, true)]);
     }
@@ -184,7 +185,7 @@ impl TraceArgs {
     fn run_with_outcome(&self, scenario: &Scenario) -> anyhow::Result<Found> {
         let asked = Scenario { expect: Vec::new(), reaches: Vec::new(), ..scenario.clone() };
         let report = self.search("looking for an outcome", |limits, report| {
-            Check::new(&asked).limits(limits).progress(report).run()
+            Check::new(&asked).encoding(self.encoding.into()).limits(limits).progress(report).run()
         })?;
         let runs =
             report.outcomes().iter().filter_map(|it| Some((it.claim, it.finding.trace.clone()?)));

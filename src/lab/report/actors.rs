@@ -3,7 +3,7 @@
 
 use super::suite::Checked;
 use super::{Sheet, fill};
-use dynamo_models::check::{Judgement, Report, Verdict};
+use dynamo_models::check::{Judgement, Report, Status, Verdict};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::Property;
 use std::time::Duration;
@@ -20,10 +20,7 @@ pub fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
         let verdicts = verdicts(actors, cluster);
         vec![named.name.clone(), verdicts, states, format!("{seconds:.1}"), ours.join(", ")]
     };
-    // A scenario with a bound on delays does not run as actors.
-    let both =
-        actors.iter().zip(cluster).filter(|((named, _), _)| named.scenario.delays().is_none());
-    let rows: Vec<Vec<String>> = both.map(row).collect();
+    let rows: Vec<Vec<String>> = actors.iter().zip(cluster).map(row).collect();
     let count = |is: fn(&[String]) -> bool| rows.iter().filter(|row| is(row)).count();
     let summary = format!(
         "{} scenarios run as actors. {} are decided within {} s each, with the verdicts of the cluster model; {} of them by \
@@ -42,13 +39,11 @@ pub fn page(actors: &[Checked], cluster: &[Checked], time: Duration) -> String {
 }
 
 fn verdicts(actors: &Report, cluster: &Report) -> String {
-    let pairs = actors.judgements.iter().zip(&cluster.judgements);
-    let (open, decided): (Vec<_>, Vec<_>) = pairs.partition(|(one, other)| {
-        [one, other].iter().any(|it| it.verdict == Verdict::Inconclusive)
-    });
-    let different =
-        decided.iter().filter(|(one, other)| one.verdict.name() != other.verdict.name());
-    let different: Vec<&str> = different.map(|(one, _)| one.property.name()).collect();
+    let pairs = actors.findings().zip(cluster.findings());
+    let (open, decided): (Vec<_>, Vec<_>) =
+        pairs.partition(|(one, other)| [one.status, other.status].contains(&Status::Inconclusive));
+    let different = decided.iter().filter(|(one, other)| one.status != other.status);
+    let different: Vec<&str> = different.map(|(one, _)| one.name).collect();
     match (different.is_empty(), open.is_empty()) {
         (false, _) => format!("DIFFER: {}", different.join(", ")),
         (true, false) => "open".into(),

@@ -7,6 +7,7 @@
 //! Fairness is that of the full model. A duty that the bound forbids leads to one extra state,
 //! *beyond* the bound, so a cycle that starves this duty is not taken for a fair one.
 
+pub(crate) mod external;
 mod joined;
 mod moves;
 
@@ -152,18 +153,17 @@ impl<'a> Bounded<'a> {
     ) -> Exploration<Action> {
         let [checks_safety, checks_convergence] = [Class::Safety, Class::Convergence]
             .map(|class| asked.iter().any(|it| Class::of(*it) == class));
-        let (space, mut asked) =
-            (Bounded { checks_safety, checks_convergence, ..self }, asked.to_vec());
-        if checks_convergence {
-            // The bound can starve a duty, so that a stuck cluster has no fair run within it. The search
-            // for `can-converge` finds such a state, and a fair run of the full model goes on from there.
-            asked.retain(|it| !it.is_about_convergence());
-            asked.extend([Property::Converges, Property::CanConverge]);
-        }
-        let search = search::of(&space, &asked, limits, report);
+        let space = Bounded { checks_safety, checks_convergence, ..self };
+        let search = search::of(&space, &asked_within_bound(asked), limits, report);
         let mut done = if every_way { search.minimal_faults() } else { search.breadth_first() };
         done.refuted.iter_mut().for_each(|(it, run)| *run = space.single_steps(run, *it));
         self.whole.unpacked(done.map(|it| it.action))
+    }
+
+    /// The messages that a setup leaves in flight are late at no cost.
+    fn starting_at(&self, state: PackedState) -> BoundedState {
+        let late = state.network.iter().filter(|_| self.counts_delays()).map(|it| it.number);
+        BoundedState { late: late.collect(), state, ..BoundedState::default() }
     }
 
     fn false_in(&self, caches: &mut Caches, at: &BoundedState) -> Violated {
@@ -171,15 +171,22 @@ impl<'a> Bounded<'a> {
     }
 }
 
+/// The bound can starve a duty, so that a stuck cluster has no fair run within it. The search for
+/// `can-converge` finds such a state, and a fair run of the full model goes on from there.
+pub fn asked_within_bound(asked: &[Property]) -> Vec<Property> {
+    let mut all = Vec::from_iter(asked.iter().copied().filter(|it| !it.is_about_convergence()));
+    if all.len() < asked.len() {
+        all.extend([Property::Converges, Property::CanConverge]);
+    }
+    all
+}
+
 impl Space for Bounded<'_> {
     type State = BoundedState;
     type Action = BoundedAction;
 
-    /// The messages that a setup leaves in flight are late at no cost.
     fn initial(&self) -> BoundedState {
-        let state = self.whole.initial();
-        let late = state.network.iter().filter(|_| self.counts_delays()).map(|it| it.number);
-        BoundedState { late: late.collect(), state, ..BoundedState::default() }
+        self.starting_at(self.whole.initial())
     }
 
     fn fingerprint(&self, at: &BoundedState) -> u128 {

@@ -222,6 +222,18 @@ impl Bounded<'_> {
         after.is_beyond = cost.is_none();
         let Some(cost) = cost else { return };
         self.whole.go(caches, &mut after.state, &at.state, action, marks);
+        self.pay(after, at, overtakes, cost);
+    }
+
+    /// Counts the delays of the step from `at` to `after`, and notes which messages are late now.
+    #[inline]
+    pub(super) fn pay(
+        &self,
+        after: &mut BoundedState,
+        at: &BoundedState,
+        overtakes: usize,
+        cost: u8,
+    ) {
         after.delays = at.delays + cost;
         (after.passed, after.is_in_loop) = Default::default();
         after.late.clear();

@@ -1,8 +1,9 @@
 //! The flags `--encoding` and `--engine`, which choose the model and the search algorithm.
 
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{self, Check, Method, Options, Report};
+use dynamo_models::check::{self, Check, Gap, Method, Options, Report};
 use dynamo_models::scenario::{Property, Scenario};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
@@ -49,6 +50,12 @@ impl From<Encoding> for check::Encoding {
     }
 }
 
+impl From<Encoding> for EngineArgs {
+    fn from(encoding: Encoding) -> EngineArgs {
+        EngineArgs { encoding, engine: None }
+    }
+}
+
 impl From<Engine> for check::Engine {
     fn from(engine: Engine) -> check::Engine {
         match engine {
@@ -72,9 +79,30 @@ impl EngineArgs {
         })
     }
 
-    /// The search that checks `scenario`. Only the default search can bound the delays.
+    /// The search that checks `scenario`. On the cluster model, only the default engine can bound the delays.
     pub(super) fn of(self, scenario: &Scenario) -> EngineArgs {
-        if scenario.delays().is_some() { EngineArgs::default() } else { self }
+        let is_replaced = scenario.delays().is_some() && self.encoding == Encoding::Cluster;
+        if is_replaced { EngineArgs::default() } else { self }
+    }
+
+    /// A line that names the searches of `scenarios` for which these flags are not followed.
+    pub(in crate::lab) fn replaced<'a>(
+        self,
+        scenarios: impl IntoIterator<Item = &'a Scenario>,
+    ) -> Option<String> {
+        let is_cluster = self.encoding == Encoding::Cluster;
+        let parts = scenarios.into_iter().filter(|_| !self.is_usual()).flat_map(|it| {
+            let is_bounded = is_cluster && it.delays().is_some();
+            let has_heartbeats = Gap::of(it).any(|gap| gap == Gap::Heartbeats);
+            [
+                is_bounded.then_some("a bound on delays"),
+                (is_cluster && !it.outcomes().is_empty()).then_some("outcomes"),
+                (has_heartbeats && !is_bounded).then_some("missed heartbeats"),
+            ]
+        });
+        let parts = Vec::from_iter(BTreeSet::from_iter(parts.flatten())).join(" or ");
+        let line = format!("Searches with {parts} use the default engine and encoding.\n");
+        (!parts.is_empty()).then_some(line)
     }
 
     /// Whether this is the default search: our breadth-first engine on the cluster model.

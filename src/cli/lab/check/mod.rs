@@ -320,12 +320,13 @@ impl CheckArgs {
     }
 
     fn refuse_what_an_engine_has_not(&self) -> anyhow::Result<()> {
-        let is_plain =
-            self.search.is_usual() && self.checkpoint.is_none() && !self.large.is_asked();
+        let is_plain = (self.search.is_usual() || self.search.encoding == Encoding::Actor)
+            && self.checkpoint.is_none()
+            && !self.large.is_asked();
         anyhow::ensure!(
             is_plain || self.question.bound.delays.is_none(),
-            "only the default search in memory can bound the delays: use --delays without --engine, \
-             --encoding, --checkpoint, --spill and --workers"
+            "only the default search and the actors can bound the delays, in memory: use --delays \
+             without --engine, --checkpoint, --spill and --workers"
         );
         anyhow::ensure!(
             self.search.is_usual() || self.checkpoint.is_none(),
@@ -349,7 +350,9 @@ impl CheckArgs {
         elapsed: Duration,
         tried: Option<&Tried>,
     ) -> String {
-        let mut text = self.question.assumption().unwrap_or_default();
+        let scenarios = reports.iter().map(|(named, _)| &named.scenario);
+        let mut text = self.search.replaced(scenarios).unwrap_or_default();
+        text.extend(self.question.assumption());
         text.extend(self.table.then(|| table::text(reports) + "\n"));
         text += &match reports {
             [checked] if asked == 1 => verdicts::text(self, checked, elapsed),

@@ -206,7 +206,7 @@ fn bounded(reports: &[Checked]) -> Option<String> {
         format!("In {count} of the scenarios, a property only holds {}.", with_delays(delays))
     };
     let text = Vec::from_iter(BTreeSet::from_iter(bounds()).into_iter().map(sentence)).join(" ");
-    (!text.is_empty()).then(|| paragraph("", &(text + " The default engine searched these.")))
+    (!text.is_empty()).then(|| paragraph("", &text))
 }
 
 fn placements(reports: &[Checked]) -> Option<String> {

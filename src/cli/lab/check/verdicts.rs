@@ -76,21 +76,8 @@ fn methods(args: &CheckArgs, checked @ (_, report): &Checked, elapsed: Duration)
     let why =
         report.no_abstraction.as_ref().filter(|_| args.verbose || report.limited_by().is_some());
     parts.extend(why.map(|why| format!("The abstraction could not decide everything: {why}.")));
-    if !args.search.is_usual() {
-        parts.extend(
-            scenario
-                .delays()
-                .map(|_| "The default engine ran, because the scenario bounds its delays.".into()),
-        );
-        parts.extend(
-            report
-                .outcomes()
-                .first()
-                .map(|_| "The default engine searched for the outcomes.".into()),
-        );
-    }
     let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
-    parts.extend(args.search.of(scenario).about_actors(&asked).filter(|_| !asked.is_empty()));
+    parts.extend(args.search.of(scenario).about_actors(&asked));
     if args.verbose {
         parts.push(effort(std::slice::from_ref(checked), Some(elapsed)));
         parts.extend(

@@ -1,0 +1,103 @@
+//! Runs one search on the Stateright actors.
+
+use super::Engine;
+use super::caches::Extras;
+use super::placed::Placed;
+use super::question::{Goal, Pass, Question, Task};
+use super::record::{Run, Search};
+use super::searches::Searcher;
+use crate::cluster_model::{Action, ClusterModel, ModelError, internal::model_like};
+use crate::search::Progress;
+use crate::stateright::{ActorCluster, Order, UserProperty, on_actors, own_on_actors};
+
+impl Question<'_> {
+    /// Adds the user's properties in each placement. They may tell clients apart, so symmetry is off.
+    pub(super) fn ask_own(
+        &mut self,
+        own: Vec<UserProperty>,
+        placed: &Placed,
+    ) -> Result<(), ModelError> {
+        self.own = own;
+        for like in placed.in_order().into_iter().filter(|_| !self.own.is_empty()) {
+            let (model, goals) =
+                (model_like(like, like.scenario())?, self.own.iter().map(goal_of).collect());
+            self.tasks.push(Task { pass: Pass::Own, model, goals, records: Vec::new() });
+        }
+        Ok(())
+    }
+
+    /// Only the actors keep the answers that a user's property reads. For other goals, the searches with
+    /// heartbeats use the cluster model, because their budgets count its states.
+    pub(super) fn runs_actors(&self, task: &Task, search: Search) -> bool {
+        task.pass == Pass::Own || (self.actors.is_some() && !search.adds_heartbeats())
+    }
+}
+
+impl Engine {
+    /// `None` for our engines.
+    pub(super) fn order(self) -> Option<Order> {
+        match self {
+            Engine::StaterightBfs => Some(Order::BreadthFirst),
+            Engine::StaterightDfs => Some(Order::DepthFirst),
+            Engine::Dynamo | Engine::DynamoDfs => None,
+        }
+    }
+}
+
+impl Searcher<'_> {
+    /// Searches again without pruning if a user's property has read the messages, or if a pruned
+    /// answer matters.
+    pub(super) fn actors(&mut self, extras: Extras) {
+        let is_asked = |it: &&UserProperty| self.record.asked.contains(&goal_of(it));
+        let own = Vec::from_iter(self.question.own.iter().filter(is_asked).cloned());
+        let unpruned = extras.unpruned || own.iter().any(UserProperty::reads_messages);
+        let space = self.caches.space(self.task, Extras { unpruned, ..extras });
+        let (model, search) = (&space.0, self.record.plan.search);
+        let searched =
+            if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
+        let actors = ActorCluster::over(space.1.clone(), searched, search.delays());
+        // Stateright stops at a budget by its clock, and a search with heartbeats must be repeatable.
+        let order = self.question.actors.and_then(Engine::order).filter(|_| !extras.heartbeats);
+        let is_blind = || !unpruned && own.iter().any(UserProperty::reads_messages);
+        let limits = self.limits();
+        if own.is_empty() {
+            let (found, ended) = on_actors(actors, &self.flags(), order, limits, self.progress);
+            self.count(&found);
+            self.conclude(model, &found, ended);
+        } else {
+            let report = &mut |now: &Progress| !is_blind() && (self.progress)(now);
+            let (found, runs) = own_on_actors(actors, &own, order, limits, report);
+            if is_blind() {
+                return self.actors(extras);
+            }
+            self.count(&found);
+            let is_whole = !found.hit_limit() && !model.is_reduced_wrongly(found.marks);
+            self.conclude_own(model, own.iter().map(goal_of).zip(runs), is_whole);
+        }
+        if self.has_pruned_wrongly(&space) {
+            self.actors(Extras { unpruned: true, ..extras });
+        }
+    }
+
+    fn conclude_own(
+        &mut self,
+        model: &ClusterModel,
+        runs: impl Iterator<Item = (Goal, Option<Vec<Action>>)>,
+        is_whole: bool,
+    ) {
+        for (goal, run) in runs {
+            match run {
+                Some(actions) => {
+                    let faults =
+                        actions.iter().fold(model.initial(), |at, it| model.step(&at, it)).spent;
+                    self.record.runs.push(Run { goal, model: model.clone(), actions, faults });
+                }
+                None => self.record.cleared.extend(is_whole.then_some(goal)),
+            }
+        }
+    }
+}
+
+fn goal_of(own: &UserProperty) -> Goal {
+    Goal::Own { name: own.name, is_wanted: own.is_goal }
+}

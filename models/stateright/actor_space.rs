@@ -1,0 +1,106 @@
+//! The actors as our engine searches them: with a user's properties, and with the fairness that
+//! `cluster_model/reductions/bounded/` defines for a bound on delays.
+
+use crate::actor_model::{ActorCluster, ActorState};
+use crate::cluster_model::Action;
+use crate::cluster_model::internal::{DelayBound, Delayed};
+use crate::properties::UserProperty;
+use crate::search::{Duty, Goal, Known, Marks, Space};
+use dynamo_engine::{Property, Violated};
+
+pub(super) struct ActorSpace<'a> {
+    pub(super) actors: &'a ActorCluster,
+    /// These replace the scenario's properties, and are numbered by their places.
+    pub(super) own: &'a [UserProperty],
+    pub(super) checks_convergence: bool,
+}
+
+#[derive(Clone)]
+pub(super) struct Move {
+    pub(super) action: Action,
+    is_beyond: bool,
+}
+
+impl ActorSpace<'_> {
+    fn bound<'s>(&self, state: &'s ActorState) -> Option<(&DelayBound, &'s Delayed)> {
+        self.actors.bound.as_ref().zip(state.delayed.as_deref())
+    }
+}
+
+impl Space for ActorSpace<'_> {
+    /// `None` is the one state beyond the bound.
+    type State = Option<ActorState>;
+    type Action = Move;
+
+    fn initial(&self) -> Self::State {
+        Some(self.actors.initial())
+    }
+
+    fn actions(&self, state: &Self::State) -> Vec<Move> {
+        let Some(state) = state else { return Vec::new() };
+        let bound = self.bound(state).filter(|_| self.checks_convergence);
+        let beyond = bound.into_iter().flat_map(|(bound, at)| bound.beyond(at));
+        let to_move = |is_beyond| move |action| Move { action, is_beyond };
+        let within = self.actors.actions(state).into_iter().map(to_move(false));
+        within.chain(beyond.map(to_move(true))).collect()
+    }
+
+    fn step(&self, state: &Self::State, next: &Move, marks: &mut Marks) -> Self::State {
+        state
+            .as_ref()
+            .filter(|_| !next.is_beyond)
+            .map(|it| self.actors.step(it, &next.action, marks))
+    }
+
+    fn violated(&self, state: &Self::State) -> Violated {
+        let Some(state) = state else { return Violated::default() };
+        if self.own.is_empty() {
+            return self.actors.violated(state);
+        }
+        let is_found = |own: &UserProperty| own.is_true(self.actors, state) == own.is_goal;
+        Violated((0..).zip(self.own).map(|(place, own)| u64::from(is_found(own)) << place).sum())
+    }
+
+    fn violated_ahead(
+        &self,
+        state: &Self::State,
+        open: &[Property],
+        known: &mut Known,
+    ) -> Violated {
+        let is_forced = |state| self.bound(state).is_some_and(|(bound, at)| bound.is_forced(at));
+        let probed = state.as_ref().filter(|it| self.own.is_empty() && !is_forced(it));
+        probed.map(|it| self.actors.violated_ahead(it, open, known)).unwrap_or_default()
+    }
+
+    fn wanted(&self) -> Marks {
+        if self.own.is_empty() { self.actors.wanted() } else { Marks::default() }
+    }
+
+    fn is_broken(&self, marks: Marks) -> bool {
+        self.actors.is_broken(marks)
+    }
+
+    fn is_fault(&self, next: &Move) -> bool {
+        next.is_beyond || next.action.is_fault()
+    }
+
+    fn duty(&self, state: &Self::State, next: &Move) -> Option<Duty> {
+        self.actors.duty(state.as_ref()?, &next.action)
+    }
+
+    fn held_back(&self, state: &Self::State) -> Vec<Duty> {
+        state.as_ref().map_or(Vec::new(), |it| self.actors.held_back(it))
+    }
+
+    fn kind(&self, next: &Move) -> u8 {
+        self.actors.kind(&next.action)
+    }
+
+    fn bytes(&self) -> u64 {
+        self.actors.bytes()
+    }
+
+    fn goal(&self, state: &Self::State) -> Goal {
+        state.as_ref().map_or(Goal::Vacuous, |it| self.actors.goal(it))
+    }
+}
