@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 /// If a layout change waits for hints from the key `awaited` on, the batch begins there. It then
 /// omits the hints that `home` refuses until the change has ended, which would hold up all others.
 pub(super) fn offer(base: &mut Base, home: NodeId, awaited: Option<&Key>) {
-    if !base.config.settings().handoff || base.withholds_hints() {
+    if !base.config.settings().handoff || !base.may_send_hints() {
         return base.ignore(Ignored::Stale);
     }
     let mut bytes = 0;

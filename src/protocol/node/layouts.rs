@@ -1,7 +1,7 @@
 //! Handles gossip about layouts, and tells each mechanism when the layout changes.
 
-use super::base::{Flag, Rings};
-use super::change::{confirmation, gained_hints, leftovers};
+use super::base::{Course, Rings, Transition};
+use super::change::{gained_hints, leftovers};
 use super::requests::Coordinator;
 use super::{Node, change, marks, refill};
 use crate::door::{Delay, Ignored, Note, Timer};
@@ -25,7 +25,7 @@ impl Node {
 
     fn send_gossip(&mut self, to: NodeId, asks: bool) {
         let Some(membership) = self.base.membership() else { return };
-        if !(self.base.is(Flag::Unconfirmed) && membership.has(self.base.id)) {
+        if self.base.may_serve() || !membership.has(self.base.id) {
             let (digest, done) = (membership.digest(), self.has_done());
             self.base.send(to, AnyLayout::Gossip { digest, done, asks });
         } else if asks {
@@ -125,7 +125,7 @@ impl Node {
         if merged != *mine {
             leftovers::before_news(base, &mine, &merged);
             self.adopt(merged.clone());
-            if confirmation::needs_half(&self.base) {
+            if !self.base.may_take_copies() {
                 self.ask_for_confirmation();
             }
         }
@@ -178,11 +178,8 @@ impl Node {
         if base.rings.view.phase == Phase::Settled && rings.view != base.rings.view {
             change.settle_the_rest(base, |key| requests.is_being_put(key));
         }
-        let skips =
-            base.membership().is_some_and(|it| leftovers::skips_a_stage(base, it, &membership));
-        let is_rival =
-            base.heals_splits() && base.membership().is_some_and(|it| it.is_rival_of(&membership));
-        leftovers::before_adopting(base, &membership, skips);
+        let transition = Transition::to(base, &membership);
+        leftovers::before_adopting(base, &membership, transition.skips);
         let before = core::mem::replace(&mut base.rings, rings);
         let record = Record::Membership(membership);
         base.store.put(RecordKey::Membership, record, Durability::Durable);
@@ -192,8 +189,8 @@ impl Node {
         change::set_gossip_timers(base);
         change::forget_decided_plan(base);
         // Rivals have equal views if they move from different layouts to the same one.
-        if before.view != base.rings.view || is_rival {
-            return self.layout_changed(&before, skips);
+        if before.view != base.rings.view || transition.course != Course::Continued {
+            return self.layout_changed(&before, transition);
         }
         // If a node was declared down, this node no longer needs to fetch data from it. So check
         // whether fetching is now complete.
@@ -209,15 +206,14 @@ impl Node {
     }
 
     /// Restarts all of the node's work (requests, refill, cleanup and so on), because the layouts
-    /// in use have changed. `before` holds the previous layouts, and `skips` says whether the node
-    /// has missed a stage since then.
-    fn layout_changed(&mut self, before: &Rings, skips: bool) {
+    /// in use have changed. `before` holds the previous layouts.
+    fn layout_changed(&mut self, before: &Rings, Transition { course, skips }: Transition) {
         let Node { base, requests, refiller, reaper, change, check } = self;
         base.note(match base.rings.is_of_the_layout_of(before) {
             true => Note::Withdrawn(base.rings.view),
             false => Note::Layout(base.rings.view),
         });
-        refiller.layout_changed(base, before);
+        refiller.layout_changed(base, before, course);
         let has_indexes = base.config.settings().anti_entropy || base.config.settings().reap;
         if has_indexes && !base.rings.current.has_ranges_of(&before.current) {
             // The new layout has different range boundaries (partitioning strategy 1, paper §6.2).

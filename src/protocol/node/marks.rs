@@ -32,7 +32,7 @@
 //! raises them when the content of its disk changes.
 
 use super::Node;
-use super::base::{Base, Flag, Rings};
+use super::base::{Base, Rings, Trust};
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::membership::View;
@@ -56,17 +56,13 @@ pub(super) struct Check {
     /// The neighbours that have not answered the query of this rollback check, but have sent other
     /// messages since [`Timer::Verify`] last fired.
     heard: BTreeSet<NodeId>,
-    /// Whether the node still refuses requests, because it waits for its neighbours to say whether
-    /// its disk is an old backup.
-    waits: bool,
-    /// Whether the node serves requests without knowing yet if its disk is an old backup.
-    doubts: bool,
+    trust: Trust,
 }
 
 impl Check {
     pub(super) fn has_ended(&self, base: &Base) -> bool {
         let is_alone = || base.config.gossips() && witnesses(&base.rings, base.id).is_empty();
-        self.silent.is_empty() && !base.is(Flag::Unconfirmed) && !is_alone()
+        self.silent.is_empty() && base.may_serve() && !is_alone()
     }
 
     /// Keeps possibly outdated data from spreading while the disk may be an old backup. If a
@@ -75,7 +71,7 @@ impl Check {
     pub(super) fn hold_back(&self, effects: &mut Effects) {
         for effect in &mut effects.0 {
             if let Effect::Send { to, message, .. } = effect
-                && self.doubts
+                && self.trust == Trust::Doubts
                 && self.silent.contains(to)
                 && !is_without_copies(message)
             {
@@ -100,27 +96,31 @@ impl Node {
         // its disk as new or as restored. It then serves requests without waiting for its
         // neighbours' answers.
         let is_restart = own != life;
-        let (waits, doubts) = (is_restart && !silent.is_empty(), is_restart && silent.is_empty());
+        let trust = match (is_restart, silent.is_empty()) {
+            (false, _) => Trust::Knows,
+            (true, false) => Trust::Waits,
+            (true, true) => Trust::Doubts,
+        };
         if self.is_unconfirmed() || (!is_restart && self.base.refill().is_some()) {
             expect_any(&mut self.base, &silent);
         }
-        if doubts {
+        if trust == Trust::Doubts {
             self.base.replace_incarnation(life);
         }
         for &peer in &silent {
             self.base.send(peer, AnyLayout::AskMark { life });
         }
-        if waits {
+        if trust == Trust::Waits {
             self.base.set(Timer::Verify, Delay::Request);
         }
         let heard = BTreeSet::new();
-        self.check = Some(Check { life, latest, silent, heard, waits, doubts });
+        self.check = Some(Check { life, latest, silent, heard, trust });
         self.ask_for_confirmation();
     }
 
     /// Whether the node refuses requests because it is still checking if its disk is an old backup.
     pub fn is_verifying(&self) -> bool {
-        self.check.as_ref().is_some_and(|check| check.waits)
+        self.check.as_ref().is_some_and(|check| check.trust == Trust::Waits)
     }
 
     /// Whether the check for an old disk is still waiting for some neighbour's answer.
@@ -149,7 +149,7 @@ impl Node {
         let Some(check) = self.check.as_mut().filter(|check| check.silent.contains(&from)) else {
             return false;
         };
-        if check.heard.insert(from) && check.doubts {
+        if check.heard.insert(from) && check.trust == Trust::Doubts {
             self.base.set(Timer::Verify, Delay::Request);
         }
         // Do not repeat the query in response to `News`, the message that carries a membership. If
@@ -159,7 +159,7 @@ impl Node {
         {
             self.base.send(from, AnyLayout::AskMark { life: check.life });
         }
-        (check.waits || check.doubts) && !is_without_copies(message)
+        check.trust != Trust::Knows && !is_without_copies(message)
     }
 
     /// Handles a neighbour's answer to the check for an old disk. `known` is this node's rollback
@@ -178,8 +178,9 @@ impl Node {
         }
         raise_mark(&mut self.base, from, Some(known));
         if let Some(check) = self.check.as_mut().filter(|check| check.silent.is_empty())
-            && core::mem::take(&mut check.waits)
+            && check.trust == Trust::Waits
         {
+            check.trust = Trust::Knows;
             self.base.cancel(Timer::Verify);
             self.set_timers_again();
         }
@@ -200,7 +201,7 @@ impl Node {
         let Some(check) = self.check.take() else { return };
         let Check { life, latest, .. } = check;
         self.base.note(Note::OldDisk);
-        if check.waits {
+        if check.trust == Trust::Waits {
             self.base.cancel(Timer::Verify);
         }
         self.base.incarnation = None;
@@ -209,7 +210,7 @@ impl Node {
         self.start(Start::Restored { incarnation: life, latest });
         if self.base.incarnation.is_some() {
             expect_any(&mut self.base, &check.silent);
-            self.check = Some(Check { waits: false, doubts: false, ..check });
+            self.check = Some(Check { trust: Trust::Knows, ..check });
             self.ask_for_confirmation();
         }
     }
@@ -220,14 +221,14 @@ impl Node {
     /// A neighbour may run an older release that cannot answer. The node assumes so, and stops
     /// asking, if the neighbour sends other messages but has never sent a rollback counter.
     pub(super) fn verify_timer(&mut self) {
-        let Some(check) = self.check.as_mut().filter(|check| check.waits || check.doubts) else {
+        let Some(check) = self.check.as_mut().filter(|check| check.trust != Trust::Knows) else {
             return self.base.ignore(Ignored::Stale);
         };
         let mut heard = core::mem::take(&mut check.heard);
         heard.retain(|peer| self.base.store.get(&RecordKey::MarkOf(*peer)).is_none());
         check.silent.retain(|peer| !heard.contains(peer));
-        if check.waits {
-            (check.waits, check.doubts) = (false, true);
+        if check.trust == Trust::Waits {
+            check.trust = Trust::Doubts;
             self.base.replace_incarnation(check.life);
             self.set_timers_again();
         }
@@ -263,12 +264,14 @@ pub(super) fn layout_changed(
     let Some(check) = check else { return };
     // A node that joins again, on a new disk, continues above the counters of its old disk.
     let joins = !skips && !before.contains(base.id);
-    if joins || !check.doubts || base.is(Flag::Unconfirmed) {
+    if joins || check.trust != Trust::Doubts || !base.may_serve() {
         expect_any(base, &added);
     }
     check.silent.retain(|peer| now.contains(peer));
     // An ordinary change gives no reason to hold copies back from the new neighbours.
-    check.doubts &= skips || !check.silent.is_empty() || now.is_empty();
+    if check.trust == Trust::Doubts && !skips && check.silent.is_empty() && !now.is_empty() {
+        check.trust = Trust::Knows;
+    }
     for peer in added {
         check.silent.insert(peer);
         base.send(peer, AnyLayout::AskMark { life: check.life });
@@ -279,7 +282,7 @@ pub(super) fn layout_changed(
 pub(super) fn unheard(check: &Option<Check>) -> BTreeSet<NodeId> {
     check
         .as_ref()
-        .filter(|check| check.doubts)
+        .filter(|check| check.trust == Trust::Doubts)
         .map(|check| check.silent.clone())
         .unwrap_or_default()
 }
@@ -288,7 +291,9 @@ pub(super) fn unheard(check: &Option<Check>) -> BTreeSet<NodeId> {
 /// neighbour has said yet whether the disk is an old backup.
 pub(super) fn may_resurrect(check: &Option<Check>, base: &Base) -> bool {
     let is_unanswered = |check: &Check| {
-        check.doubts && !check.silent.is_empty() && check.silent == witnesses(&base.rings, base.id)
+        check.trust == Trust::Doubts
+            && !check.silent.is_empty()
+            && check.silent == witnesses(&base.rings, base.id)
     };
     check.as_ref().is_some_and(is_unanswered) && base.may_have_reaped()
 }

@@ -14,7 +14,8 @@
 //!
 //! Each mechanism keeps its own part of the volatile state. It calls only the layer below, `base/`,
 //! which handles configuration, layouts, copies and the choice of replicas. Code that involves
-//! several mechanisms is in this file, `start.rs` and `layouts.rs`.
+//! several mechanisms is in this file, `start.rs`, `layouts.rs` and `marks.rs`. `base/recovery.rs` says
+//! when a node may serve, take, send or drop a copy.
 
 mod base;
 mod change;
@@ -47,7 +48,7 @@ use crate::policy::Flaw;
 use crate::store::Store;
 use alloc::sync::Arc;
 use base::{Base, Volatile};
-use change::{Change, confirmation};
+use change::Change;
 use core::ops::{Deref, DerefMut};
 use marks::Check;
 use reap::{Reaper, Reaping};
@@ -221,7 +222,7 @@ impl Node {
             base.sweep_on();
         }
         if change.settling.is_some()
-            && base.is(Flag::Unfetched)
+            && !base.may_drop_copies()
             && (change::leftovers::waits_for_room(base) || marks::may_resurrect(check, base))
         {
             return base.set(Timer::Settle, Delay::Handoff);
@@ -250,7 +251,7 @@ impl Node {
         if view == base.rings.view {
             base.share_reaping(from, &message);
         }
-        if confirmation::needs_half(base) && message.objects().next().is_some() {
+        if !base.may_take_copies() && message.objects().next().is_some() {
             return base.ignore(Ignored::Verifying);
         }
         base.trust(from);

@@ -1,6 +1,5 @@
 //! Read-only queries of a node, for shells, tests and the model checker.
 
-use super::base::Flag;
 use super::marks::Check;
 use super::requests::sessions;
 use super::{Node, change};
@@ -66,7 +65,7 @@ impl Node {
     /// all its data again after a lost disk or a missed layout change.
     #[doc(hidden)]
     pub fn only_gains(&self) -> bool {
-        self.base.rings.current.contains(self.base.id) && !self.base.has_lost_its_disk()
+        self.base.rings.current.contains(self.base.id) && !self.base.fetches_all()
     }
 
     /// Whether the node is rebuilding its indexes (the Merkle trees and the list of tombstones).
@@ -124,7 +123,7 @@ impl Node {
     /// its layout yet.
     #[doc(hidden)]
     pub fn is_unconfirmed(&self) -> bool {
-        self.base.is(Flag::Unconfirmed)
+        !self.base.may_serve()
     }
 
     /// Identifies the layouts that this node currently uses.

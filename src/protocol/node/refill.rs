@@ -12,7 +12,7 @@
 //! again. A node that has finished refilling therefore has everything that the others had after its
 //! loss.
 
-use super::base::{Base, Place, Rings};
+use super::base::{Base, Course, Place, Rings};
 use super::museum;
 use crate::door::{Ignored, Note};
 use crate::ids::{Key, NodeId};
@@ -65,8 +65,8 @@ fn record(base: &mut Base, refill: Refill, durability: Durability) {
 impl Refiller {
     /// Starts fetching the keys that this node owns now and did not own in `before`. If N, R or W
     /// change, it fetches all its keys.
-    pub(super) fn layout_changed(&mut self, base: &mut Base, before: &Rings) {
-        if let Some(missing) = missing_after(base, before) {
+    pub(super) fn layout_changed(&mut self, base: &mut Base, before: &Rings, course: Course) {
+        if let Some(missing) = missing_after(base, before, course) {
             record(base, Refill::of(missing), Durability::Durable);
         }
         self.merged_up_to.clear();
@@ -138,32 +138,23 @@ impl Refiller {
 
 /// Returns which copies this node lacks after a layout change, or `None` if it lacks none. `before`
 /// has the previous layouts.
-fn missing_after(base: &Base, before: &Rings) -> Option<Missing> {
+fn missing_after(base: &Base, before: &Rings, course: Course) -> Option<Missing> {
     let known = base.refill().map(|refill| refill.missing);
     let (after, then) = (base.rings.view, before.view);
-    let has_ended = after.version == then.version + 1;
-    let is_withdrawn = has_ended && base.rings.is_of_the_layout_of(before);
-    let is_next = after.version == then.version
-        || (has_ended && (is_withdrawn || then.phase == Phase::Reading));
-    let both = before.membership.as_ref().zip(base.membership()).filter(|_| base.heals_splits());
-    let is_overruled = both.is_some_and(|(then, after)| then.is_overruled_by(after));
-    let has_switched = both.is_some_and(|(then, after)| then.is_rival_of(after));
     let owned_by = |list: crate::ring::PreferenceList<'_>| list.contains_primary(base.id);
     let had = |position| match &known {
         // If the node has missed a layout change, it cannot tell which copies are complete, so it
         // trusts none.
-        _ if !is_next || is_overruled => false,
+        _ if course == Course::Missed => false,
         // A rival change has won. Both wrote to a quorum of the present owners.
-        None if has_switched => owned_by(before.current.preference_list_at(position)),
-        None if has_ended && !is_withdrawn => {
-            owned_by(before.target().preference_list_at(position))
-        }
+        None if course == Course::Replaced => owned_by(before.current.preference_list_at(position)),
+        None if course == Course::Ended => owned_by(before.target().preference_list_at(position)),
         // No layout change has completed, so the node has the keys that it owned in `before`. This
         // includes a change that was cancelled (withdrawn), because it moved no data.
         None => before.owns_at(base.id, position),
         Some(Missing::All) => false,
         // N, R or W have changed, so copies from the old layout no longer count towards quorums.
-        Some(Missing::Gained) if has_ended && before.resizes => false,
+        Some(Missing::Gained) if after.version > then.version && before.resizes => false,
         Some(Missing::Gained) => owned_by(before.current.preference_list_at(position)),
     };
     let current = |position| owned_by(base.rings.current.preference_list_at(position));
@@ -203,7 +194,7 @@ fn durability_of_pages(base: &Base) -> Durability {
 pub(super) fn serve(base: &mut Base, from: NodeId, refill: RefillId, after: Option<Key>) {
     let (objects, next) = page(base, from, after.as_ref());
     museum::give_up_sent_copies(base, &objects);
-    let lost = base.incarnation.filter(|_| base.has_lost_its_disk());
+    let lost = base.incarnation.filter(|_| base.fetches_all());
     base.send(from, SameLayout::RefillPage { refill, after, objects, next, lost });
 }
 

@@ -1,6 +1,6 @@
 //! Starts a node: on an empty disk, on its own disk, or on an old state of its disk.
 
-use super::base::Base;
+use super::base::{Base, Recovery};
 use super::requests::sessions;
 use super::{Node, change, museum, refill};
 use crate::door::{Delay, Ignored, Start, Timer};
@@ -101,7 +101,7 @@ fn lost_disk(base: &mut Base, latest: ClientId) {
     if !museum::ignores_lost_disk(base) {
         refill::begin(base);
         sessions::forget(base, latest);
-        change::confirmation::require(base);
+        base.undergo(Recovery::DiskLost);
     }
 }
 

@@ -126,12 +126,6 @@ impl Base {
         }
     }
 
-    /// Whether this node must not hand off its hints. A former member has no vote on the removal
-    /// of tombstones, so its copies could bring deleted values back.
-    pub(crate) fn withholds_hints(&self) -> bool {
-        !self.rings.contains(self.id) && self.may_have_reaped()
-    }
-
     /// Returns the hints that this node stores for the owner `home`, sorted by key.
     pub(crate) fn hints_of(&self, home: NodeId) -> impl Iterator<Item = (Key, Object)> + '_ {
         self.hints_from(home, Key::default())

@@ -67,12 +67,6 @@ impl Base {
             && self.refill().is_some_and(|refill| !refill.merged.contains(&peer))
     }
 
-    /// Whether this node must fetch all its data from other owners, as after a disk loss. Such a
-    /// node may also have an outdated layout.
-    pub(crate) fn has_lost_its_disk(&self) -> bool {
-        self.refill().is_some_and(|refill| refill.missing == Missing::All)
-    }
-
     /// Whether this node initiates anti-entropy or data fetching with `peer`. In anti-entropy, the
     /// node with the lower id initiates. A node that must fetch its data from `peer` always
     /// initiates.

@@ -1,4 +1,4 @@
-//! The durable flags of a node.
+//! The durable flags of a node. `recovery.rs` says what follows from them.
 //!
 //! [`RecordKey`] is released and cannot grow. So each flag is stored as a rollback counter that
 //! nothing else uses: of the node for itself, or for an id that no node's file can have.
@@ -36,14 +36,14 @@ impl Flag {
 }
 
 impl Base {
-    pub(crate) fn is(&self, flag: Flag) -> bool {
+    pub(super) fn is(&self, flag: Flag) -> bool {
         match flag {
             Flag::Unconfirmed => self.is_unconfirmed,
             Flag::Unfetched | Flag::Reaped => flag.is_in(&self.store, self.id),
         }
     }
 
-    pub(crate) fn set_flag(&mut self, flag: Flag, is_set: bool) {
+    pub(super) fn set_flag(&mut self, flag: Flag, is_set: bool) {
         match is_set {
             _ if self.is(flag) == is_set => return,
             true => self.store.put(flag.name(self.id), Record::Mark(1), Durability::Durable),

@@ -8,12 +8,16 @@ mod flags;
 mod indexes;
 pub(crate) mod levels;
 mod reaped;
+mod recovery;
 mod rings;
 mod targets;
+mod transition;
 
 pub(crate) use copies::Place;
 pub use flags::Flag;
+pub(crate) use recovery::{Recovery, Trust};
 pub(crate) use rings::{Rings, suffice};
+pub(crate) use transition::{Course, Transition};
 
 use crate::config::{Config, DurabilityMode};
 use crate::door::{Delay, Effect, Effects, Ignored, Note, Timer};

@@ -4,7 +4,7 @@
 //! [`Flag::Reaped`] when it starts without the setting on a disk that had it. Joiners and nodes with
 //! a new disk learn the flag from their peers ([`Extension::HasReaped`]).
 
-use super::{Base, Flag};
+use super::{Base, Flag, Recovery};
 use crate::ids::NodeId;
 use crate::message::{AnyLayout, Extension, Message, SameLayout};
 use crate::store::{Record, RecordKey};
@@ -30,10 +30,7 @@ impl Base {
         if self.may_have_reaped() {
             return;
         }
-        // One member may have confirmed the layout already, which is not enough any more.
-        if self.has_lost_its_disk() && self.config.gossips() {
-            self.set_flag(Flag::Unconfirmed, true);
-        }
+        self.undergo(Recovery::HeardOfReaping);
         self.set_flag(Flag::Reaped, true);
     }
 

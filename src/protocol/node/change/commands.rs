@@ -6,7 +6,7 @@ use crate::door::Ignored;
 use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::{Command, CommandError, LayoutHash, Membership, Phase, Stage, Step, plan};
-use crate::node::base::{Base, Flag, suffice};
+use crate::node::base::{Base, Recovery, suffice};
 use crate::store::{Durability, Record, RecordKey};
 use alloc::vec::Vec;
 
@@ -28,7 +28,7 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
     if confirmation::is_guess(base, command) {
         return Ok(None);
     }
-    if (base.has_lost_its_disk() && !waits_for_the_dead(base)) || base.is(Flag::Unconfirmed) {
+    if (base.fetches_all() && !waits_for_the_dead(base)) || !base.may_serve() {
         return Err(CommandError::LostDisk);
     }
     match command {
@@ -129,7 +129,7 @@ pub(crate) fn command(base: &mut Base, command: Command) -> Option<Membership> {
             steps.push(step);
             base.store.put(RecordKey::Staged, Record::Staged(steps), Durability::Durable);
         }
-        (Ok(None), Command::Up(_)) => confirmation::confirm(base),
+        (Ok(None), Command::Up(_)) => base.undergo(Recovery::Confirmed),
         (Ok(None), _) => base.store.remove(&RecordKey::Staged, Durability::Durable),
     }
     None

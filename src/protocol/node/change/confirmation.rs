@@ -19,21 +19,7 @@
 use super::Change;
 use crate::ids::NodeId;
 use crate::membership::Command;
-use crate::node::base::{Base, Flag};
-use crate::policy::Flaw;
-
-pub(crate) fn require(base: &mut Base) {
-    if base.config.gossips() && !base.policy().has_flaw(Flaw::ServesUnconfirmed) {
-        base.set_flag(Flag::Unconfirmed, true);
-    }
-}
-
-/// Whether this node is unconfirmed, and one member's word is not enough.
-pub(crate) fn needs_half(base: &Base) -> bool {
-    base.is(Flag::Unconfirmed)
-        && base.may_have_reaped()
-        && !base.policy().has_flaw(Flaw::RefillsFromAnyMember)
-}
+use crate::node::base::{Base, Recovery};
 
 impl Change {
     /// Records that `member` has the same membership as this node, and confirms the layout if that is
@@ -45,28 +31,18 @@ impl Change {
         let confirmed = members.iter().filter(|it| self.vouchers.get(it) == Some(&true)).count();
         let is_skipped =
             |it: &NodeId| *it == base.id || (confirmed > 0 && base.rings.down.contains(it));
-        let is_enough = !needs_half(base)
+        let is_enough = base.may_take_copies()
             || 2 * confirmed >= members.len()
             || members.iter().all(|it| is_skipped(it) || self.vouchers.contains_key(it));
         if is_enough && self.vouchers.values().any(|it| *it) {
-            confirm(base);
+            base.undergo(Recovery::Confirmed);
         }
-        if !needs_half(base) {
+        if base.may_take_copies() {
             self.vouchers.clear();
         }
     }
 }
 
-/// Ends the wait, after a guess or on the word of members.
-pub(crate) fn confirm(base: &mut Base) {
-    let is_changing = base.membership().is_some_and(|known| known.change().is_some());
-    if base.is(Flag::Unconfirmed) && is_changing {
-        // The new owners may have fetched from the lost disk, and do not fetch again.
-        base.set_flag(Flag::Unfetched, true);
-    }
-    base.set_flag(Flag::Unconfirmed, false);
-}
-
 pub(super) fn is_guess(base: &Base, command: &Command) -> bool {
-    base.is(Flag::Unconfirmed) && *command == Command::confirm(base.id)
+    !base.may_serve() && *command == Command::confirm(base.id)
 }

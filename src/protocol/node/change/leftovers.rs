@@ -7,37 +7,27 @@
 //! hands off its hints before the change continues.
 //!
 //! Only a node that went through all stages of the change knows that the new owners have fetched
-//! from it. Any other node may hold the only copy of a put. It sets [`Flag::Unfetched`], and turns
+//! from it. Any other node may hold the only copy of a put. It is *unfetched*, and turns
 //! each old copy into hints for all owners (museum bug E14). A former member does so too.
 
 use super::{Change, gained_hints};
 use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::limits;
-use crate::membership::{Membership, Phase, Stage};
-use crate::node::base::{Base, Flag, Place};
+use crate::membership::{Membership, Phase};
+use crate::node::base::{Base, Place, Recovery};
 use crate::policy::{Flaw, Wrong};
 use crate::store::{Durability, RecordKey, records_from};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-/// Whether a node that goes from `before` to `after` has missed a stage of a layout change. The
-/// losing side of a split has missed the stages of the winner.
-pub(crate) fn skips_a_stage(base: &Base, before: &Membership, after: &Membership) -> bool {
-    let place =
-        |it: &Membership| (it.version(), it.change().map_or(Stage::Proposed, |it| it.stage));
-    let has_lost = before.is_rival_of(after) || before.is_overruled_by(after);
-    (has_lost && base.heals_splits())
-        || (place(after) > place(before) && place(after) > place(&before.advance()))
-}
-
-/// Sets [`Flag::Unfetched`] unless the new owners are sure to fetch this node's copies. Call this
+/// The node is passed over unless the new owners are sure to fetch this node's copies. Call this
 /// before the node adopts `next`.
 pub(crate) fn before_adopting(base: &mut Base, next: &Membership, skips: bool) {
     let was_declared_down = next.change().is_some_and(|it| it.declared.contains_key(&base.id));
     let may_hold_copies = base.rings.contains(base.id);
-    if was_declared_down || (may_hold_copies && (skips || base.has_lost_its_disk())) {
-        base.set_flag(Flag::Unfetched, true);
+    if was_declared_down || (may_hold_copies && (skips || base.fetches_all())) {
+        base.undergo(Recovery::PassedOver);
     }
 }
 
@@ -46,7 +36,7 @@ pub(crate) fn before_adopting(base: &mut Base, next: &Membership, skips: bool) {
 pub(crate) fn before_news(base: &mut Base, mine: &Membership, news: &Membership) {
     let is_alone = mine.members().all(|member| member.id == base.id);
     if is_alone && news.change().is_some() {
-        base.set_flag(Flag::Unfetched, true);
+        base.undergo(Recovery::PassedOver);
     }
 }
 
@@ -81,12 +71,12 @@ impl Change {
         self.forget_unfetched(base);
     }
 
-    /// Clears [`Flag::Unfetched`] once the cleanup has ended, unless the next change has begun.
+    /// The node may drop copies again once the cleanup has ended, unless the next change has begun.
     fn forget_unfetched(&self, base: &mut Base) {
         let has_ended =
             base.membership().is_some_and(|it| it.version() > 0 && it.change().is_none());
         if has_ended && self.settling.is_none() {
-            base.set_flag(Flag::Unfetched, false);
+            base.undergo(Recovery::CleanedUp);
         }
     }
 
@@ -116,7 +106,7 @@ impl Change {
     /// outdated copy of that key must be gone by then. Unfetched copies must be kept in any case,
     /// so they wait for the cleanup after the next change.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
-        if self.settling.is_some() && base.is(Flag::Unfetched) {
+        if self.settling.is_some() && !base.may_drop_copies() {
             return;
         }
         while let Some(first) = self.settling.take() {
@@ -197,7 +187,7 @@ fn settle_object(base: &mut Base, key: &Key) {
         return;
     }
     let is_unfetched =
-        base.is(Flag::Unfetched) && !base.policy().has_flaw(Flaw::UnfetchedCopyDropped);
+        !base.may_drop_copies() && !base.policy().has_flaw(Flaw::UnfetchedCopyDropped);
     let absent = |node: &NodeId| base.membership().is_some_and(|m| m.is_absent(*node));
     let may_lack = |node: &NodeId| is_unfetched || absent(node);
     let heirs: Vec<NodeId> = owners_to_be(base, key).into_iter().filter(may_lack).collect();

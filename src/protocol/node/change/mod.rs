@@ -6,7 +6,7 @@
 //! `node/layouts.rs` tells the other mechanisms about a new layout.
 
 mod commands;
-pub(super) mod confirmation;
+mod confirmation;
 pub(super) mod gained_hints;
 pub(super) mod leftovers;
 
@@ -55,8 +55,7 @@ impl Change {
             // deleted value whose tombstone is already removed (museum bug B12). For the same
             // reason, a former member cannot join again with hints that it had to withhold.
             Phase::Settled => {
-                self.settling.is_none()
-                    && !(base.withholds_hints() && base.homes().next().is_some())
+                self.settling.is_none() && (base.may_send_hints() || base.homes().next().is_none())
             }
             // The layout change must wait while this node fetches data, for example after a disk
             // loss. A leaving node must also finish its requests first, because peers drop its

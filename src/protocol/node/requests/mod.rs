@@ -6,8 +6,8 @@ mod put;
 pub(crate) mod sessions;
 mod version;
 
+use super::base::Base;
 use super::base::levels::Access;
-use super::base::{Base, Flag};
 use super::{Node, OpenRequest};
 use crate::config::ReadRepair;
 use crate::door::{Ambient, Delay, Ignored, Timer};
@@ -141,7 +141,7 @@ impl Coordinator<'_> {
         if has_left || !rings.contains(self.base.id) {
             return Some(Refusal::NotAMember);
         }
-        if self.base.is(Flag::Unconfirmed) {
+        if !self.base.may_serve() {
             return Some(Refusal::UNCONFIRMED);
         }
         if request.key.0.len() > limits::MAX_KEY_BYTES {
