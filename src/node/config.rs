@@ -292,12 +292,10 @@ impl NodeConfig {
             bail!("`node` is {node:?} and [joiner] is {name:?}; remove one of them");
         }
         for member in &self.nodes {
-            let is_same = member.name == *name
-                || Some(member.id) == joiner.id
-                || (member.address == joiner.address && member.address != UNRESOLVED);
+            let is_same = member.name == *name || Some(member.id) == joiner.id;
             ensure!(
                 !is_same,
-                "[joiner] has the name, id or address of {}, one of [[nodes]]; give it its own",
+                "[joiner] has the name or id of {}, one of [[nodes]]; give it its own",
                 member.name
             );
         }
@@ -332,7 +330,9 @@ impl NodeConfig {
             if address.port() == 0 || address.ip().is_unspecified() {
                 bail!("{name} cannot be reached at {address}; name address and port");
             }
-            ensure!(seen.insert(address), "two nodes have the address {address}");
+            // A joiner may take the address of a founder that is dead or has left.
+            let is_joiner = self.joiner.as_ref().is_some_and(|it| it.name == *name);
+            ensure!(seen.insert(address) || is_joiner, "two nodes have the address {address}");
         }
         Ok(())
     }
@@ -552,7 +552,7 @@ address = "127.0.0.1:7401"
     }
 
     #[test]
-    fn a_joiner_needs_its_own_name_id_and_address() {
+    fn a_joiner_needs_its_own_name_and_id() {
         let is = |fields: &str| {
             let file = GOOD.replace("node = \"b\"", "") + "[joiner]\n" + fields;
             let config: NodeConfig = toml::from_str(&file).unwrap();
@@ -560,10 +560,10 @@ address = "127.0.0.1:7401"
         };
         let fine = is("name = \"j\"\naddress = \"127.0.0.1:1\"").unwrap();
         assert_eq!(fine, ("j".into(), ([127, 0, 0, 1], 1).into()));
+        is("name = \"j\"\naddress = \"127.0.0.1:7401\"").expect("it may replace b");
         for (fields, name) in [
             ("name = \"a\"\naddress = \"127.0.0.1:1\"", "of a, one of"),
             ("name = \"j\"\nid = 2\naddress = \"127.0.0.1:1\"", "of b, one of"),
-            ("name = \"j\"\naddress = \"127.0.0.1:7401\"", "of b, one of"),
             ("name = \"j\"\naddress = \"10.0.0.1:1\"", "from other machines"),
             ("name = \"j\"\naddress = \"127.0.0.1:0\"", "name address and port"),
         ] {

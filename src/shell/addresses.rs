@@ -7,10 +7,12 @@
 //! count, and messages to the member go to both. A later layout counts too, because this node may
 //! have missed the change.
 //!
-//! A member's host name may resolve to an address that differs from the one in the layout. Then
-//! both addresses count. Messages go to the address from which the member last sent. Until it has
-//! sent from either, they go to both, because an operator may have moved the member without
-//! updating its host name.
+//! The node's file may give a member another address than the layout (`docs/membership.md` has the
+//! rule). Then both count, and messages go to the one from which the member last sent.
+//!
+//! - A host name is kept up to date. Until the member is heard, all messages go to both addresses.
+//! - A founder's IP address may be stale, and belong to another node or to the member's old machine.
+//!   So it gets only gossip until the member is heard there, and is void once it is heard elsewhere.
 //!
 //! A non-member may send from any address, and the answer goes to that address. The core ignores
 //! such messages, except that it sends the current layout to a node that was removed without
@@ -43,7 +45,10 @@ pub(crate) struct AddressBook {
     /// The members' addresses as the layouts list them. Unlike `members`, this ignores the
     /// addresses that host names resolve to.
     listed: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
-    resolved: BTreeMap<NodeId, Resolved>,
+    /// The addresses that host names resolve to.
+    resolved: BTreeMap<NodeId, SocketAddr>,
+    /// The address of each member's last message, unless its host name has changed since.
+    heard: BTreeMap<NodeId, SocketAddr>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
     /// Digest of the membership that `members` was built from.
@@ -52,19 +57,20 @@ pub(crate) struct AddressBook {
     version: u64,
 }
 
-/// The address that a node's host name resolves to.
-#[derive(Clone, Copy, Debug)]
-struct Resolved {
-    address: SocketAddr,
-    /// Whether the node's last message came from `address`. `None` if no message has come since the
-    /// host name began to resolve to `address`.
-    is_used: Option<bool>,
-}
-
 impl AddressBook {
     pub(crate) fn new(me: NodeId, seeds: BTreeMap<NodeId, SocketAddr>) -> AddressBook {
-        let (members, listed, resolved, strangers) = Default::default();
-        AddressBook { me, seeds, members, listed, resolved, strangers, digest: None, version: 0 }
+        let (members, listed, resolved, heard, strangers) = Default::default();
+        AddressBook {
+            me,
+            seeds,
+            members,
+            listed,
+            resolved,
+            heard,
+            strangers,
+            digest: None,
+            version: 0,
+        }
     }
 
     /// Replaces the members' addresses if `membership` has changed. Returns true if it has.
@@ -80,6 +86,7 @@ impl AddressBook {
                 known.extend(self.seeds.get(node));
             }
         }
+        self.heard.retain(|node, _| self.listed.contains_key(node));
         self.combine();
         self.strangers.retain(|(who, _)| !self.members.contains_key(who));
         true
@@ -87,33 +94,42 @@ impl AddressBook {
 
     /// Records the address that a node's host name resolves to. Returns whether it is new.
     pub(crate) fn resolve(&mut self, node: NodeId, address: SocketAddr) -> bool {
-        if self.resolved.get(&node).is_some_and(|known| known.address == address) {
+        if self.resolved.insert(node, address) == Some(address) {
             return false;
         }
-        self.resolved.insert(node, Resolved { address, is_used: None });
+        self.heard.remove(&node);
         self.seeds.entry(node).and_modify(|seed| *seed = address);
         self.combine();
         true
     }
 
-    /// Builds `members` from the layouts and the host names.
+    /// Builds `members` from the layouts and the file.
     fn combine(&mut self) {
         self.members.clone_from(&self.listed);
         for (node, mine) in &self.resolved {
             let Some(known) = self.members.get_mut(node) else { continue };
             // Stop using an address from the layout if some member's host name now resolves to it.
             // That member's container may have taken over the address from another container.
-            known.retain(|listed| self.resolved.values().all(|other| other.address != *listed));
-            known.insert(mine.address);
+            known.retain(|listed| self.resolved.values().all(|other| other != listed));
+            known.insert(*mine);
+        }
+        for (node, seed) in self.seeds.iter().filter(|it| self.heard.get(it.0) == Some(it.1)) {
+            self.members.entry(*node).and_modify(|known| _ = known.insert(*seed));
         }
     }
 
-    /// Returns the members that have moved to a new address, with that address. The new address is
-    /// the one that the member's host name resolves to, and its last message must have come from
-    /// there. A member has not moved if the layouts already list this address as its only one.
+    /// The address that the file gives a founder, while that member has not been heard anywhere.
+    pub(crate) fn untried(&self, node: NodeId) -> Option<SocketAddr> {
+        let known = self.members.get(&node).filter(|_| !self.heard.contains_key(&node))?;
+        self.seeds.get(&node).copied().filter(|seed| !known.contains(seed))
+    }
+
+    /// Returns the members whose last message came from the address in this node's file, unless the
+    /// layouts list that address as their only one.
     pub(crate) fn moved(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
-        let used = self.resolved.iter().filter(|(_, it)| it.is_used == Some(true));
-        used.map(|(node, it)| (*node, it.address)).filter(|(node, address)| {
+        let in_file = |node| self.resolved.get(node).or(self.seeds.get(node));
+        let used = self.heard.iter().filter(move |it| in_file(it.0) == Some(it.1));
+        used.map(|(node, address)| (*node, *address)).filter(|(node, address)| {
             self.listed.get(node).is_some_and(|listed| !listed.iter().eq([address]))
         })
     }
@@ -131,11 +147,11 @@ impl AddressBook {
     /// All addresses at which `node` may be reached.
     pub(crate) fn of(&self, node: NodeId) -> Cow<'_, BTreeSet<SocketAddr>> {
         let mut all = self.members.get(&node).map(Cow::Borrowed).unwrap_or_default();
-        if let Some(&Resolved { address, is_used: Some(is_used) }) = self.resolved.get(&node)
-            && all.len() > 1
-            && !self.lists(node, address)
+        if all.len() > 1
+            && let Some(&heard) = self.heard.get(&node).filter(|it| all.contains(it))
         {
-            all.to_mut().retain(|known| (*known == address) == is_used);
+            all.to_mut()
+                .retain(|it| *it == heard || (self.lists(node, heard) && self.lists(node, *it)));
         }
         if all.is_empty() {
             // `node` has left the cluster, or this node knows no layout yet. Use the configured
@@ -178,8 +194,10 @@ impl AddressBook {
     /// `node` is not a member, its address is remembered for the answer.
     pub(crate) fn believes(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> bool {
         let known = self.members.get(&node);
-        if known.is_some_and(|known| known.contains(&address)) {
-            self.resolved.entry(node).and_modify(|it| it.is_used = Some(it.address == address));
+        if known.is_some_and(|it| it.contains(&address)) || self.untried(node) == Some(address) {
+            if self.heard.insert(node, address) != Some(address) {
+                self.combine();
+            }
             return true;
         }
         let is_listed = |news| addresses(news).get(&node).is_some_and(|it| it.contains(&address));
@@ -316,6 +334,20 @@ mod tests {
         assert!(!book.believes(NodeId(1), at(21), &gossip()));
         assert!(book.believes(NodeId(2), at(11), &gossip()));
         assert_eq!([all_of(&book, 1), all_of(&book, 2)], [[at(31)], [at(11)]]);
+    }
+
+    #[test]
+    fn a_founders_address_in_the_file_counts_until_it_is_heard_where_the_layout_says() {
+        let (mut book, founding) = book(0, &[(0, 20), (1, 21)]);
+        book.learn(&founding.propose(layout(&[(0, 10), (1, 11)])).advance().advance().advance());
+        assert_eq!((all_of(&book, 1), book.untried(NodeId(1))), (vec![at(11)], Some(at(21))));
+        assert!(!book.believes(NodeId(1), at(22), &gossip()));
+        for port in [21, 11] {
+            assert!(book.believes(NodeId(1), at(port), &gossip()));
+            assert_eq!((all_of(&book, 1), book.untried(NodeId(1))), (vec![at(port)], None));
+            assert!(book.moved().eq((port == 21).then_some((NodeId(1), at(21)))));
+        }
+        assert!(!book.believes(NodeId(1), at(21), &gossip()), "its old machine may still run");
     }
 
     #[test]

@@ -54,7 +54,7 @@ impl World {
     pub(super) fn poll(&self) -> Round {
         let has_trees = self.config.settings().anti_entropy;
         let digests = if has_trees { Digests::Roots } else { Digests::Objects };
-        let ask = |host: &Host| (Place::Node(host.place).address(), host.status(digests));
+        let ask = |host: &Host| (self.address(Place::Node(host.place)), host.status(digests));
         self.members().map(ask).collect()
     }
 

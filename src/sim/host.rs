@@ -154,6 +154,7 @@ impl World {
         let host = &mut self.hosts[node as usize];
         let (disk, process, skew) = (std::mem::take(host.disk_mut()), host.process, host.skew);
         let start = match disk.is_empty() {
+            false if self.moves.is_restoring => Start::Restored { incarnation, latest },
             false => Start::Restart { latest },
             true => Start::Amnesia { incarnation, latest },
         };
@@ -175,8 +176,8 @@ impl World {
     ) -> Shell<WithTrees<Disk>> {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
-        let founders = self.config.ring().nodes().len() as u32;
-        let about = About { lengths, queue_bytes, ..about(&self.config, id, founders) };
+        let founders = self.founders_in_files();
+        let about = About { lengths, queue_bytes, founders, ..about(&self.config, id, 0) };
         disk.is_full = self.operator.runbook.full.contains(&node);
         self.refiner.starts(&self.config, id, &mut disk);
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
@@ -186,6 +187,7 @@ impl World {
         if self.setup.sealed {
             shell.seal(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
         }
+        self.moves.hosts.iter().for_each(|(member, address)| shell.relocate(*member, *address));
         shell
     }
 

@@ -2,7 +2,6 @@
 
 use super::load::exponential;
 use super::network::pick;
-use super::places::Place;
 use super::procedures::Runbook;
 use super::queue::Time;
 use super::setup::Property;
@@ -133,7 +132,7 @@ impl World {
     }
 
     pub(super) fn joiner(&self, node: u32) -> Member {
-        let address = Place::Node(self.hosts[node as usize].place).address().to_string();
+        let address = self.address_of(node).to_string();
         Member { address, ..self.setup.member(node) }
     }
 

@@ -82,8 +82,7 @@ impl World {
     }
 
     pub(super) fn send_to_node(&mut self, client: u32, node: u32, frame: &Frame) {
-        let place = self.hosts[node as usize].place;
-        let (now, to) = (self.now.since_start(), Place::Node(place).address());
+        let (now, to) = (self.now.since_start(), self.address_of(node));
         self.line(client).endpoint.queue(to, frame, now);
         self.send_from(client);
     }
@@ -158,7 +157,7 @@ impl World {
             _ => [Some(passed.after_ms(self.client_link.next(&mut self.random.load))), None],
         };
         for arrival in arrivals.into_iter().flatten() {
-            let (from, bytes) = (from.address(), bytes.clone());
+            let (from, bytes) = (self.address(from), bytes.clone());
             let datagram = Datagram { to, leg, bytes };
             self.queue.push(arrival, Happening::Datagram { from, sent, datagram });
         }

@@ -10,6 +10,7 @@ use super::network::Network;
 use super::operator::Operator;
 use super::outcome::Outcome;
 use super::places::{Line, Place};
+use super::procedures::Moves;
 use super::queue::{Queue, Time};
 use super::refinement::{Deviation, Refiner};
 use super::setup::{Event, Property, Setup};
@@ -65,6 +66,7 @@ pub(super) struct World {
     pub(super) hosts: Vec<Host>,
     /// The node at each address. Links and partitions belong to addresses.
     pub(super) residents: Vec<u32>,
+    pub(super) moves: Moves,
     /// Whether any node has run with `reap = "on"`.
     pub(super) has_reaped: bool,
     pub(super) network: Network,
@@ -262,6 +264,7 @@ impl World {
             queue: Queue::default(),
             hosts: Vec::new(),
             residents: Vec::new(),
+            moves: Moves::default(),
             has_reaped: config.settings().reap,
             network: network.clone(),
             bandwidth: setup.network.mbit.map(|mbit| Bandwidth::new(mbit, setup.nodes)),
@@ -367,6 +370,9 @@ impl World {
             Happening::Begin { client } => self.begin(client),
             Happening::Arrive => self.arrive(),
             Happening::Datagram { from, datagram, .. } => match Place::of(datagram.to) {
+                place if self.address(place) != datagram.to => {
+                    self.counters.count("packets-to-nowhere")
+                }
                 Place::Node(place) => self.arrive_at(place, from, datagram.bytes),
                 Place::Client(client) => self.arrive_at_client(client, from, &datagram.bytes),
             },

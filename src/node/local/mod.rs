@@ -241,7 +241,7 @@ fn check_free(address: SocketAddr) -> Result<()> {
 }
 
 /// Refuses to change the ports if the cluster's membership has ever changed. After such a change,
-/// nodes use the addresses in the stored layout, and ignore those in the configuration.
+/// the files lack the addresses of the members that have joined.
 fn check_movable(config: &NodeConfig) -> Result<()> {
     let has_changed = Disk::exists(&config.data)
         && Disk::open(&config.data)?.get(&RecordKey::Membership).is_some();

@@ -70,13 +70,23 @@ impl Membership {
             return core::cmp::max_by_key(self, other, |it| LayoutHash::of_layout(it.current()))
                 .clone();
         }
+        let base = self.with_better_addresses(other);
         let change = match (&self.known.change, &other.known.change) {
-            (Some(mine), Some(theirs)) => Some(mine.merge(theirs, &self.known.current, heals)),
+            (Some(mine), Some(theirs)) => Some(mine.merge(theirs, base.current(), heals)),
             (mine, theirs) => mine.as_ref().or(theirs.as_ref()).cloned(),
         };
         // Two nodes may have ended the last change with different members declared down.
         let absent = self.known.absent.union(&other.known.absent).copied().collect();
-        Known { absent, change, ..self.known.clone() }.into()
+        Known { absent, change, ..base.known.clone() }.into()
+    }
+
+    /// The first change fixes the founders' addresses as its proposer had them. A founder that kept
+    /// those of its own file could take a change of its address for a withdrawal.
+    fn with_better_addresses<'a>(&'a self, other: &'a Membership) -> &'a Membership {
+        let rank =
+            |it: &Membership| Some((it.change()?.stage, LayoutHash::of_layout(it.current())));
+        let differ = self.version() == 0 && self.current() != other.current();
+        if differ && rank(other) > rank(self) { other } else { self }
     }
 
     /// Whether both have one version, but different present layouts or different changes that move

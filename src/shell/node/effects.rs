@@ -88,7 +88,8 @@ impl Shell {
         if addresses.is_empty() {
             self.endpoint.counters.count("unsendable");
         }
-        for address in addresses.iter() {
+        let untried = is_gossip(frame).then(|| self.book.untried(to)).flatten();
+        for address in addresses.iter().chain(&untried) {
             self.endpoint.queue_for((*address, Some(to)), frame, self.now.at);
         }
     }
@@ -118,4 +119,9 @@ impl Shell {
             _ => {}
         }
     }
+}
+
+fn is_gossip(frame: &Frame) -> bool {
+    let Frame::Peer { message: Message::AnyLayout(message), .. } = frame else { return false };
+    matches!(message, AnyLayout::Gossip { .. } | AnyLayout::News(_))
 }

@@ -21,7 +21,7 @@ impl Shell {
         if let Some(member) = member.filter(|_| is_first) {
             tracing::warn!(
                 "messages of {} come from {address}, and are dropped: this node knows it at {}; give it the same address in \
-                 the files of all nodes, or use `dynamo admin address`",
+                 the files of all nodes (under [hosts] if it is no founder) and restart them, or use `dynamo admin address`",
                 member.name,
                 member.address
             );

@@ -1,12 +1,14 @@
 //! What an operator does to machines and their disks.
 
 use super::id;
+use super::moves::listed;
 use crate::disk::Backup;
+use crate::host::Host;
 use crate::places::Place;
 use crate::setup::Property;
 use crate::world::World;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::ring::Member;
+use dynamo_protocol::ring::{Layout, Member};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Durability, Store as _};
 use std::sync::Arc;
@@ -91,9 +93,8 @@ impl World {
     pub(crate) fn stop_stranded(&mut self) {
         for node in std::mem::take(&mut self.operator.runbook.booted) {
             let leads_to_member = |known: &Member| {
-                let first = Place::Node(known.id.0 as u32);
-                let place = known.address.parse().map_or(first, Place::of);
-                known.id != id(node) && self.members().any(|host| Place::Node(host.place) == place)
+                let is_there = |host: &Host| self.address(Place::Node(host.place)) == listed(known);
+                known.id != id(node) && self.members().any(is_there)
             };
             let known = self.hosts[node as usize].node().membership();
             if known.is_some_and(|it| !it.members().any(leads_to_member))
@@ -116,12 +117,13 @@ impl World {
     /// Changes `reap` for all later starts.
     pub(super) fn switch_reaping(&mut self) {
         let settings = Settings { reap: !self.config.settings().reap, ..*self.config.settings() };
-        let layout = self.config.founding().expect("a setup has members").current().clone();
         // The setting does not go with all others. The nodes then restart as they are.
-        if let Ok(config) = Config::founded_as(self.setup.cluster.name.as_deref(), settings, layout)
-        {
-            self.config = Arc::new(config.with_policy(*self.config.policy()));
-            self.has_reaped = true;
-        }
+        self.has_reaped |= self.configure(settings, self.founding().clone());
+    }
+
+    /// Changes the files for all later starts. Returns false if they would be invalid.
+    pub(super) fn configure(&mut self, settings: Settings, founding: Layout) -> bool {
+        let config = Config::founded_as(self.setup.cluster.name.as_deref(), settings, founding);
+        config.map(|it| self.config = Arc::new(it.with_policy(*self.config.policy()))).is_ok()
     }
 }

@@ -5,8 +5,10 @@
 //! clients have stopped.
 
 mod machines;
+mod moves;
 mod tasks;
 
+pub(super) use moves::Moves;
 pub(super) use tasks::Runbook;
 
 use super::network::pick;
@@ -41,6 +43,10 @@ named! {
         FillDisk = "fill-disk",
         /// All nodes restart, one after the other, with the other value of `reap`.
         SwitchReaping = "switch-reaping",
+        /// A founder moves to a new address, which the operator also writes into all files.
+        MoveFounder = "move-founder",
+        /// All members are restored on machines with new addresses.
+        MoveAll = "move-all",
     }
 }
 
@@ -126,13 +132,38 @@ impl World {
             Procedure::FillDisk => {
                 vec![Fill(node), Pause, change(vec![self.any_step()?]), Free(node)]
             }
-            Procedure::SwitchReaping => {
-                let running =
-                    (0..self.setup.nodes).filter(|it| !self.hosts[*it as usize].is_stopped);
-                let restarts = running.flat_map(|node| [Stop(node), Boot(node)]);
-                [Task::SwitchReaping].into_iter().chain(restarts).collect()
-            }
+            Procedure::SwitchReaping => self.with_restarts(vec![Task::SwitchReaping]),
+            Procedure::MoveFounder | Procedure::MoveAll => self.begin_move(procedure, members)?,
         })
+    }
+
+    fn begin_move(&mut self, procedure: Procedure, mut nodes: Vec<u32>) -> Option<Vec<Task>> {
+        let change = |world: &World, nodes: &[u32]| {
+            let step =
+                |it: &u32| Step::Address { node: id(*it), address: world.joiner(*it).address };
+            Task::Change {
+                version: world.latest.version(),
+                steps: nodes.iter().map(step).collect(),
+            }
+        };
+        if procedure == Procedure::MoveAll {
+            self.relocate_all(&nodes);
+            let tasks =
+                vec![Task::AwaitWhole, change(self, &nodes), Task::AwaitWhole, Task::ClearHosts];
+            return Some(self.with_restarts(tasks));
+        }
+        nodes.retain(|it| self.founding().has(id(*it)));
+        let node = self.draw(&nodes)?;
+        self.relocate(node);
+        self.boot(node);
+        Some(vec![Task::Pause, change(self, &[node])])
+    }
+
+    /// After `tasks`, restarts the running nodes one by one.
+    fn with_restarts(&self, mut tasks: Vec<Task>) -> Vec<Task> {
+        let running = (0..self.setup.nodes).filter(|it| !self.hosts[*it as usize].is_stopped);
+        tasks.extend(running.flat_map(|node| [Task::Stop(node), Task::Boot(node)]));
+        tasks
     }
 
     fn any_step(&mut self) -> Option<Step> {

@@ -2,6 +2,7 @@
 
 use super::id;
 use crate::disk::Backup;
+use crate::host::Host;
 use crate::network::uniform;
 use crate::queue::Time;
 use crate::world::World;
@@ -34,6 +35,8 @@ pub(super) enum Task {
     Free(u32),
     /// Edits the files of all nodes.
     SwitchReaping,
+    /// Removes `[hosts]` from all files.
+    ClearHosts,
     /// Commits `steps` to the layout `version`, and waits until the change has ended.
     Change {
         version: u64,
@@ -100,6 +103,7 @@ impl World {
             Task::Fill(node) => self.set_full(node, true),
             Task::Free(node) => self.set_full(node, false),
             Task::SwitchReaping => self.switch_reaping(),
+            Task::ClearHosts => self.moves.hosts.clear(),
         }
         true
     }
@@ -121,6 +125,12 @@ impl World {
         let latest = Arc::clone(&self.latest);
         let next = plan(latest.current(), steps).ok().filter(|next| next != latest.current());
         let Some(next) = next else { return false };
+        // Before the first change, it is enough that all members have read the new files.
+        let has_read = |host: &Host| host.node().membership() == self.config.founding();
+        if next == *self.founding() && latest.version() == 0 && self.members().all(has_read) {
+            self.follow_files();
+            return false;
+        }
         let node = self.hosts[contact as usize].node();
         let known = node.membership().filter(|it| it.version() == latest.version());
         let Some(known) = known else { return true };

@@ -66,6 +66,17 @@ fn addresses_change_hands_in_an_encrypted_cluster() {
     safe_runs(&simulation, 0..sample(4, 50));
 }
 
+#[test]
+fn nodes_move_before_and_after_the_first_change() {
+    for (procedure, is_sealed) in [(Procedure::MoveFounder, false), (Procedure::MoveAll, true)] {
+        let mut simulation = read("procedures.toml");
+        (simulation.setup.sealed, simulation.setup.load.duration_ms) = (is_sealed, 20_000);
+        let changes = simulation.changes.as_mut().unwrap();
+        (changes.spares, changes.procedures) = (4, vec![procedure]);
+        assert!(safe_runs(&simulation, 0..sample(4, 100)).counts[procedure.name()] > 4);
+    }
+}
+
 /// The replicas agree, but the suspicion of the crashed node outlasts the run.
 #[test]
 fn a_cluster_that_is_not_whole_is_reported() {
