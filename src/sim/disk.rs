@@ -1,6 +1,7 @@
 //! A simulated disk. It tracks whether each write is uncommitted, buffered or durable, because a
 //! crash loses the first two kinds. It also logs every change of an object for the history checker.
 
+use super::reads::Reads;
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
@@ -33,6 +34,7 @@ pub(super) struct Disk {
     /// The node's inputs and their effects, recorded for the next comparison with the proved model.
     /// `None` if this node is not compared with that model.
     pub(super) steps: Option<Box<Steps>>,
+    pub(super) reads: Reads,
 }
 
 pub(super) type Backup = BTreeMap<RecordKey, Record>;
@@ -230,13 +232,13 @@ impl Store for Disk {
     }
 
     fn get(&self, key: &RecordKey) -> Option<Record> {
-        self.visible.get(key).cloned()
+        self.visible.get(key).map(|record| self.reads.of(record))
     }
 
     fn next(&self, key: Option<&RecordKey>) -> Option<(RecordKey, Record)> {
         let from = key.map_or(Unbounded, Excluded);
         let mut after = self.visible.range::<RecordKey, _>((from, Unbounded));
-        after.next().map(|(key, record)| (key.clone(), record.clone()))
+        after.next().map(|(key, record)| (key.clone(), self.reads.of(record)))
     }
 
     fn put(&mut self, key: RecordKey, record: Record, durability: Durability) {
@@ -250,12 +252,14 @@ impl Store for Disk {
     }
 
     fn begins(&mut self, input: &Input) {
+        self.reads.begin(input);
         if let Some(steps) = &mut self.steps {
             steps.0.push((input.clone(), Effects::default()));
         }
     }
 
     fn ends(&mut self, effects: &Effects) {
+        self.reads.end();
         if let Some((_, noted)) = self.steps.as_mut().and_then(|steps| steps.0.last_mut()) {
             noted.clone_from(effects);
         }

@@ -8,7 +8,7 @@ use super::network::uniform;
 use super::places::Place;
 use super::places::{secrets, seed_of};
 use super::queue::Time;
-use super::setup::MAX_SKEW_MS;
+use super::setup::{MAX_SKEW_MS, Property};
 use super::world::{Happening, World};
 use dynamo_latency::stream;
 use dynamo_protocol::config::Config;
@@ -272,6 +272,10 @@ impl World {
     pub(super) fn begin_commit(&mut self, node: u32, reaps: bool) {
         let host = &mut self.hosts[node as usize];
         self.refiner.check(NodeId(node.into()), host.disk_mut(), self.now);
+        if let Some(count) = host.disk_mut().reads.excess.take() {
+            let what = format!("n{node} stalls: it reads {count} copies in one step");
+            self.judge.wrong(Property::NoFalseFailure, self.now, what);
+        }
         host.reaps = reaps;
         let ms = match host.node().store().has_uncommitted() {
             true => self.commits.next(&mut self.random.nodes),

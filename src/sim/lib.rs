@@ -49,6 +49,7 @@ pub mod pbs;
 mod places;
 mod procedures;
 mod queue;
+mod reads;
 mod refinement;
 #[doc(hidden)]
 pub mod scripted;

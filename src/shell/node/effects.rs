@@ -9,6 +9,13 @@ use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
+use std::time::Duration;
+
+/// A node without requests pauses only once in this many batches of a scan of its store.
+const IDLE_BATCHES: u64 = 64;
+
+/// A timer of this length fires in the next turn, after the socket is read.
+const NEXT_TURN: Duration = Duration::from_micros(1);
 
 /// Records the events that the shell or its driver must react to. The node's event counters cannot
 /// serve this purpose: they are only for display, and a driver may reset them.
@@ -79,6 +86,13 @@ impl Shell {
         if delay == Delay::Settle && self.node.is_settling() {
             self.admission.has_backlog();
             length += self.admission.pause;
+        }
+        if delay == Delay::Settle {
+            let is_idle = self.admission.pause.is_zero() && self.node.pending().next().is_none();
+            if is_idle && !self.scanned_batches.is_multiple_of(IDLE_BATCHES) {
+                length = length.min(NEXT_TURN);
+            }
+            self.scanned_batches += 1;
         }
         self.timers.set(timer, self.now.at + length);
     }

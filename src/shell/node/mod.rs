@@ -157,6 +157,8 @@ pub struct Shell<S: ?Sized = dyn Store> {
     closes: Option<Duration>,
     /// How many inputs the core has handled.
     inputs: u64,
+    /// The batches of all cleanups and index rebuilds so far.
+    scanned_batches: u64,
     observed: Observed,
     node: Node<S>,
 }
@@ -219,6 +221,7 @@ impl<S: Store> Shell<S> {
             marks: Marks::new(now.at, 0),
             closes: None,
             inputs: 0,
+            scanned_batches: 0,
             observed: Observed::default(),
             node,
         };

@@ -77,6 +77,14 @@ fn nodes_move_before_and_after_the_first_change() {
     }
 }
 
+#[test]
+fn no_step_reads_all_keys_of_a_member_that_returns() {
+    let all = safe_runs(&read("many-keys.toml"), 0..sample(2, 20));
+    assert!(
+        all.counts["declared-down"] > 0 && !all.violations.contains_key(&Property::NoFalseFailure)
+    );
+}
+
 /// The replicas agree, but the suspicion of the crashed node outlasts the run.
 #[test]
 fn a_cluster_that_is_not_whole_is_reported() {

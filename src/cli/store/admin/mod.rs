@@ -196,8 +196,9 @@ impl Admin {
         Ok((status, *members))
     }
 
+    /// The node's membership and plan. It does not count its hints for this.
     fn members(&self) -> Result<Members> {
-        self.asked(Digests::Nothing).map(|(_, members)| members)
+        self.asked(Digests::Layout).map(|(_, members)| members)
     }
 
     fn everybody(&self, members: &Members) -> Result<Vec<(Member, Option<Status>)>> {

@@ -15,7 +15,7 @@ use dynamo_protocol::settings::Quorum;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::mpsc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The default for `--node`: the nodes of `dynamo cluster`.
 pub(super) const NODES: [&str; 5] =
@@ -110,21 +110,8 @@ impl Sealing {
         digests: Digests,
         timeout: Duration,
     ) -> Result<Option<Status>> {
-        let mut caller = self.caller(address)?;
-        if matches!(digests, Digests::Roots | Digests::Objects) {
-            return slow::examine(&mut caller, address, digests, timeout)
-                .context("cannot ask the node");
-        }
-        // The request or the answer may be lost: ask again until the deadline.
-        let patience = timeout.min(PING_TIMEOUT);
-        let deadline = Instant::now() + timeout;
-        loop {
-            let status =
-                caller.examine(address, digests, patience).context("cannot ask the node")?;
-            if status.is_some() || Instant::now() >= deadline {
-                return Ok(status);
-            }
-        }
+        slow::examine(&mut self.caller(address)?, address, digests, timeout)
+            .context("cannot ask the node")
     }
 }
 

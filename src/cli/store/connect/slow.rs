@@ -1,4 +1,4 @@
-//! Waits for a slow status request: the node may have to count its hints or read all its objects.
+//! Asks for a status, and waits while the node lives: the node may have to count its hints or read all its objects.
 
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_node::wire::codec::Frame;

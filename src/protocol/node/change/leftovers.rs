@@ -21,6 +21,9 @@ use crate::store::{Durability, RecordKey, records_from};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+/// The most batches that [`Change::settle_the_rest`] reads in its one step.
+const LAST_BATCHES: usize = 4;
+
 /// The node is passed over unless the new owners are sure to fetch this node's copies. Call this
 /// before the node adopts `next`.
 pub(crate) fn before_adopting(base: &mut Base, next: &Membership, skips: bool) {
@@ -100,19 +103,21 @@ impl Change {
         true
     }
 
-    /// Finishes the cleanup of the previous layout change now, instead of in the background. A node
-    /// that was declared down needs this, because the next change does not wait for that node's
-    /// cleanup. The next change may give the node back a key that it once owned. The node's
-    /// outdated copy of that key must be gone by then. Unfetched copies must be kept in any case,
-    /// so they wait for the cleanup after the next change.
+    /// Ends the cleanup of the previous change, because the next one has not waited for it: the node
+    /// was declared down, or has restarted. What a few batches do not reach stays as unfetched, for the
+    /// cleanup after the next change. A member with such a copy votes against reaping its key.
     pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
         if self.settling.is_some() && !base.may_drop_copies() {
             return;
         }
-        while let Some(first) = self.settling.take() {
+        for _ in 0..LAST_BATCHES {
+            let Some(first) = self.settling.take() else { return };
             for key in self.settle_batch(base, &first, &is_being_put) {
                 settle_object(base, &key);
             }
+        }
+        if self.settling.is_some() {
+            base.undergo(Recovery::PassedOver);
         }
     }
 
