@@ -41,7 +41,8 @@ fn each_wrong_decision_is_shown() {
     let exhibits = museum().worlds;
     let chosen = exhibits.iter().flat_map(|exhibit| exhibit.broken.cluster.policy.unsafe_choices());
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
-    for (decision, choices) in Policy::DECISIONS {
+    // This one breaks no property. It exists for the traces of earlier releases.
+    for (decision, choices) in Policy::DECISIONS.iter().filter(|it| it.0 != "fetched-keys") {
         for choice in &choices[1..] {
             assert!(chosen.contains(&(*decision, *choice)), "no exhibit has {decision} {choice}");
         }

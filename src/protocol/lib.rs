@@ -116,6 +116,7 @@ pub mod ids;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::node::reap::{Vote, votes};
+    pub use crate::node::refill::wants_only_gained;
 }
 pub mod level;
 pub mod limits;

@@ -308,5 +308,9 @@ decisions! {
         // Correct: a coordinator repeats a request as soon as a replica shows that it has caught up.
         // Museum bug E21: it overlooks a replica that answers with news of its own, and the request fails.
         "ask-again": "after-news-too", AskedAgainAfterGossip = "after-gossip";
+
+        // Correct: a member that gains keys in a change fetches only those.
+        // Earlier releases: it fetches all its keys again. That is only wasteful, and their traces need it.
+        "fetched-keys": "gained", FetchesKeptKeys = "all";
     }
 }

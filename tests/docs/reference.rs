@@ -170,6 +170,7 @@ fn the_choices_of_a_policy() {
     for (key, choices) in Policy::DECISIONS {
         let entry = source.split("\n\n").find(|entry| entry.contains(&format!(" \"{key}\": ")));
         let meaning = comment(entry.expect(key), "// ").replace(" Museum bug", "<br>Bug");
+        let meaning = meaning.replace(" Earlier releases:", "<br>Earlier releases:");
         assert_eq!(
             meaning.matches("<br>").count(),
             choices.len() - 1,

@@ -92,10 +92,12 @@ fn as_released(scenario: &Scenario) -> Vec<Scenario> {
         old.clone(),
         old.with_old_numbering(),
     ];
-    // The releases up to da92a666 also took this one in another way.
-    for mut it in all.clone() {
-        it.cluster.policy.choose("ask-again", "after-gossip");
-        all.push(it);
+    // The releases up to da92a666 also took these in another way.
+    for (decision, choice) in [("ask-again", "after-gossip"), ("fetched-keys", "all")] {
+        for mut it in all.clone() {
+            it.cluster.policy.choose(decision, choice);
+            all.push(it);
+        }
     }
     all.split_off(1)
 }

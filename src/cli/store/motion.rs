@@ -91,7 +91,10 @@ pub(super) fn traffic(old: &Ring, new: &Ring, is_resize: bool) -> Traffic {
     traffic
 }
 
-pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
+/// `members` are those of both rings.
+pub(super) fn moved_ranges(old: &Ring, new: &Ring, members: [&[Member]; 2]) -> Vec<Moved> {
+    let [old_zones, new_zones] =
+        members.map(|all| BTreeMap::from_iter(all.iter().map(|it| (it.id, &it.zone))));
     let owners = |list: PreferenceList<'_>| -> BTreeSet<NodeId> {
         list.primaries().iter().copied().collect()
     };
@@ -100,11 +103,17 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
         let before = old.preference_list_at(start);
         let first = before.primaries()[0];
         let (had, has) = (owners(before), owners(new.preference_list_at(start)));
-        // Pair each owner that joins with one that leaves. If N grows, more owners join than leave,
-        // and the range's first owner is shown as their source.
-        let sources = had.difference(&has).chain(std::iter::repeat(&first));
-        let pairs = sources.zip(has.difference(&had));
-        moved.extend(pairs.map(|(&from, &to)| Moved { start, end, from, to }));
+        // Pair each owner that joins with one that leaves, in its own zone if it can. If N grows, more
+        // owners join than leave, and the range's first owner is shown as their source.
+        let (mut leaving, mut joining) = (&had - &has, &has - &had);
+        joining.retain(|&to| {
+            let near =
+                leaving.iter().copied().find(|from| old_zones.get(from) == new_zones.get(&to));
+            moved.extend(near.map(|from| Moved { start, end, from, to }));
+            near.is_none_or(|from| !leaving.remove(&from))
+        });
+        let pairs = leaving.into_iter().chain(std::iter::repeat(first)).zip(joining);
+        moved.extend(pairs.map(|(from, to)| Moved { start, end, from, to }));
     }
     moved
 }
@@ -113,7 +122,9 @@ pub(super) fn moved_ranges(old: &Ring, new: &Ring) -> Vec<Moved> {
 /// display: a new owner fetches its data from all old owners.
 pub(super) fn moves(before: &Layout, after: &Layout) -> BTreeMap<(NodeId, NodeId), Move> {
     let mut moves: BTreeMap<(NodeId, NodeId), Move> = BTreeMap::new();
-    for range in moved_ranges(&Ring::new(before), &Ring::new(after)) {
+    for range in
+        moved_ranges(&Ring::new(before), &Ring::new(after), [before, after].map(Layout::members))
+    {
         moves.entry((range.from, range.to)).or_default().add(range.share());
     }
     moves
@@ -158,6 +169,18 @@ mod tests {
             let ranges = |moves: &BTreeMap<_, Move>| moves.values().map(|m| m.ranges).sum::<u64>();
             assert_eq!(ranges(&moved), ranges(&back));
         }
+    }
+
+    #[test]
+    fn a_replica_moves_within_its_zone() {
+        let zoned = |id| Member { zone: Some(format!("z{}", id % 3)), ..member(id) };
+        let strategy = Strategy::EqualPartitions { partitions: 256 };
+        let before = Layout::new(strategy, 3, (0..6).map(zoned).collect()).unwrap();
+        let moved = moves(&before, &before.join(zoned(7)).unwrap());
+        assert!(
+            moved.len() > 2 && moved.keys().all(|(from, to)| from.0 % 3 == to.0 % 3),
+            "{moved:?}"
+        );
     }
 
     #[test]

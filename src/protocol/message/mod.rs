@@ -252,7 +252,8 @@ pub enum AnyLayout {
 pub struct RefillId {
     /// The incarnation of the refilling node.
     pub life: Incarnation,
-    /// How many disk losses of other nodes the fetching node knows about so far.
+    /// How many disk losses of other nodes the fetching node knows about so far. The highest bit says
+    /// that it asks only for the keys that it gains.
     pub losses: u32,
 }
 

@@ -27,7 +27,7 @@ mod museum;
 mod progress;
 mod queries;
 pub(crate) mod reap;
-mod refill;
+pub(crate) mod refill;
 mod replica;
 mod requests;
 mod start;

@@ -11,6 +11,9 @@
 //! has lost its disk. When a refilling node first hears of such a loss, it fetches from all owners
 //! again. A node that has finished refilling therefore has everything that the others had after its
 //! loss.
+//!
+//! A member that only gains keys in a change asks for those alone. Earlier releases send it all shared
+//! keys, which does no harm.
 
 use super::base::{Base, Course, Place, Rings};
 use super::museum;
@@ -19,6 +22,7 @@ use crate::ids::{Key, NodeId};
 use crate::limits;
 use crate::membership::Phase;
 use crate::message::{RefillId, SameLayout};
+use crate::policy::Flaw;
 use crate::ring::Position;
 use crate::store::{Durability, Missing, Record, RecordKey, Refill, records_from};
 use crate::versions::{Incarnation, Object};
@@ -175,9 +179,24 @@ fn missing_after(base: &Base, before: &Rings, course: Course) -> Option<Missing>
     }
 }
 
+/// Marks a [`RefillId`] that asks only for gained keys. The type is released and cannot grow, and
+/// every release returns the id unchanged.
+const ONLY_GAINED: u32 = 1 << 31;
+
+/// Whether the pages of this refill may omit the keys that their receiver owns in the present layout.
+pub fn wants_only_gained(refill: RefillId) -> bool {
+    refill.losses & ONLY_GAINED != 0
+}
+
 fn id(base: &Base) -> Option<RefillId> {
-    let losses = base.refill()?.lost.len().try_into().unwrap_or(u32::MAX);
-    Some(RefillId { life: base.incarnation?, losses })
+    let Refill { lost, missing, .. } = base.refill()?;
+    let keeps_its_keys = missing == Missing::Gained
+        && !base.rings.resizes
+        && base.rings.current.contains(base.id)
+        && !base.policy().has_flaw(Flaw::FetchesKeptKeys);
+    let losses = lost.len().min(ONLY_GAINED as usize - 1) as u32;
+    let scope = if keeps_its_keys { ONLY_GAINED } else { 0 };
+    Some(RefillId { life: base.incarnation?, losses: losses | scope })
 }
 
 /// Returns the durability for objects fetched from other owners. While a layout change moves data,
@@ -192,15 +211,19 @@ fn durability_of_pages(base: &Base) -> Durability {
 /// Answers a node that is fetching its data: sends it one page of objects whose keys both nodes
 /// own.
 pub(super) fn serve(base: &mut Base, from: NodeId, refill: RefillId, after: Option<Key>) {
-    let (objects, next) = page(base, from, after.as_ref());
+    let (objects, next) = page(base, (from, refill), after.as_ref());
     museum::give_up_sent_copies(base, &objects);
     let lost = base.incarnation.filter(|_| base.fetches_all());
     base.send(from, SameLayout::RefillPage { refill, after, objects, next, lost });
 }
 
-/// Returns one page of the objects that both `from` and this node own, starting after the key
+/// Returns one page of the objects that this node owns and `from` asks for, starting after the key
 /// `after`. Also returns the last key scanned, or `None` if this is the last page.
-fn page(base: &Base, from: NodeId, after: Option<&Key>) -> (Vec<(Key, Object)>, Option<Key>) {
+fn page(
+    base: &Base,
+    (from, refill): (NodeId, RefillId),
+    after: Option<&Key>,
+) -> (Vec<(Key, Object)>, Option<Key>) {
     let first = RecordKey::Object(after.cloned().unwrap_or_default());
     let sent = after.cloned().map(RecordKey::Object);
     let records = records_from(&base.store, first);
@@ -216,7 +239,9 @@ fn page(base: &Base, from: NodeId, after: Option<&Key>) -> (Vec<(Key, Object)>, 
         }
         seen += 1;
         next = Some(key.clone());
-        if base.rings.owns(from, &key) && base.owns(&key) {
+        let has_it = wants_only_gained(refill)
+            && base.rings.current.preference_list(&key).contains_primary(from);
+        if base.rings.owns(from, &key) && base.owns(&key) && !has_it {
             bytes += object.value_bytes();
             objects.push((key, object));
         }

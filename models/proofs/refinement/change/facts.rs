@@ -12,6 +12,7 @@ use crate::refinement::state::Fact;
 use crate::refinement::universe::Universe;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::internal::wants_only_gained;
 use dynamo_protocol::membership::{Membership, Phase};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
@@ -165,12 +166,15 @@ impl<'a> Facts<'a> {
         let (mut has_all, mut has_old) = (true, true);
         if let Some(Record::Refill(refill)) = self.step.record(side, &RecordKey::Refill) {
             has_old = refill.missing == Missing::Gained;
+            // The pages need not have a key that the node keeps or gives up, so they claim no fetch.
+            let gains = self.line.is_owner(view.to, ME) && !self.line.stays(view.from, view.to, ME);
             for other in 1..self.line.nodes.size() {
                 if self.line.owns(view, ME) && self.line.owns(view, other) {
                     let node = self.line.nodes.get(other);
                     let up_to = self.step.memory[side as usize].merged_up_to.get(node);
                     has_all &= refill.merged.contains(node) || layouts.down.contains(node);
-                    if refill.merged.contains(node) || up_to >= Some(self.key) {
+                    let is_merged = refill.merged.contains(node) || up_to >= Some(self.key);
+                    if is_merged && (gains || !has_old) {
                         self.add(Both, All, "fetched", &[ME, other]);
                     }
                 }
@@ -215,7 +219,13 @@ impl<'a> Facts<'a> {
                 refill, after, objects, next, ..
             }) => {
                 let covers = after.as_ref() < Some(key) && next.as_ref().is_none_or(|it| key <= it);
-                if covers && self.line.owns(view, sender) && self.line.owns(view, receiver) {
+                let is_omitted =
+                    wants_only_gained(*refill) && self.line.is_owner(view.from, receiver);
+                if covers
+                    && !is_omitted
+                    && self.line.owns(view, sender)
+                    && self.line.owns(view, receiver)
+                {
                     let copy =
                         self.versions.copy(objects.iter().find(|it| it.0 == *key).map(|it| &it.1));
                     let page = [receiver, self.line.disks.of(refill.life), sender, view.id];

@@ -90,7 +90,7 @@ pub(super) fn owners_up_table(named: &NamedRing, down: &[NodeId]) -> String {
 /// Groups the moving ranges by their old owner and their new owner.
 fn moves(before: &NamedRing, after: &NamedRing) -> BTreeMap<(NodeId, NodeId), Vec<Moved>> {
     let mut moves: BTreeMap<_, Vec<Moved>> = BTreeMap::new();
-    for range in moved_ranges(&before.ring, &after.ring) {
+    for range in moved_ranges(&before.ring, &after.ring, [&before.members, &after.members]) {
         moves.entry((range.from, range.to)).or_default().push(range);
     }
     moves
