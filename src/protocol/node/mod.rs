@@ -17,7 +17,7 @@
 //! several mechanisms is in this file, `start.rs`, `layouts.rs` and `marks.rs`. `base/recovery.rs` says
 //! when a node may serve, take, send or drop a copy.
 
-mod base;
+pub(crate) mod base;
 mod change;
 mod exchange;
 mod hints;

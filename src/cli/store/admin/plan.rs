@@ -28,6 +28,9 @@ pub(super) struct CommitArgs {
     /// Wait until the change is complete, at most this many seconds [default: 600]
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "600")]
     wait: Option<u64>,
+    /// Commit even if the change can neither end nor be aborted until a silent member is back
+    #[arg(long)]
+    force: bool,
 }
 
 struct Plan {
@@ -94,7 +97,7 @@ impl Admin {
             bail!("the plan is {short} by now, not {wanted}; look at it with `dynamo admin plan`");
         }
         self.check_versions(&members, &plan.after)?;
-        self.check_room(&plan.before, &plan.after)?;
+        self.check_can_end(&members.membership, &plan.after, args.force)?;
         let started = Instant::now();
         self.tell(&Command::Commit(plan.hash))?;
         let version = members.membership.version() + 1;

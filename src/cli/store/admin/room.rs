@@ -1,10 +1,13 @@
-//! Asks the members whether full disks hold up a layout change.
+//! Asks the members whether full disks or dead nodes hold up a layout change.
 
 use super::Admin;
 use anyhow::{Result, bail};
-use dynamo_node::wire::status::{Digests, Members};
+use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::ring::Layout;
+use dynamo_protocol::internal::suffice;
+use dynamo_protocol::membership::Membership;
+use dynamo_protocol::ring::{Layout, Replication, Ring};
+use dynamo_protocol::settings::Settings;
 use dynamo_shell::admin::room::{Statuses, full_in_change, full_in_plan};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,41 +16,78 @@ use std::time::Duration;
 const PATIENCE: Duration = Duration::from_millis(500);
 
 impl Admin {
-    /// Refuses a change in which a member with a full disk must fetch data, or take hints.
-    pub(super) fn check_room(&self, before: &Layout, after: &Layout) -> Result<()> {
-        match advice(&self.names([before, after], |all| full_in_plan(before, after, all))?) {
-            Some(advice) => bail!("the change could not end, because {advice}"),
-            None => Ok(()),
+    /// Refuses a change in which a member with a full disk must fetch data, or take hints. Unless it
+    /// `is_forced`, also refuses one that can neither end nor be aborted without the silent members.
+    pub(super) fn check_can_end(
+        &self,
+        known: &Membership,
+        after: &Layout,
+        is_forced: bool,
+    ) -> Result<()> {
+        let layouts = [known.current(), after];
+        let all = self.statuses(layouts, self.timeout.min(PATIENCE))?;
+        if let Some(advice) = advice(&names(layouts, full_in_plan(layouts[0], after, &all))) {
+            bail!("the change could not end, because {advice}");
         }
+        // Releases that cannot change N, R and W do not tell them.
+        let quorums = self.asked(Digests::Layout)?.0.replication(layouts[0]);
+        let Some(Replication { n, r, w }) = quorums.filter(|_| !is_forced) else { return Ok(()) };
+        let needed = |all: &Statuses| {
+            let silent =
+                layouts[0].members().iter().map(|it| it.id).filter(|it| !all.contains_key(it));
+            let without =
+                silent.clone().fold(known.propose(after.clone()), |it, node| it.declare_down(node));
+            let can_end = suffice(&Settings::new(n, r, w), &without, &Ring::new(layouts[0]));
+            (!can_end).then(|| names(layouts, silent.collect()).join(" "))
+        };
+        if needed(&all).is_some()
+            && let Some(silent) = needed(&self.statuses(layouts, self.timeout)?)
+        {
+            bail!(
+                "the change could neither end nor be aborted: there is no answer from {silent}, and with R={r} \
+                 W={w} too few members are left for `dynamo admin down`; start {silent} again, on an empty \
+                 data folder if need be, or add --force"
+            );
+        }
+        Ok(())
     }
 
     /// The names of the members whose full disks can hold up the change that is under way.
     pub(super) fn full_in_change(&self, members: &Members) -> Result<Vec<String>> {
         let known = &members.membership;
         let Some(change) = known.change() else { return Ok(Vec::new()) };
-        self.names([known.current(), &change.layout], |all| full_in_change(known, all))
+        let layouts = [known.current(), &change.layout];
+        Ok(names(
+            layouts,
+            full_in_change(known, &self.statuses(layouts, self.timeout.min(PATIENCE))?),
+        ))
     }
 
-    /// Asks the members of both `layouts`, and returns the names of those that `select` picks.
-    fn names(
-        &self,
-        layouts: [&Layout; 2],
-        select: impl Fn(&Statuses) -> Vec<NodeId>,
-    ) -> Result<Vec<String>> {
+    /// Asks the members of both `layouts`.
+    fn statuses(&self, layouts: [&Layout; 2], patience: Duration) -> Result<Statuses> {
         let members = layouts.into_iter().flat_map(Layout::members);
         let members = BTreeMap::from_iter(members.map(|it| (it.id, it)));
         let moved = self.asked(Digests::Layout)?.0.moved(self.node);
         let mut all = Statuses::new();
         for (id, member) in &members {
             let listed = crate::store::connect::address(&member.address).ok();
-            let Some(address) = moved.get(id).copied().or(listed) else { continue };
-            let status =
-                self.sealing.examine(address, Digests::Nothing, self.timeout.min(PATIENCE))?;
-            let status = status.filter(|it| it.members.as_ref().is_some_and(|it| it.me.id == *id));
-            all.extend(status.map(|status| (*id, status)));
+            let is_it = |it: &Status| it.members.as_ref().is_some_and(|it| it.me.id == *id);
+            for address in moved.get(id).copied().into_iter().chain(listed) {
+                if let Some(status) =
+                    self.sealing.examine(address, Digests::Nothing, patience)?.filter(is_it)
+                {
+                    all.insert(*id, status);
+                    break;
+                }
+            }
         }
-        Ok(select(&all).iter().map(|id| members[id].name.clone()).collect())
+        Ok(all)
     }
+}
+
+fn names(layouts: [&Layout; 2], nodes: Vec<NodeId>) -> Vec<String> {
+    let member = |id| layouts.into_iter().flat_map(Layout::members).find(|it| it.id == id);
+    nodes.into_iter().filter_map(member).map(|it| it.name.clone()).collect()
 }
 
 pub(super) fn advice(full: &[String]) -> Option<String> {

@@ -16,7 +16,8 @@ mod transition;
 pub(crate) use copies::Place;
 pub use flags::Flag;
 pub(crate) use recovery::{Recovery, Trust};
-pub(crate) use rings::{Rings, suffice};
+pub(crate) use rings::Rings;
+pub use rings::suffice;
 pub(crate) use transition::{Course, Transition};
 
 use crate::config::{Config, DurabilityMode};

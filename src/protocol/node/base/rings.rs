@@ -7,6 +7,7 @@ use crate::ids::{Key, NodeId};
 use crate::membership::{Membership, Phase, View};
 use crate::policy::Wrong;
 use crate::ring::{Layout, Position, PreferenceList, Replication, Ring};
+use crate::settings::Settings;
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 
@@ -51,7 +52,7 @@ impl Rings {
         let next = known.and_then(Membership::change).filter(|_| moves);
         let next = next.map(|change| Arc::new(Ring::new(&change.layout)));
         let cut_alike = next.as_ref().is_none_or(|next| next.has_ranges_of(&current));
-        let resizes = moves && known.is_some_and(|known| resizes(config, known));
+        let resizes = moves && known.is_some_and(|known| resizes(config.settings(), known));
         let down = known.map(|known| effective_down(config, known, &current)).unwrap_or_default();
         let mut awaited = known.map(|known| known.awaited(&down)).unwrap_or_default();
         if config.policy().has(Wrong::JoinersOnTrust) {
@@ -154,8 +155,8 @@ impl Rings {
 }
 
 /// Whether the layout change in progress changes N, R or W.
-fn resizes(config: &Config, membership: &Membership) -> bool {
-    let of = |layout: &Layout| layout.replication().unwrap_or(Replication::of(config.settings()));
+fn resizes(settings: &Settings, membership: &Membership) -> bool {
+    let of = |layout: &Layout| layout.replication().unwrap_or(Replication::of(settings));
     membership.change().is_some_and(|change| of(&change.layout) != of(membership.current()))
 }
 
@@ -165,7 +166,7 @@ fn resizes(config: &Config, membership: &Membership) -> bool {
 /// is then empty, and the change waits for every member.
 fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> BTreeSet<NodeId> {
     let waits_for_all = config.policy().has(Wrong::DeclaredDownAwaited);
-    match !waits_for_all && suffice(config, membership, current) {
+    match !waits_for_all && suffice(config.settings(), membership, current) {
         true => membership.down(),
         false => BTreeSet::new(),
     }
@@ -178,7 +179,7 @@ fn effective_down(config: &Config, membership: &Membership, current: &Ring) -> B
 ///   owners may lack the put, because a node that already owns the key does not fetch it.
 /// - If N, R or W change, both numbers must also be below R, because the down nodes keep using the
 ///   old quorums.
-pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) -> bool {
+pub fn suffice(settings: &Settings, membership: &Membership, current: &Ring) -> bool {
     let Some(change) = membership.change() else { return true };
     let down = membership.down();
     if down.is_empty() {
@@ -187,8 +188,8 @@ pub(crate) fn suffice(config: &Config, membership: &Membership, current: &Ring) 
     let few_missing = |ring: &Ring| {
         let mut lists = ring.ranges().map(|(_, list)| list.primaries());
         let missing = |list: &[NodeId]| list.iter().filter(|n| down.contains(n)).count();
-        let Replication { r, w, .. } = ring.replication(config.settings());
-        let limit = if resizes(config, membership) { r.min(w) } else { w };
+        let Replication { r, w, .. } = ring.replication(settings);
+        let limit = if resizes(settings, membership) { r.min(w) } else { w };
         lists.all(|list| missing(list) < usize::from(limit))
     };
     membership.has_majority() && few_missing(current) && few_missing(&Ring::new(&change.layout))

@@ -113,7 +113,7 @@ fn declare_down(
         return Err(CommandError::Newcomer(node));
     }
     let without = membership.declare_down(node);
-    match suffice(&base.config, &without, &base.rings.current) {
+    match suffice(base.config.settings(), &without, &base.rings.current) {
         true => Ok(without),
         false => Err(CommandError::TooManyDown(node)),
     }
