@@ -66,9 +66,8 @@ impl Socket {
     }
 
     pub(super) fn receive(&mut self, counters: &mut Counters) -> Result<Received> {
-        let now = Instant::now();
         if let Some(faults) = &mut self.faults
-            && let Some((from, datagram)) = faults.held.pop_due(now)
+            && let Some((from, datagram)) = faults.held.pop_due(Instant::now())
         {
             self.plain.buffer[..datagram.len()].copy_from_slice(&datagram);
             return Ok(Received::From(from, datagram.len()));
@@ -79,7 +78,7 @@ impl Socket {
         };
         let Received::From(from, length) = received else { return Ok(received) };
         let datagram = &self.plain.buffer[..length];
-        let let_in = |faults: &mut Faults| faults.let_in(from, datagram, now, counters);
+        let let_in = |faults: &mut Faults| faults.let_in(from, datagram, Instant::now(), counters);
         let is_let_in = self.faults.as_mut().is_none_or(let_in);
         Ok(if is_let_in { Received::From(from, length) } else { Received::Nothing })
     }
@@ -88,15 +87,14 @@ impl Socket {
     pub(super) fn send(&mut self, datagram: Datagram, is_to_member: bool, counters: &mut Counters) {
         let Datagram { to, leg, bytes } = datagram;
         let to = self.plain.destination(to);
-        let now = Instant::now();
         let latency = match self.faults.as_mut().filter(|_| is_to_member) {
-            Some(faults) => faults.latency(leg, now),
+            Some(faults) => faults.latency(leg, Instant::now()),
             None => Some(Duration::ZERO),
         };
         let Some(latency) = latency else { return counters.count("faults-lost") };
         if let Some(carrier) = self.carrier.as_ref().filter(|_| !latency.is_zero()) {
             counters.count("faults-delayed");
-            return carrier.take(now + latency, to, bytes);
+            return carrier.take(Instant::now() + latency, to, bytes);
         }
         let sent = match &self.sources {
             Some(sources) => sources.send(&self.plain.udp, &bytes, to),

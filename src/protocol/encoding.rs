@@ -27,6 +27,7 @@ impl Flavor for Append<'_> {
         Ok(())
     }
 
+    #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         match bytes {
             [byte] => self.0.push(*byte),

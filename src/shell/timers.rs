@@ -20,8 +20,9 @@ impl<T> Default for Timers<T> {
 impl<T: Copy + Ord> Timers<T> {
     /// Sets `timer` to fire at `deadline`. This replaces its previous deadline, if it had one.
     pub fn set(&mut self, timer: Timer, deadline: T) {
-        self.cancel(timer);
-        self.deadlines.insert(timer, deadline);
+        if let Some(replaced) = self.deadlines.insert(timer, deadline) {
+            self.queue.remove(&(replaced, timer));
+        }
         self.queue.insert((deadline, timer));
     }
 

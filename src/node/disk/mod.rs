@@ -14,6 +14,7 @@
 //! - `format`: the version of the record format (`format.rs`).
 //! - `closed`: present after a stop with all commits synced.
 
+mod cache;
 mod error;
 mod open;
 mod repair;
@@ -47,6 +48,7 @@ pub(super) const STORE: &str = "store";
 pub struct Disk {
     folder: PathBuf,
     log: Log<LogFiles>,
+    cache: cache::Cache,
     /// The number of writes since the last commit.
     written: usize,
     /// Whether the next commit must sync the disk, because a pending write must be durable.
@@ -196,6 +198,9 @@ impl Disk {
         self.written += 1;
         self.is_durable |= durability == Durability::Durable;
         self.has_news |= !name.is_mark();
+        if let RecordKey::Object(key) = &name {
+            self.cache.forget(key);
+        }
         match record {
             Some(record) => self.log.put(name, record),
             None => self.log.remove(&name),
@@ -238,7 +243,8 @@ impl Disk {
 
 impl Store for Disk {
     fn get(&self, name: &RecordKey) -> Option<Record> {
-        self.or_remember(Some(name), self.log.get(name))
+        let read = || self.or_remember(Some(name), self.log.get(name));
+        if let RecordKey::Object(key) = name { self.cache.get_or(key, read) } else { read() }
     }
 
     fn next(&self, after: Option<&RecordKey>) -> Option<(RecordKey, Record)> {
@@ -263,10 +269,12 @@ impl Store for Disk {
 
     fn begins(&mut self, input: &Input) {
         self.room.handles(Some(input));
+        self.cache.handles(Some(input));
     }
 
     fn ends(&mut self, _: &Effects) {
         self.room.handles(None);
+        self.cache.handles(None);
     }
 
     fn has_news(&self) -> bool {

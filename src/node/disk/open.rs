@@ -66,6 +66,7 @@ impl Disk {
         let mut disk = Disk {
             folder: folder.into(),
             log,
+            cache: super::cache::Cache::new(),
             written: 0,
             is_durable: false,
             has_news: false,

@@ -14,6 +14,7 @@ use crate::policy::Wrong;
 use crate::quorum::{Score, Standing, Tally, Target};
 use crate::ring::Replication;
 use crate::versions::Object;
+use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -93,7 +94,7 @@ impl Coordinator<'_> {
                 (Standing::Failed, _) => return give_up(self.base, id, score),
                 (Standing::Reached, ReadRepair::Off) => {
                     self.base.cancel(Timer::Request(id));
-                    return get.answer(self.base, id, get.merged());
+                    return get.answer(self.base, id, get.merged().as_deref());
                 }
                 (Standing::Reached, ReadRepair::Async) => get.answer_early(self.base, id),
                 (Standing::Reached, ReadRepair::Blocking) => get.confirm(self.base, id),
@@ -107,7 +108,7 @@ impl Coordinator<'_> {
                 }
                 Score { standing: Standing::Reached, .. } => {
                     self.base.cancel(Timer::Request(id));
-                    return get.answer(self.base, id, Some(result.clone()));
+                    return get.answer(self.base, id, Some(result));
                 }
             },
             Stage::Straggling if get.tally.silent().next().is_none() => {
@@ -180,24 +181,27 @@ impl Get {
     /// Answers the client, and keeps the get open to collect the remaining copies for read repair.
     fn answer_early(&mut self, base: &mut Base, id: RequestId) {
         base.cancel(Timer::Request(id));
-        self.answer(base, id, self.merged());
+        self.answer(base, id, self.merged().as_deref());
         base.set(Timer::Straggler(id), Delay::Straggler);
         self.stage = Stage::Straggling;
     }
 
-    fn answer(&self, base: &mut Base, id: RequestId, result: Option<Object>) {
+    fn answer(&self, base: &mut Base, id: RequestId, result: Option<&Object>) {
         let replicas = self.tally.replicas();
         for &fallback in &replicas.fallbacks {
             base.note(Note::FallbackRead(fallback));
         }
-        let object = result.unwrap_or_else(|| base.config.versioning().empty_object());
-        base.reply(id, found(&object, replicas));
+        let answer = match result {
+            Some(object) => found(object, replicas),
+            None => found(&base.config.versioning().empty_object(), replicas),
+        };
+        base.reply(id, answer);
     }
 
     /// Starts blocking read repair: sends the get's result to every replica that may lack it.
     fn confirm(&mut self, base: &mut Base, id: RequestId) {
         let nothing = base.config.versioning().empty_object();
-        let result = self.merged().unwrap_or_else(|| nothing.clone());
+        let result = self.merged().as_deref().unwrap_or(&nothing).clone();
         let mut asked: Vec<Target> = self.tally.asked().collect();
         let quorums = base.several_quorums(&self.key);
         if !quorums.is_empty() {
@@ -266,7 +270,7 @@ impl Get {
             if owner == base.id {
                 base.merge(Place::Own, &self.key, &merged, base.usual_durability());
             } else {
-                let (key, object) = (self.key.clone(), merged.clone());
+                let (key, object) = (self.key.clone(), merged.as_ref().clone());
                 base.send(owner, AnyLayout::Repair { key, object });
             }
         }
@@ -308,10 +312,12 @@ impl Get {
     }
 
     /// The merge of the received copies; `None` if no replica has one.
-    fn merged(&self) -> Option<Object> {
-        let mut copies = self.copies.values().flatten();
-        let first = copies.next()?.clone();
-        Some(copies.fold(first, |merged, copy| merged.merge(copy)))
+    /// Most gets see equal copies, and need no new object.
+    fn merged(&self) -> Option<Cow<'_, Object>> {
+        let copies = self.copies.values().flatten().map(Cow::Borrowed);
+        copies.reduce(
+            |merged, copy| if merged == copy { merged } else { Cow::Owned(merged.merge(&copy)) },
+        )
     }
 }
 

@@ -1,0 +1,113 @@
+//! A cache of the small objects that gets read.
+//!
+//! Only the steps of a get use it. Puts, anti-entropy, refills, exports and `dynamo status --deep` read
+//! the log, and so still notice damage.
+
+use dynamo_protocol::door::Input;
+use dynamo_protocol::encoding;
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::message::{Message, Operation, SameLayout};
+use dynamo_protocol::store::Record;
+use quick_cache::{Weighter, unsync};
+use std::cell::RefCell;
+
+const MAX_BYTES: u64 = 32 << 20;
+/// For a larger object, the read is a small part of a get.
+const MAX_VALUE_BYTES: usize = 4 << 10;
+/// The memory of an entry beside its key and its encoded object.
+const ENTRY_BYTES: usize = 96;
+/// The entries that fit if values have 100 bytes. The cache sizes its history by this.
+const USUAL_ENTRIES: usize = 128 << 10;
+
+pub(super) struct Cache {
+    objects: RefCell<unsync::Cache<Key, Box<[u8]>, Bytes>>,
+    is_in_get: bool,
+}
+
+struct Bytes;
+
+impl Weighter<Key, Box<[u8]>> for Bytes {
+    fn weight(&self, key: &Key, encoded: &Box<[u8]>) -> u64 {
+        (key.0.len() + encoded.len() + ENTRY_BYTES) as u64
+    }
+}
+
+impl Cache {
+    pub(super) fn new() -> Cache {
+        let objects = unsync::Cache::with_weighter(USUAL_ENTRIES, MAX_BYTES, Bytes).into();
+        Cache { objects, is_in_get: false }
+    }
+
+    /// Notes the input that the core handles; `None` between steps.
+    pub(super) fn handles(&mut self, input: Option<&Input>) {
+        self.is_in_get = match input {
+            Some(Input::Client { request, .. }) => request.operation == Operation::Get,
+            Some(Input::Peer { message: Message::SameLayout(SameLayout::Read { .. }), .. }) => true,
+            _ => false,
+        };
+    }
+
+    pub(super) fn get_or(
+        &self,
+        key: &Key,
+        read: impl FnOnce() -> Option<Record>,
+    ) -> Option<Record> {
+        if !self.is_in_get {
+            return read();
+        }
+        let mut objects = self.objects.borrow_mut();
+        if let Some(Ok(object)) = objects.get(key).map(|it| postcard::from_bytes(it)) {
+            return Some(Record::Object(object));
+        }
+        let record = read();
+        if let Some(Record::Object(object)) = &record
+            && object.value_bytes() <= MAX_VALUE_BYTES
+        {
+            let mut encoded = Vec::with_capacity(encoding::USUAL_BYTES);
+            encoding::append(object, &mut encoded);
+            objects.insert(key.clone(), encoded.as_slice().into());
+        }
+        record
+    }
+
+    /// Call this for each write or removal of an object.
+    pub(super) fn forget(&mut self, key: &Key) {
+        self.objects.get_mut().remove(key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use dynamo_protocol::versions::Versioning;
+
+    fn is_hit(cache: &Cache, key: &Key) -> bool {
+        let (record, mut is_hit) = (Record::Object(Versioning::Dotted.empty_object()), true);
+        let found = cache.get_or(key, || {
+            is_hit = false;
+            Some(record.clone())
+        });
+        assert_eq!(found, Some(record));
+        is_hit
+    }
+
+    #[test]
+    fn only_a_get_of_an_unchanged_object_skips_the_disk() {
+        let (mut cache, key) = (Cache { is_in_get: true, ..Cache::new() }, Key::from("k"));
+        assert!(!is_hit(&cache, &key) && is_hit(&cache, &key));
+        cache.forget(&key);
+        assert!(!is_hit(&cache, &key) && is_hit(&cache, &key));
+        cache.handles(Some(&Input::Mark));
+        assert!(!is_hit(&cache, &key));
+    }
+
+    #[test]
+    fn the_cache_stays_within_its_limit() {
+        let cache = Cache { is_in_get: true, ..Cache::new() };
+        (0..2 * MAX_BYTES / 1024)
+            .for_each(|it| _ = is_hit(&cache, &Key(it.to_le_bytes().repeat(128))));
+        assert!(
+            (MAX_BYTES / 2..=MAX_BYTES).contains(&(1024 * cache.objects.borrow().len() as u64))
+        );
+    }
+}
