@@ -48,7 +48,7 @@ impl Stepped {
     pub fn new(config: Arc<Config>, nodes: u32, goes_back: bool) -> Result<Stepped> {
         Ok(Stepped {
             config,
-            nodes: (0..nodes).map(|_| Err(Disk::new(goes_back))).collect(),
+            nodes: (0..nodes).map(|_| Disk::new(goes_back)).map(Err).collect(),
             ends: BTreeMap::new(),
             messages: VecDeque::new(),
             answers: VecDeque::new(),

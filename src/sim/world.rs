@@ -305,6 +305,7 @@ impl World {
 
     fn found(&mut self) {
         let setup = Arc::clone(&self.setup);
+        self.write_addresses();
         (0..setup.nodes).for_each(|node| self.bootstrap(node));
         self.grow();
         for (index, event) in self.plan.iter().enumerate() {
