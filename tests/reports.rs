@@ -140,7 +140,7 @@ fn a_command_that_does_not_exist_is_noticed() {
     for (command, expected) in [
         ("cargo bench --bench growth [MOST]", None),
         ("cargo bench --bench swift -- 3", Some("dynamo has no bench swift")),
-        ("cargo test -p dynamo-models --test mistakes -- --ignored", None),
+        ("cargo test -p dynamo-library-tests --test mistakes -- --ignored", None),
         ("cargo test -p dynamo-models --test luck", Some("dynamo-models has no test luck")),
         ("cargo test -p dynamo-moon", Some("there is no package dynamo-moon")),
         ("dynamo pbs --table", None),

@@ -119,7 +119,7 @@ fn traces_are_the_shortest() {
 /// The result does not depend on the number of threads.
 #[test]
 fn the_number_of_threads_changes_nothing() {
-    let file = format!("{}/scenarios/disks/disk-322-read.toml", env!("CARGO_MANIFEST_DIR"));
+    let file = format!("{}/scenarios/disks/disk-322-read.toml", models!());
     let large = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let large = ClusterModel::new(&large).expect("a model");
     for (name, model) in models().chain([("disk-322-read".into(), large)]) {

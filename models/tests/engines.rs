@@ -75,7 +75,7 @@ fn every_fault_is_an_action() {
 /// of threads.
 #[test]
 fn coverage_adds_up_at_a_limit_and_by_any_number_of_threads() {
-    let file = format!("{}/scenarios/disks/disk-322-read.toml", env!("CARGO_MANIFEST_DIR"));
+    let file = format!("{}/scenarios/disks/disk-322-read.toml", models!());
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let model = ClusterModel::new(&scenario).expect("a model");
     let by = |threads: usize, states: u64| {
@@ -151,7 +151,7 @@ fn depth_first_finds_what_breadth_first_finds() {
 /// A limit stops a depth-first search, and no property is then reported as `holds`.
 #[test]
 fn a_limit_ends_depth_first_too() {
-    let file = format!("{}/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
+    let file = format!("{}/scenarios/quorums/crash-322.toml", models!());
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let none = Limits::default();
     for (limits, goes_on, reason) in [
@@ -254,7 +254,7 @@ mod stateright {
     /// A limit stops Stateright's search too, and no property is then reported as `holds`.
     #[test]
     fn a_limit_is_never_a_pass() {
-        let file = format!("{}/scenarios/quorums/crash-322.toml", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/scenarios/quorums/crash-322.toml", models!());
         let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
         let none = Limits::default();
         let limits = [
@@ -281,7 +281,7 @@ mod stateright {
     /// Its report therefore has no verdict on them.
     #[test]
     fn what_stateright_cannot_judge_is_left_out() {
-        let file = format!("{}/scenarios/quorums/available-322.toml", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/scenarios/quorums/available-322.toml", models!());
         let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
         let report = check_by(&scenario, Switch::On, ORDERS[1], Limits::default(), &mut |_| true);
         let judged = report.expect("a model").judgements;

@@ -8,8 +8,8 @@ use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, Trace, counterexample, model_for};
 use std::collections::BTreeMap;
 
-const MUSEUM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");
-const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
+const MUSEUM: &str = concat!(models!(), "/museum");
+const SCENARIOS: &str = concat!(models!(), "/scenarios");
 
 /// After a counterexample, the run continues with a last get of a key. At most this many steps may
 /// come before that get.

@@ -22,7 +22,7 @@ fn incident(exhibit: &Exhibit) -> Incident {
 #[test]
 fn a_bug_of_the_museum_is_found_in_no_more_steps() {
     let limits = Limits { states: Some(300_000), ..Limits::default() };
-    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();
+    let museum = Museum::load(concat!(models!(), "/museum")).unwrap();
     for bug in ["A1", "A2", "A5", "A8", "A10", "A11", "A12", "A13", "A15", "B1", "B2", "B11"] {
         let exhibit = museum.worlds.iter().find(|exhibit| exhibit.bug == bug).expect(bug);
         let Ok(Found::Trace(trace)) = minimise(&incident(exhibit), limits, &mut |_| true) else {
@@ -37,7 +37,7 @@ fn a_bug_of_the_museum_is_found_in_no_more_steps() {
 /// If the protocol guarantees the property, the search for a shortest run finds no counterexample.
 #[test]
 fn a_promise_that_holds_has_no_shortest_run() {
-    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();
+    let museum = Museum::load(concat!(models!(), "/museum")).unwrap();
     let exhibit = museum.worlds.iter().find(|exhibit| exhibit.bug == "A1").expect("A1");
     let mut incident = incident(exhibit);
     incident.cluster = exhibit.safe.cluster;

@@ -85,7 +85,7 @@ fn only_a_message_that_starts_a_request_reads_the_clock() {
 fn the_manual_names_each_gap() {
     for gap in Gap::ALL {
         assert!(
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/check.md"))
+            std::fs::read_to_string(concat!(models!(), "/../docs/check.md"))
                 .unwrap()
                 .contains(&format!("| `{}` |", gap.name())),
             "{gap:?}"

@@ -3,6 +3,13 @@
 //! Tests that explore many scenarios use only a sample. `THOROUGH=1` makes the sample larger, and
 //! `WHOLE=1` uses all scenarios; CONTRIBUTING.md says when to set them.
 
+/// The folder `models/`.
+macro_rules! models {
+    () => {
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../models")
+    };
+}
+
 mod actors;
 mod answers;
 mod applications;
@@ -58,7 +65,7 @@ use dynamo_allocator as _;
 use dynamo_models::scenario::Scenario;
 use dynamo_sample::{is_thorough, is_whole};
 
-const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios");
+const SCENARIOS: &str = concat!(models!(), "/scenarios");
 const GOLDEN: &str = include_str!("golden/suite.txt");
 
 /// Returns every fourth case of a slow test, or all cases in a thorough run.

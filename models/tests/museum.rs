@@ -11,7 +11,7 @@ use dynamo_models::trace::Trace;
 use dynamo_protocol::policy::Policy;
 use std::collections::{BTreeSet, HashSet};
 
-const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/museum");
+const FOLDER: &str = concat!(models!(), "/museum");
 
 fn museum() -> Museum {
     Museum::load(FOLDER).unwrap_or_else(|error| panic!("{error}"))

@@ -59,7 +59,7 @@ const ALLOWED: [(&str, &[&str]); 8] = [
 #[test]
 fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
     let mut caught = 0;
-    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();
+    let museum = Museum::load(concat!(models!(), "/museum")).unwrap();
     for exhibit in museum.worlds {
         if let Some(outside) = uncompared(&exhibit.broken) {
             println!("{}: outside the model: {outside}", exhibit.bug);
@@ -95,7 +95,7 @@ fn a_deviation_is_a_shortest_trace_that_names_the_guard_in_both_encodings() {
 
 #[test]
 fn a_bug_of_a_change_or_a_removal_is_refused_by_the_guard_against_it() {
-    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).unwrap();
+    let museum = Museum::load(concat!(models!(), "/museum")).unwrap();
     for (bug, model, reason) in [
         ("B12", "reaping.ivy", "`all_agree` forbids order"),
         ("E2", "handover.ivy", "`all_old_owners` forbids refilled"),

@@ -14,7 +14,7 @@ fn asking(scenario: Scenario, property: Property) -> Scenario {
 }
 
 fn ordinary(name: &str) -> Scenario {
-    Scenario::load(format!("{}/ordinary/{name}.toml", env!("CARGO_MANIFEST_DIR"))).unwrap()
+    Scenario::load(format!("{}/ordinary/{name}.toml", models!())).unwrap()
 }
 
 fn up_to(states: u64) -> Limits {

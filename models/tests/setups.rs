@@ -37,7 +37,7 @@ steps = ["put e@0", "get e@1"]
 
 #[test]
 fn a_counterexample_begins_with_the_setup_and_runs_again_on_the_core() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/quorums/put-222-owner-down.toml");
+    let file = concat!(models!(), "/scenarios/quorums/put-222-owner-down.toml");
     let scenario = Scenario::load(file).expect("the scenario can be read");
     let property = Some(Property::NoFalseFailure);
     let found = counterexample(&scenario, property, Limits::default(), &mut |_| true);

@@ -55,7 +55,7 @@ fn no_client_waits_for_ever() {
     for name in
         ["forwarding-unavailable", "timeouts-last-writer-wins", "everything-311", "crash-322"]
     {
-        let file = Scenario::find(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios"), name);
+        let file = Scenario::find(concat!(models!(), "/scenarios"), name);
         let scenario = file.and_then(Scenario::load).unwrap_or_else(|error| panic!("{error}"));
         let model = ClusterModel::new(&scenario).expect("a valid cluster");
         let watched = Watched { model, stuck: AtomicUsize::new(0) };

@@ -74,7 +74,7 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
     print!("{changes}");
     assert!(unexpected.is_empty(), "these differ from their files:\n{}", unexpected.join("\n"));
     if is_whole() && std::env::var_os("UPDATE").is_some() {
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/suite.txt");
+        let file = Path::new(models!()).join("tests/golden/suite.txt");
         return std::fs::write(&file, golden).expect("the golden file can be written");
     }
     assert!(changes == Changes::default(), "understand these changes, then run .ci/renew");

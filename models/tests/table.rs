@@ -12,8 +12,8 @@ use dynamo_models::search::Limits;
 use std::fs;
 use std::iter::repeat_n;
 
-const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/analyses/promises/theorems.jsonl");
-const REPORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../reports/theorems.md");
+const TABLE: &str = concat!(models!(), "/analyses/promises/theorems.jsonl");
+const REPORT: &str = concat!(models!(), "/../reports/theorems.md");
 
 /// Runs the searches for `configuration` again, and returns the resulting table row.
 fn searched(configuration: &Configuration) -> Record {

@@ -121,7 +121,7 @@ fn no_reduction_hides_a_mistake() {
 
 /// Returns the path of the workspace, and the list of all bugs to plant.
 fn everything() -> (PathBuf, Vec<Mistake>) {
-    let models = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let models = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../models"));
     let workspace = models.parent().expect("the workspace").to_owned();
     (workspace, mistakes(&models.join("tests/mistakes")))
 }

@@ -33,8 +33,7 @@ fn bury_answers(state: &mut State) {
 
 #[test]
 fn a_message_that_matters_is_missed() {
-    let file =
-        concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/quorums/lecture-322-concurrent.toml");
+    let file = concat!(models!(), "/scenarios/quorums/lecture-322-concurrent.toml");
     let scenario = Scenario::load(file).unwrap_or_else(|error| panic!("{error}"));
     let whole = ClusterModel::new(&scenario).expect("a cluster").without_pruning();
     assert!(is_too_bold(&whole, |_, actions| actions, bury_answers));

@@ -70,7 +70,7 @@ fn the_packed_model_takes_the_steps_of_the_cluster_model() {
 /// the same id (dot) after a disk loss.
 #[test]
 fn the_packed_model_finds_a_dot_that_names_two_puts() {
-    let museum = Museum::load(concat!(env!("CARGO_MANIFEST_DIR"), "/museum")).expect("a museum");
+    let museum = Museum::load(concat!(models!(), "/museum")).expect("a museum");
     let mut scenario = museum.worlds.into_iter().find(|it| it.bug == "A2").expect("A2").broken;
     scenario.expect = vec![(Property::UniqueDots, None)];
     let model = ClusterModel::new(&scenario).expect("a model");

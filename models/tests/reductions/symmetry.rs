@@ -173,9 +173,8 @@ fn symmetry_is_refused_where_names_have_an_order() {
         refused(Scenario { schedule: Schedule::Sequential, ..scenario.clone() });
         refused(Scenario { faults: Faults::of([(Fault::DiskLoss, 1)]), ..scenario.clone() });
     }
-    let mut joins =
-        Scenario::load(concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios/membership/join-put.toml"))
-            .unwrap_or_else(|error| panic!("{error}"));
+    let mut joins = Scenario::load(concat!(models!(), "/scenarios/membership/join-put.toml"))
+        .unwrap_or_else(|error| panic!("{error}"));
     joins.clients = vec![joins.clients[0].clone(); 2];
     refused(joins);
     // Anti-entropy, tombstone removal and hinted handoff process keys in sorted order. So with

@@ -210,7 +210,7 @@ fn ordinary_scenarios_get_all_their_verdicts() {
         ("split-network", "regular linearizable"),
     ];
     for (name, refuted) in thinned(sampled(scenarios, 2)) {
-        let file = format!("{}/ordinary/{name}.toml", env!("CARGO_MANIFEST_DIR"));
+        let file = format!("{}/ordinary/{name}.toml", models!());
         for model in passes(&Scenario::load(file).expect("a scenario")) {
             let limits = Limits { states: Some(1_000_000), ..Limits::default() };
             let decision =

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 fn golden(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces/golden").join(name);
+    let path = Path::new(models!()).join("tests/traces/golden").join(name);
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&path, found).expect("the golden file can be written");
     }
