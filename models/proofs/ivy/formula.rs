@@ -16,6 +16,8 @@ const LEVELS: [(&str, Operator); 4] = [
 /// The maximum nesting depth of a formula. It prevents a stack overflow, because the parser and all
 /// code that reads the syntax tree are recursive.
 const MAX_DEPTH: usize = 64;
+/// The same limit for a flat formula, in which each operator nests the terms before it.
+const MAX_OPERATORS: usize = 2_000;
 
 /// Parses one statement and tracks its variables. A variable name has the same sort (type)
 /// throughout the statement.
@@ -28,13 +30,14 @@ pub(super) struct Scope<'p, 'a> {
     bound: Vec<usize>,
     free: Vec<usize>,
     depth: usize,
+    operators: usize,
 }
 
 impl<'p, 'a> Scope<'p, 'a> {
     pub(super) fn new(tokens: &'p mut Tokens<'a>, model: &'p Model, given: &[Variable]) -> Self {
         let variables = given.iter().map(|it| (it.name.clone(), Some(it.sort))).collect();
         let bound = (0..given.len()).collect();
-        Scope { tokens, model, variables, bound, free: Vec::new(), depth: 0 }
+        Scope { tokens, model, variables, bound, free: Vec::new(), depth: 0, operators: 0 }
     }
 
     /// Parses a formula, and wraps it in a `forall` for each of its free variables.
@@ -108,6 +111,12 @@ impl<'p, 'a> Scope<'p, 'a> {
         let Some(&(sign, operator)) = LEVELS.get(level) else { return self.unary() };
         let mut left = self.binary(level + 1)?;
         while self.tokens.take(sign) {
+            self.operators += 1;
+            if self.operators > MAX_OPERATORS {
+                return Err(self.tokens.error(format!(
+                    "a formula has more than {MAX_OPERATORS} operators; split it"
+                )));
+            }
             let right = self.binary(level + 1)?;
             self.unify(&left, None).and(self.unify(&right, None))?;
             left = Expr::Binary(operator, Box::new([left, right]));

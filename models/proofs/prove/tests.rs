@@ -158,6 +158,10 @@ fn a_wrong_model_is_refused_with_its_line() {
         ("after init { up(N) := up(M) }", "line 3: each variable of an assignment must be"),
         ("axiom [a] up(N) + 1", "line 3: `+` is not part of the notation"),
         (&format!("axiom [a] {}up(N)", "~".repeat(64)), "line 3: a formula is nested 64 deep"),
+        (
+            &format!("axiom [a] {}up(N)", "up(N) & ".repeat(2_001)),
+            "line 3: a formula has more than 2000 operators; split it",
+        ),
     ] {
         let error = Model::parse(&format!("{head}{rest}")).unwrap_err().to_string();
         assert!(error.starts_with(problem), "{error}");
