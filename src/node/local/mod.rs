@@ -33,6 +33,8 @@ use std::time::Duration;
 /// The maximum number of nodes of a cluster on one machine.
 pub const MAX_LOCAL_NODES: u16 = 64;
 
+const TEMPORARY_RESERVE_MIB: u64 = 16;
+
 /// How long the nodes may take to answer their first ping.
 pub const START_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -121,6 +123,7 @@ impl Plan {
                 "nodes": nodes,
             }))?;
             config.data = folder.join(&member.name);
+            config.reserve_mib = reserve_mib(folder, config.reserve_mib);
             config.journal.clone_from(&self.journal);
             config.check().map(|()| config)
         };
@@ -231,6 +234,11 @@ pub fn joiner(
     let joiner = JoinerConfig { name: format!("n{number}"), id, address, weight: 1, zone: None };
     let data = folder.join(&joiner.name);
     NodeConfig { node: String::new(), data, joiner: Some(joiner), ..founder.clone() }
+}
+
+/// The temporary folder is often a small file system in memory, and its data is thrown away.
+fn reserve_mib(folder: &Path, usual: u64) -> u64 {
+    if folder.starts_with(std::env::temp_dir()) { TEMPORARY_RESERVE_MIB } else { usual }
 }
 
 fn check_free(address: SocketAddr) -> Result<()> {
