@@ -1,5 +1,5 @@
-//! Reads from `/proc` and `/sys` how much memory this process uses, and how much is available. Only
-//! Linux has these files. On other systems, searches have no default memory limit.
+//! Finds out how much memory this process uses, and how much is available. Linux says so in `/proc` and
+//! `/sys`, with nested control groups, and macOS through `sysinfo`. Elsewhere there is no default limit.
 
 use crate::ProcessMemory;
 use std::fs::read_to_string;
@@ -31,6 +31,15 @@ impl ProcessMemory {
     }
 }
 
+#[cfg(target_os = "macos")]
+fn taken() -> Option<u64> {
+    let (mut system, me) = (sysinfo::System::new(), sysinfo::get_current_pid().ok()?);
+    let memory = sysinfo::ProcessRefreshKind::nothing().with_memory();
+    system.refresh_processes_specifics(sysinfo::ProcessesToUpdate::Some(&[me]), false, memory);
+    Some(system.process(me)?.memory())
+}
+
+#[cfg(not(target_os = "macos"))]
 fn taken() -> Option<u64> {
     kibibytes(&read_to_string("/proc/self/status").ok()?, "VmRSS:")
 }
@@ -39,6 +48,13 @@ fn taken() -> Option<u64> {
 /// the machine's available memory, or less if one of the process's control groups (cgroups) has
 /// less left.
 fn available(root: &Path) -> Option<u64> {
+    #[cfg(target_os = "macos")]
+    if root == Path::new("/") {
+        let mut system = sysinfo::System::new();
+        system.refresh_memory();
+        // macOS keeps little memory free, and compresses idle pages when a process needs more.
+        return Some(system.available_memory().max(system.total_memory() / 2)).filter(|it| *it > 0);
+    }
     let machine = kibibytes(&read_to_string(root.join("proc/meminfo")).ok()?, "MemAvailable:")?;
     let groups = read_to_string(root.join("proc/self/cgroup")).unwrap_or_default();
     let groups = groups.lines().flat_map(|line| folders(root, line));

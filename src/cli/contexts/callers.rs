@@ -8,16 +8,15 @@ use std::fs;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Process {
     id: u32,
-    /// Start time in clock ticks since the machine booted; 0 if there is no `/proc`.
+    /// The start time, in the system's unit; 0 if the system does not tell.
     started: u64,
 }
 
-/// The fields of `/proc/ID/stat` that are used.
-struct Stat {
-    parent: u32,
-    session: u32,
-    started: u64,
-    has_ended: bool,
+pub(super) struct Stat {
+    pub(super) parent: u32,
+    pub(super) session: u32,
+    pub(super) started: u64,
+    pub(super) has_ended: bool,
 }
 
 /// Returns the ancestors of this process: its parent, the parent's parent, and so on. The list ends
@@ -42,7 +41,7 @@ pub(super) fn callers() -> Vec<Process> {
 /// `callers` that all have the same command line, because a subshell has the command line of its
 /// shell.
 pub(super) fn script(callers: &[Process]) -> &[Process] {
-    let program = |process: &Process| fs::read(format!("/proc/{}/cmdline", process.id)).ok();
+    let program = |process: &Process| super::system::command_line(process.id);
     let nearest = callers.first().and_then(program);
     let same = callers.iter().take_while(|caller| program(caller) == nearest).count();
     &callers[..same]
@@ -65,7 +64,7 @@ pub(super) fn machine() -> String {
 }
 
 impl Process {
-    /// Whether the process still runs. Without `/proc` this cannot be checked, so the result is
+    /// Whether the process still runs. Without a start time this cannot be checked, so the result is
     /// true.
     pub(super) fn runs(self) -> bool {
         let is_same = |stat: Stat| stat.started == self.started && !stat.has_ended;
@@ -87,40 +86,9 @@ impl Process {
     }
 }
 
-impl Stat {
-    fn of(id: u32) -> Option<Stat> {
-        Stat::parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?)
-    }
-
-    /// Parses a line as proc(5) describes it. The second field is the program's name in
-    /// parentheses, which may itself contain spaces and parentheses.
-    fn parse(line: &str) -> Option<Stat> {
-        let (_, rest) = line.rsplit_once(')')?;
-        let fields: Vec<&str> = rest.split_whitespace().collect();
-        let number = |field: usize| fields.get(field - 3)?.parse::<u64>().ok();
-        Some(Stat {
-            parent: number(4)?.try_into().ok()?,
-            session: number(6)?.try_into().ok()?,
-            started: number(22)?,
-            has_ended: matches!(*fields.first()?, "Z" | "X"),
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn program_names_may_contain_spaces_and_parentheses() {
-        let line = "77 (a) S 1 (b)) S 76 77 70 34816 77 0 1 2 3 4 5 6 7 8 20 0 1 0 4321 9 9";
-        let stat = Stat::parse(line).unwrap();
-        assert_eq!(
-            (stat.parent, stat.session, stat.started, stat.has_ended),
-            (76, 70, 4321, false)
-        );
-        assert!(Stat::parse("77 (a) Z 76 77").is_none());
-    }
 
     #[test]
     fn a_reused_process_id_is_another_process() {

@@ -14,6 +14,9 @@
 
 mod callers;
 mod origin;
+#[cfg_attr(target_os = "macos", path = "macos.rs")]
+#[cfg_attr(not(target_os = "macos"), path = "linux.rs")]
+mod system;
 
 pub(crate) use origin::Origin;
 
