@@ -17,7 +17,8 @@ from pathlib import Path
 READY = re.compile("nodes are up|listens on")
 # The values of these keys are names too: programs compare them.
 TAGS = {"status", "verdict", "property", "expected", "outcome", "result"}
-SECONDS = 600
+# Only a guard against a hang. The longest command takes about twelve CPU minutes on a slow machine.
+SECONDS = 1800
 
 
 def commands(page: str) -> Iterator[str]:
