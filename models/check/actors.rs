@@ -6,24 +6,29 @@ use super::placed::Placed;
 use super::question::{Goal, Pass, Question, Task};
 use super::record::{Run, Search};
 use super::searches::Searcher;
-use crate::cluster_model::{Action, ClusterModel, ModelError, internal::model_like};
+use crate::cluster_model::{Action, ClusterModel, ModelError};
 use crate::search::Progress;
 use crate::stateright::{ActorCluster, Order, UserProperty, on_actors, own_on_actors};
 
 impl Question<'_> {
     /// Adds the user's properties in each placement. They may tell clients apart, so symmetry is off.
+    /// Returns `placed`, which then also counts the placements that these properties miss.
     pub(super) fn ask_own(
         &mut self,
         own: Vec<UserProperty>,
-        placed: &Placed,
-    ) -> Result<(), ModelError> {
+        mut placed: Placed,
+    ) -> Result<Placed, ModelError> {
         self.own = own;
-        for like in placed.in_order().into_iter().filter(|_| !self.own.is_empty()) {
-            let (model, goals) =
-                (model_like(like, like.scenario())?, self.own.iter().map(goal_of).collect());
+        if self.own.is_empty() {
+            return Ok(placed);
+        }
+        let own = placed.telling_zones_apart()?;
+        placed.missed = placed.missed.max(own.missed);
+        for model in own.in_order().into_iter().cloned() {
+            let goals = self.own.iter().map(goal_of).collect();
             self.tasks.push(Task { pass: Pass::Own, model, goals, records: Vec::new() });
         }
-        Ok(())
+        Ok(placed)
     }
 
     /// Only the actors keep the answers that a user's property reads. For other goals, the searches with

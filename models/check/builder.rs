@@ -263,7 +263,7 @@ impl<'a> Check<'a> {
         let can_judge = |it| scenario.delays().is_some() || engine.can_judge(encoding, it);
         question.ask(lines.iter().chain([&placed]), can_judge);
         #[cfg(feature = "stateright")]
-        question.ask_own(self.own, &placed)?;
+        let placed = question.ask_own(self.own, placed)?;
         let report = |question: &Question<'_>| {
             let outcomes =
                 lines.iter().zip(scenario.outcomes()).enumerate().map(|(line, (placed, claim))| {

@@ -41,6 +41,17 @@ impl Placed {
         Ok(Placed { models: models.collect::<Result<_, _>>()?, ..*self })
     }
 
+    /// Adds the placements that differ only in which owners share a zone, as `durable-f` does.
+    #[cfg(feature = "stateright")]
+    pub(super) fn telling_zones_apart(&self) -> Result<Placed, ModelError> {
+        let (first, mut counting) = (&self.models[0], self.models[0].scenario().clone());
+        counting.expect.push((crate::scenario::Property::DurableF, None));
+        let Placements { scenarios, missed } = Placements::of(&counting)?;
+        let model =
+            |it| model_like(first, &Scenario { expect: first.scenario().expect.clone(), ..it });
+        Ok(Placed { models: scenarios.into_iter().map(model).collect::<Result<_, _>>()?, missed })
+    }
+
     /// The order of the search: keys that move come first.
     pub(super) fn in_order(&self) -> Vec<&ClusterModel> {
         let mut models = Vec::from_iter(&self.models);

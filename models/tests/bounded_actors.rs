@@ -137,3 +137,15 @@ fn a_limit_on_memory_applies_to_own_properties() {
         assert_eq!(status(&report, "true"), expected);
     }
 }
+
+#[test]
+fn own_properties_tell_zones_apart() {
+    let scenario = parsed(
+        "cluster = { nodes = 5, n = 4, r = 1, w = 1, zones = ['e', 'e', 'e', 'w', 'w'], anti-entropy = 'off' }
+        client = [{ steps = ['put k'] }]
+        expect = { no-lost-write = 'holds' }",
+    );
+    let in_west = |state: &Snapshot| state.copies().filter(|it| it.node.0 >= 3).count();
+    let report = Check::new(&scenario).always("one", move |state| in_west(state) <= 1).run();
+    assert_eq!(status(&report.unwrap(), "one"), Status::Refuted);
+}

@@ -81,6 +81,11 @@ pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
     let listener = listen(SocketAddr::from((Ipv4Addr::LOCALHOST, args.port)))?;
     heed_interruptions()?;
     args.search.replaced([&scenario]).iter().for_each(|line| eprint!("{line}"));
+    if !scenario.reaches.is_empty()
+        && args.search.engine() != EngineArgs::from(args.search.encoding).engine()
+    {
+        eprintln!("The searches for examples use the default engine of this encoding.");
+    }
     let results = args.results(&scenario, saved)?;
     if is_interrupted() {
         eprintln!("interrupted while the scenario was being checked");

@@ -30,10 +30,11 @@ pub(super) fn by_default_and(options: &str) -> String {
     format!("{} {options}", this_without(&flags))
 }
 
-/// The flags that change the scenario and that `dynamo trace` has too, each after a space.
+/// The flags that change the search and that `dynamo trace` has too, each after a space.
 fn changes(args: &CheckArgs) -> String {
     let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
-    args.question.with.words() + &delays
+    let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
+    format!("{encoding}{}{delays}", args.question.with.words())
 }
 
 /// Returns a command line that prints a run with `outcome`.
@@ -50,19 +51,16 @@ fn this_without(flags: &[&str]) -> String {
 
 /// Returns a command line that prints the counterexample to `property`, step by step.
 pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
-    let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
     let delays = changes(args);
     match named.argument() {
         Some(scenario) if args.without.is_empty() => {
             let scenario = quoted(&scenario);
-            format!("dynamo trace {scenario} --property {property}{encoding}{delays}")
+            format!("dynamo trace {scenario} --property {property}{delays}")
         }
         Some(scenario) => {
             let without: Vec<String> = args.without.iter().map(ToString::to_string).collect();
             let (scenario, without) = (quoted(&scenario), without.join(","));
-            format!(
-                "dynamo check {scenario} --without {without} --property {property}{encoding}{delays}"
-            )
+            format!("dynamo check {scenario} --without {without} --property {property}{delays}")
         }
         None => {
             let words = without(std::env::args().skip(1), "--property");

@@ -72,16 +72,18 @@ pub(super) fn name(value: impl ValueEnum) -> String {
 }
 
 impl EngineArgs {
-    pub(super) fn engine(self) -> Engine {
+    pub(in crate::lab) fn engine(self) -> Engine {
         self.engine.unwrap_or(match self.encoding {
             Encoding::Cluster => Engine::Dynamo,
             Encoding::Actor => Engine::StaterightBfs,
         })
     }
 
-    /// The search that checks `scenario`. On the cluster model, only the default engine can bound the delays.
+    /// The search that checks `scenario`. On the cluster model, only the default engine can bound the
+    /// delays, or seek outcomes.
     pub(super) fn of(self, scenario: &Scenario) -> EngineArgs {
-        let is_replaced = scenario.delays().is_some() && self.encoding == Encoding::Cluster;
+        let is_replaced = self.encoding == Encoding::Cluster
+            && (scenario.delays().is_some() || scenario.expect.is_empty());
         if is_replaced { EngineArgs::default() } else { self }
     }
 

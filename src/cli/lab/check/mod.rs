@@ -180,6 +180,10 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     }
     let is_alone = args.tries_smaller(scenarios.len());
     let (started, is_silent) = (Instant::now(), args.large.is_silent());
+    match args.search.replaced(scenarios.iter().map(|it| &it.scenario)) {
+        Some(line) if args.json => eprint!("{line}"),
+        line => say(line.unwrap_or_default())?,
+    }
     let mut smaller = String::new();
     let mut tell = |named: &Named, report: &Report| {
         let answerable =
@@ -350,9 +354,7 @@ impl CheckArgs {
         elapsed: Duration,
         tried: Option<&Tried>,
     ) -> String {
-        let scenarios = reports.iter().map(|(named, _)| &named.scenario);
-        let mut text = self.search.replaced(scenarios).unwrap_or_default();
-        text.extend(self.question.assumption());
+        let mut text = self.question.assumption().unwrap_or_default();
         text.extend(self.table.then(|| table::text(reports) + "\n"));
         text += &match reports {
             [checked] if asked == 1 => verdicts::text(self, checked, elapsed),
