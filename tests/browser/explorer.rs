@@ -125,7 +125,10 @@ fn line(property: &Value) -> String {
     let kind = if name == "converges" { "Eventually" } else { "Always" };
     match property["verdict"].as_str().unwrap() {
         "holds" => format!("✓ Holds: {kind} {name}"),
-        "refuted" => format!("⚠ Refuted after {} actions: {kind} {name}", property["steps"]),
+        "refuted" => format!(
+            "⚠ Refuted after {} actions: {kind} {name}",
+            property["counterexample"]["steps"].as_array().unwrap().len()
+        ),
         other => panic!("{name} is {other}"),
     }
 }

@@ -3,6 +3,8 @@
 
 use super::{Event, Trace};
 use crate::ClusterModel;
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::store::RecordKey;
 use dynamo_scenario::Scenario;
 
 impl Trace {
@@ -36,6 +38,7 @@ impl Trace {
                     .map(|it| one.event_words(it))
             };
             let right = only_in(&twin, self).map(|it| format!("a correct node has \"{it}\""));
+            let right = self.done_too_early(&twin, place).or(right);
             if let Some(what) =
                 right.or_else(|| Some(format!("\"{}\" is wrong", only_in(self, &twin)?)))
             {
@@ -43,5 +46,30 @@ impl Trace {
             }
         }
         None
+    }
+
+    /// In the words of gossip, this difference is only a missing `done`.
+    fn done_too_early(&self, twin: &Trace, place: usize) -> Option<String> {
+        let tells = |trace: &Trace, is_done| {
+            trace.steps[place].events.iter().find_map(|event| match event {
+                Event::Sends {
+                    from,
+                    message: Message::AnyLayout(AnyLayout::Gossip { done, .. }),
+                    ..
+                } => (*done == is_done).then_some(*from),
+                _ => None,
+            })
+        };
+        let node = twin.last().up(tells(self, true).and(tells(twin, false))?)?;
+        let home = node.store().records().find_map(|(name, _)| match name {
+            RecordKey::Hint { home, .. } => Some(home),
+            _ => None,
+        });
+        let work = match home {
+            _ if node.is_refilling() => "it has fetched its keys".into(),
+            Some(home) => format!("{home} has got its hint"),
+            None => "it has done its part".into(),
+        };
+        Some(format!("{} lets the change go on before {work}", node.id()))
     }
 }

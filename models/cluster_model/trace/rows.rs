@@ -86,7 +86,7 @@ impl Trace {
         Row { steps: place..place + 1, text: self.words(step), events }
     }
 
-    /// Shows the requests, answers, faults and commands, and then the nodes.
+    /// Shows the requests, answers, faults, commands and removed copies, and then the nodes.
     fn setup_row(&self, steps: Range<usize>) -> Row {
         let mut lines = Vec::new();
         for step in &self.steps[steps.clone()] {
@@ -95,7 +95,10 @@ impl Trace {
                 Kind::Call | Kind::Order | Kind::Recover | Kind::Heal
             );
             lines.extend((is_told || step.action.is_fault()).then(|| self.words(step)));
-            let answers = step.events.iter().filter(|it| matches!(it, Event::Answers { .. }));
+            let answers = step
+                .events
+                .iter()
+                .filter(|it| matches!(it, Event::Answers { .. } | Event::Removes { .. }));
             lines.extend(answers.map(|it| self.event_words(it)));
         }
         lines.extend(self.situation(self.before(steps.end)));

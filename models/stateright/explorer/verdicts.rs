@@ -225,7 +225,8 @@ impl<M: Encodes> Explorer<M> {
     }
 
     fn length(&self, start: usize) -> String {
-        counted(self.starts.0[start].run.len(), "action")
+        let Start { cluster, run, .. } = &self.starts.0[start];
+        counted(cluster.setup().len() + run.len(), "action")
     }
 }
 

@@ -185,6 +185,13 @@ fn empty(reports: &[Checked]) -> Option<String> {
                 |why| format!("{}: {property} holds, but {why}", crate::visible(&named.name));
             lines.extend(report.missing_premise(property).map(line));
         }
+        for one in report.outcomes() {
+            let (name, its) = (crate::visible(&named.name), &one.search.report);
+            let why = its.missing_premise(its.judgements[0].property);
+            lines.extend(
+                why.map(|why| format!("{name}: {} never happens, but {why}", one.claim.name)),
+            );
+        }
     }
     (!lines.is_empty()).then(|| lines.join("\n"))
 }

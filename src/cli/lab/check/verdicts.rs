@@ -147,7 +147,7 @@ pub(super) fn block(args: &CheckArgs, named: &Named, report: &Report, one: &Judg
             .missing_premise(*property)
             .map_or("holds".into(), |why| format!("holds, but {why}")),
         Verdict::Refuted(actions) => {
-            let after = match actions.len() {
+            let after = match report.model_of(*property).setup().len() + actions.len() {
                 0 => "before any action".into(),
                 1 => "after 1 action".into(),
                 count => format!("after {count} actions"),
