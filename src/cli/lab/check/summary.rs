@@ -11,6 +11,7 @@ use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_lab::report::topics::{TOPICS, Topic};
 use dynamo_models::check::internal::some_placements;
 use dynamo_models::check::{Outcome, Verdict, with_delays};
+use dynamo_models::cluster_model::numbers::grouped;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -48,21 +49,38 @@ pub(super) fn text(
     parts.extend(unjudged.collect::<BTreeSet<String>>());
     parts.extend(empty(reports));
     parts.extend((tally.all() > 0).then(|| topics(reports)));
-    if tally.on_purpose > 0 {
-        parts.push(paragraph("", GOOD_NEWS));
+    match args.verbose {
+        true => parts.extend(caveats(reports, &tally, elapsed)),
+        false => parts.push(main_caveats(reports, &tally, elapsed)),
     }
-    parts.push(paragraph("", &effort(reports, Some(elapsed))));
-    parts.extend(
-        reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
-    );
-    parts.extend(never_happens(reports));
-    parts.extend(bounded(reports));
     parts.extend(placements(reports));
-    parts.extend(gaps(reports));
-    parts.extend(super::refinement::text(reports));
     parts.extend(tried.map(Tried::sentence));
     parts.push(next(args, reports));
     parts.join("\n\n") + "\n"
+}
+
+fn main_caveats(reports: &[Checked], tally: &Tally, elapsed: Duration) -> String {
+    let (states, seconds) = (reports.iter().map(|it| it.1.unique()).sum(), elapsed.as_secs_f64());
+    let lines = [
+        Some(format!("{} scenarios, {} states, {seconds:.1} s.", reports.len(), grouped(states))),
+        (tally.on_purpose > 0).then(|| "A property that is refuted on purpose shows that the check can fail.".into()),
+        bounded(reports),
+        Some("A verdict covers only its scenario, and real nodes do more. --verbose says what is left out.".into()),
+    ];
+    Vec::from_iter(lines.into_iter().flatten()).join("\n")
+}
+
+fn caveats(reports: &[Checked], tally: &Tally, elapsed: Duration) -> impl Iterator<Item = String> {
+    let all = [
+        (tally.on_purpose > 0).then(|| paragraph("", GOOD_NEWS)),
+        Some(paragraph("", &effort(reports, Some(elapsed)))),
+        reports.iter().find_map(|(_, report)| report.fairness()).map(|_| paragraph("", FAIRNESS)),
+        never_happens(reports),
+        bounded(reports),
+        gaps(reports),
+        super::refinement::text(reports),
+    ];
+    all.into_iter().flatten()
 }
 
 fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {

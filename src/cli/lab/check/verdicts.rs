@@ -128,6 +128,9 @@ fn headline(report: &Report) -> String {
     if let Some(outcomes) = outcomes::headline(report.outcomes().iter()) {
         sentence = if tally.all() == 0 { outcomes } else { format!("{outcomes} {sentence}") };
     }
+    if tally.holding > 0 && report.model.scenario().faults.left(Default::default()).is_none() {
+        sentence += " This is without faults.";
+    }
     if let Some(delays) = report.model.scenario().delays() {
         sentence += &format!(" Only runs {} count.", with_delays(delays));
     }
