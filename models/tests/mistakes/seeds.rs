@@ -4,20 +4,24 @@
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_sim::{Setup, run};
+use dynamo_sim::{Procedure, Simulation};
 use std::path::Path;
 use std::process::ExitCode;
 
 /// The number of seeds that are simulated for each setup.
 const SEEDS: u64 = 333;
+const SLOW_SEEDS: u64 = 10;
 
 fn main() -> ExitCode {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
-    let read = |name| Setup::read(&folder.join(name)).expect("it is one of ours");
-    let setups = ["large.toml", "lossy.toml", "faults.toml"].map(read);
+    let read = |name| Simulation::read(&folder.join(name)).expect("it is one of ours");
+    let mut moving = read("procedures.toml");
+    let changes = moving.changes.as_mut().expect("it has changes");
+    (changes.spares, changes.procedures) = (4, vec![Procedure::MoveFounder, Procedure::MoveAll]);
+    let (quick, slow) = (["large.toml", "lossy.toml", "faults.toml"].map(read), [moving, read("many-keys.toml")]);
     for seed in 0..SEEDS {
-        for setup in &setups {
-            let outcome = run(setup, seed).expect("it can be simulated");
+        for simulation in quick.iter().chain(slow.iter().filter(|_| seed < SLOW_SEEDS)) {
+            let (setup, outcome) = (&simulation.setup, simulation.run(seed).expect("it can be simulated"));
             let broken = outcome.violations.iter().find(|(property, _)| setup.must_hold(**property));
             if let Some((property, violation)) = broken {
                 println!("{}, seed {seed}: {property}, {}", setup.title, violation.what);
