@@ -69,7 +69,11 @@ impl Hosts {
     pub(super) fn new(config: &NodeConfig, secrets: Option<Secrets>) -> anyhow::Result<Hosts> {
         let named = config.nodes.iter().filter(|node| config.hosts.contains_key(&node.name));
         let resolved = named.filter(|node| node.address != UNRESOLVED);
-        let addresses = resolved.map(|node| (node.name.clone(), node.address)).collect();
+        let literal =
+            config.hosts.iter().filter_map(|(name, it)| Some((name.clone(), it.parse().ok()?)));
+        let literal = literal.filter(|(name, _)| name != config.name());
+        let addresses =
+            resolved.map(|node| (node.name.clone(), node.address)).chain(literal).collect();
         let votes = votes(config, &addresses, secrets.as_ref());
         let shared =
             Arc::new(Mutex::new(Shared { addresses, has_news: true, ..Shared::default() }));

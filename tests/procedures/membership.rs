@@ -139,3 +139,17 @@ fn raise_and_lower_n_r_and_w() {
         assert_whole(&cluster, 0);
     }
 }
+
+#[test]
+fn a_change_that_can_neither_end_nor_be_aborted_needs_force() {
+    for (w, dead, names) in [(1, &[1][..], "from n1,"), (2, &[1, 3], "from n1 n3,")] {
+        let mut cluster = crate::support::Cluster::start(3, 3, 1, w);
+        let new = cluster.start_joiner();
+        admin(&cluster, &format!("replace n1 n3 {}", cluster.address(new)));
+        dead.iter().for_each(|node| cluster.kill(*node));
+        let said = cluster.exits(1, "admin commit");
+        assert!(said.contains(names) && cluster.members(0).membership.change().is_none(), "{said}");
+        admin(&cluster, "commit --force");
+        assert!(cluster.members(0).membership.change().is_some());
+    }
+}

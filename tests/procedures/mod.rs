@@ -1,6 +1,7 @@
 //! Runs each procedure of the operator's manual on real nodes, one file for each page. Every test
 //! ends with a whole cluster that has all keys. `.ci/thorough procedures` runs the slow ones.
 
+mod addresses;
 mod backup;
 mod disks;
 mod membership;

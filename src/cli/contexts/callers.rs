@@ -41,7 +41,7 @@ pub(super) fn callers() -> Vec<Process> {
 /// `callers` that all have the same command line, because a subshell has the command line of its
 /// shell.
 pub(super) fn script(callers: &[Process]) -> &[Process] {
-    let program = |process: &Process| super::system::command_line(process.id);
+    let program = |process: &Process| Stat::command_line(process.id);
     let nearest = callers.first().and_then(program);
     let same = callers.iter().take_while(|caller| program(caller) == nearest).count();
     &callers[..same]

@@ -3,11 +3,11 @@
 use super::callers::Stat;
 use std::fs;
 
-pub(super) fn command_line(id: u32) -> Option<impl PartialEq> {
-    fs::read(format!("/proc/{id}/cmdline")).ok()
-}
-
 impl Stat {
+    pub(super) fn command_line(id: u32) -> Option<impl PartialEq> {
+        fs::read(format!("/proc/{id}/cmdline")).ok()
+    }
+
     pub(super) fn of(id: u32) -> Option<Stat> {
         Stat::parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?)
     }

@@ -5,11 +5,11 @@ use sysinfo::{
     Pid, Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind,
 };
 
-pub(super) fn command_line(id: u32) -> Option<impl PartialEq> {
-    ask(id, |process| Some(process.cmd().to_vec()))
-}
-
 impl Stat {
+    pub(super) fn command_line(id: u32) -> Option<impl PartialEq> {
+        ask(id, |process| Some(process.cmd().to_vec()))
+    }
+
     pub(super) fn of(id: u32) -> Option<Stat> {
         ask(id, |process| {
             Some(Stat {

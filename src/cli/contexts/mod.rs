@@ -13,10 +13,11 @@
 //! of closed terminals.
 
 mod callers;
+#[cfg(not(target_os = "macos"))]
+mod linux;
+#[cfg(target_os = "macos")]
+mod macos;
 mod origin;
-#[cfg_attr(target_os = "macos", path = "macos.rs")]
-#[cfg_attr(not(target_os = "macos"), path = "linux.rs")]
-mod system;
 
 pub(crate) use origin::Origin;
 

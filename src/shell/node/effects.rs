@@ -87,12 +87,10 @@ impl Shell {
             self.admission.has_backlog();
             length += self.admission.pause;
         }
-        if delay == Delay::Settle {
-            let is_idle = self.admission.pause.is_zero() && self.node.pending().next().is_none();
-            if is_idle && !self.scanned_batches.is_multiple_of(IDLE_BATCHES) {
-                length = length.min(NEXT_TURN);
-            }
-            self.scanned_batches += 1;
+        let is_idle = || self.admission.pause.is_zero() && self.node.pending().next().is_none();
+        if delay == Delay::Settle && is_idle() && !self.scanned_batches.is_multiple_of(IDLE_BATCHES)
+        {
+            length = length.min(NEXT_TURN);
         }
         self.timers.set(timer, self.now.at + length);
     }

@@ -399,6 +399,7 @@ impl Shell {
 
     fn fire_timers(&mut self, is_drained: bool) {
         while let Some(timer) = self.timers.pop_due(self.began) {
+            self.scanned_batches += u64::from(timer == Timer::Settle);
             match timer {
                 Timer::Retry(node) => self.ask_suspect(node),
                 // Read the socket first. Tombstone removal is safe only if messages sent before

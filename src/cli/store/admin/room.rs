@@ -32,20 +32,23 @@ impl Admin {
         // Releases that cannot change N, R and W do not tell them.
         let quorums = self.asked(Digests::Layout)?.0.replication(layouts[0]);
         let Some(Replication { n, r, w }) = quorums.filter(|_| !is_forced) else { return Ok(()) };
+        let proposed = known.propose(after.clone());
         let needed = |all: &Statuses| {
-            let silent =
-                layouts[0].members().iter().map(|it| it.id).filter(|it| !all.contains_key(it));
-            let without =
-                silent.clone().fold(known.propose(after.clone()), |it, node| it.declare_down(node));
-            let can_end = suffice(&Settings::new(n, r, w), &without, &Ring::new(layouts[0]));
-            (!can_end).then(|| names(layouts, silent.collect()).join(" "))
+            let silent = proposed.members().map(|it| it.id).filter(|it| !all.contains_key(it));
+            let (members, joiners): (Vec<_>, Vec<_>) = silent.partition(|it| layouts[0].has(*it));
+            let without = members.iter().fold(proposed.clone(), |it, node| it.declare_down(*node));
+            // An abort needs every member, and a joiner cannot be declared down yet.
+            let can_end = joiners.is_empty()
+                && suffice(&Settings::new(n, r, w), &without, &Ring::new(layouts[0]));
+            (!can_end && !members.is_empty())
+                .then(|| names(layouts, [members, joiners].concat()).join(" "))
         };
         if needed(&all).is_some()
             && let Some(silent) = needed(&self.statuses(layouts, self.timeout)?)
         {
             bail!(
                 "the change could neither end nor be aborted: there is no answer from {silent}, and with R={r} \
-                 W={w} too few members are left for `dynamo admin down`; start {silent} again, on an empty \
+                 W={w} `dynamo admin down` cannot skip that much; start {silent} again, on an empty \
                  data folder if need be, or add --force"
             );
         }
