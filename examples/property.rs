@@ -15,8 +15,8 @@ const SCENARIO: &str = r#"
     title = "A fourth node joins, and a put may come at any time"
     cluster = { nodes = 4, n = 3, r = 2, w = 2 }
     membership = { founders = 3, operators = [["join 3@0"]] }
-    client = [{ steps = ["put cart"] }]
-    search = { delays = 1 }
+    client = [{ steps = ["put k"] }]
+    search = { delays = 1, keys = "pinned" }  # One placement, in which the key moves.
     expect = { no-lost-write = "holds" }
 "#;
 
