@@ -42,7 +42,7 @@ impl Mistake {
     pub(crate) fn paths(&self) -> &'static [&'static str] {
         match self.caught_by {
             Catcher::Reductions => REDUCTIONS,
-            Catcher::Simulator => &[CORE[0], SHELL[0]],
+            Catcher::Simulator => const { &[CORE[0], SHELL[0]] },
             _ => CORE,
         }
     }
