@@ -25,7 +25,7 @@ pub(crate) struct Mistake {
 
 impl Mistake {
     /// Whether the variables `MISTAKE` and `SHARE` select this mistake, which has this `number`.
-    /// `SHARE=3/20` selects the numbers 3, 23, 43 and so on.
+    /// `MISTAKE` lists parts of names, with commas. `SHARE=3/20` selects the numbers 3, 23, 43 and so on.
     pub(crate) fn is_selected(&self, number: usize) -> bool {
         let wanted = std::env::var("MISTAKE").unwrap_or_default();
         let share = std::env::var("SHARE").unwrap_or_else(|_| "1/1".into());
@@ -35,7 +35,7 @@ impl Mistake {
             .filter(|&(k, n)| (1..=n).contains(&k))
             .expect("SHARE must be K/N, with K from 1 to N");
         number % shares == share % shares
-            && (self.name.contains(&wanted) || self.mechanism.contains(&wanted))
+            && wanted.split(',').any(|it| self.name.contains(it) || self.mechanism.contains(it))
     }
 
     /// Returns the folders and files in which this mistake may be planted.
