@@ -47,7 +47,7 @@ pub(crate) struct AddressBook {
     listed: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
     /// The addresses that host names resolve to.
     resolved: BTreeMap<NodeId, SocketAddr>,
-    /// The address of each member's last message, unless its host name has changed since.
+    /// The address of each member's last message, unless its host name or a layout has moved it since.
     heard: BTreeMap<NodeId, SocketAddr>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
@@ -78,7 +78,8 @@ impl AddressBook {
         if self.digest.replace(membership.digest()) == Some(membership.digest()) {
             return false;
         }
-        (self.listed, self.version) = (addresses(membership), membership.version());
+        let before = std::mem::replace(&mut self.listed, addresses(membership));
+        self.version = membership.version();
         for (node, known) in &mut self.listed {
             if known.is_empty() {
                 // The layout of a model-checking scenario has no addresses, so use the node's
@@ -86,7 +87,12 @@ impl AddressBook {
                 known.extend(self.seeds.get(node));
             }
         }
-        self.heard.retain(|node, _| self.listed.contains_key(node));
+        // A former member hears from nobody unasked, so it must follow a move by the layout alone.
+        self.heard.retain(|node, at| {
+            self.listed
+                .get(node)
+                .is_some_and(|now| now.contains(at) || before.get(node) == Some(now))
+        });
         self.combine();
         self.strangers.retain(|(who, _)| !self.members.contains_key(who));
         true
@@ -348,6 +354,14 @@ mod tests {
             assert!(book.moved().eq((port == 21).then_some((NodeId(1), at(21)))));
         }
         assert!(!book.believes(NodeId(1), at(21), &gossip()), "its old machine may still run");
+    }
+
+    #[test]
+    fn messages_follow_a_move_in_the_layout_before_the_member_is_heard_again() {
+        let (mut book, founding) = book(0, &[(0, 10), (1, 11)]);
+        assert!(book.believes(NodeId(1), at(11), &gossip()));
+        book.learn(&founding.propose(layout(&[(1, 21)])).advance().advance().advance());
+        assert_eq!(all_of(&book, 1), [at(21)]);
     }
 
     #[test]
