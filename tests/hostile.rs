@@ -124,6 +124,7 @@ fn garbage_is_counted_and_the_node_goes_on() {
 /// Floods a node with the first fragments of large frames, and never sends the other fragments. The
 /// frames come from more senders than the node has buffer space for.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_flood_of_first_pieces_fills_no_memory_and_is_answered_with_less() {
     let mut cluster = Cluster::start(1, 1, 1, 1);
     let (node, before) = (cluster.address(0), cluster.peak_memory(0));

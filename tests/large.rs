@@ -115,6 +115,7 @@ fn large_hints_are_handed_back() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_thousand_gets_of_a_large_value_do_not_fill_the_memory() {
     let (cluster, key) = (cluster(0.0), Key::from("k"));
     let before = cluster.peak_memory(0);

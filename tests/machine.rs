@@ -85,6 +85,7 @@ fn full_nodes_take_deletes_and_give_the_room_back() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn a_hangup_stops_a_node_unless_it_runs_under_nohup() {
     let mut cluster = Cluster::start(1, 1, 1, 1);
     cluster.stop(0);
@@ -127,6 +128,7 @@ fn node_and_client_warn_of_secrets_that_all_users_can_read() {
 /// A node that listens on all addresses must send from its configured address. By default, the
 /// kernel would send all datagrams of this test from 127.0.0.1.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs 127.0.0.2")]
 fn nodes_that_listen_on_all_addresses_send_from_the_right_one() {
     let plan = Plan { cluster: Settings::new(2, 2, 2), ..patient(2) };
     let mut cluster = Cluster::start_changed(&plan, &Cluster::seal);

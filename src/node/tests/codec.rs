@@ -387,6 +387,7 @@ proptest! {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "reads /proc")]
 fn false_lengths_do_not_allocate_memory() {
     // Run this test in its own process, because other tests would also raise the peak memory.
     if std::env::var_os("ALONE").is_none() {
