@@ -4,25 +4,32 @@ use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::limits::{MAX_PAGE_RECORDS, MAX_VOTE};
 use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::Record;
-use std::cell::Cell;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The longest scan is that for a page of a refill.
 const MAX_READS: usize = 2 * MAX_PAGE_RECORDS;
 /// A vote reads each of its keys a few times, and the first hint of each owner.
 const MAX_READS_IN_VOTE: usize = 16 * MAX_VOTE;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(super) struct Reads {
-    count: Cell<usize>,
+    /// Atomic, because the public `Stepped` is `Sync`.
+    count: AtomicUsize,
     limit: usize,
     /// The count of the first step that exceeded its limit.
     pub(super) excess: Option<usize>,
 }
 
+impl Clone for Reads {
+    fn clone(&self) -> Reads {
+        Reads { count: self.count.load(Relaxed).into(), ..*self }
+    }
+}
+
 impl Reads {
     pub(super) fn begin(&mut self, input: &Input) {
         use SameLayout::{Reap, ReapAsk};
-        self.count.set(0);
+        self.count = 0.into();
         self.limit = match input {
             Input::Timer(Timer::Reap)
             | Input::Peer { message: Message::SameLayout(ReapAsk { .. } | Reap { .. }), .. } => {
@@ -33,12 +40,12 @@ impl Reads {
     }
 
     pub(super) fn of(&self, record: &Record) -> Record {
-        self.count.set(self.count.get() + usize::from(matches!(record, Record::Object(_))));
+        self.count.fetch_add(matches!(record, Record::Object(_)).into(), Relaxed);
         record.clone()
     }
 
     pub(super) fn end(&mut self) {
-        self.excess = self.excess.or(Some(self.count.get()).filter(|it| *it > self.limit));
+        self.excess = self.excess.or(Some(self.count.load(Relaxed)).filter(|it| *it > self.limit));
     }
 }
 
