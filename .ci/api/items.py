@@ -24,7 +24,8 @@ def document(folder: Path) -> Workspace:
 class Workspace:
     def __init__(self, metadata: Json) -> None:
         self.folder = Path(metadata["workspace_root"])
-        self.packages = {package["name"].replace("-", "_"): package for package in metadata["packages"]}
+        libraries = [package for package in metadata["packages"] if any(target["doc"] for target in package["targets"])]
+        self.packages = {package["name"].replace("-", "_"): package for package in libraries}
         output = Path(metadata["target_directory"], "doc")
         self.crates = {name: json.loads((output / f"{name}.json").read_text()) for name in sorted(self.packages)}
         self.roots = {name: Item(self, name, str(crate["root"])) for name, crate in self.crates.items()}
