@@ -26,6 +26,7 @@ mod large;
 mod largest;
 mod levels;
 mod machine;
+mod machines;
 mod measure;
 mod membership;
 mod museum_cli;

@@ -8,7 +8,7 @@ use std::fs;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Process {
     id: u32,
-    /// The start time, in the system's unit; 0 if the system does not tell.
+    /// The start time or a serial number; 0 if the system does not tell.
     started: u64,
 }
 
@@ -43,6 +43,10 @@ pub(super) fn callers() -> Vec<Process> {
 pub(super) fn script(callers: &[Process]) -> &[Process] {
     let program = |process: &Process| Stat::command_line(process.id);
     let nearest = callers.first().and_then(program);
+    if nearest.is_none() {
+        // The other callers may be other scripts.
+        return &callers[..callers.len().min(1)];
+    }
     let same = callers.iter().take_while(|caller| program(caller) == nearest).count();
     &callers[..same]
 }
@@ -89,6 +93,12 @@ impl Process {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn callers_with_unknown_command_lines_are_not_one_script() {
+        let unknown = [u32::MAX, u32::MAX - 1].map(|id| Process { id, started: 1 });
+        assert_eq!(script(&unknown), &unknown[..1]);
+    }
 
     #[test]
     fn a_reused_process_id_is_another_process() {

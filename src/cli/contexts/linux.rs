@@ -1,4 +1,4 @@
-//! What `/proc` says about a process.
+//! Asks Linux about a process.
 
 use super::callers::Stat;
 use std::fs;
@@ -9,7 +9,27 @@ impl Stat {
     }
 
     pub(super) fn of(id: u32) -> Option<Stat> {
+        #[cfg(all(target_os = "linux", target_env = "gnu"))]
+        if fs::metadata("/proc/self").is_err() {
+            return Stat::by_pidfd(id);
+        }
         Stat::parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?)
+    }
+
+    /// Needs Linux 6.13. A zombie counts as running, so it keeps its contexts until it is reaped.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    fn by_pidfd(id: u32) -> Option<Stat> {
+        use nix::unistd::{Pid, getsid};
+        use pidfd_util::{PidFd, PidFdExt};
+
+        let id = id.try_into().ok()?;
+        let process = PidFd::from_pid(id).ok()?;
+        Some(Stat {
+            parent: process.get_ppid().ok()?.try_into().ok()?,
+            session: getsid(Some(Pid::from_raw(id))).ok()?.as_raw().try_into().ok()?,
+            started: process.get_id().ok()?,
+            has_ended: false,
+        })
     }
 
     /// Parses a line as proc(5) describes it. The second field is the program's name in

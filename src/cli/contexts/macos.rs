@@ -1,4 +1,4 @@
-//! What macOS says about a process.
+//! Asks macOS about a process.
 
 use super::callers::Stat;
 use sysinfo::{
