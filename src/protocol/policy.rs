@@ -309,6 +309,10 @@ decisions! {
         // Museum bug E21: it overlooks a replica that answers with news of its own, and the request fails.
         "ask-again": "after-news-too", AskedAgainAfterGossip = "after-gossip";
 
+        // Correct: a node that is declared down is removed only after the puts that were forwarded to it. It then refuses its open gets.
+        // Museum bug E22: these requests time out.
+        "requests-at-removal": "ended", RequestsAbandoned = "abandoned";
+
         // Correct: a member that gains keys in a change fetches only those.
         // Earlier releases: it fetches all its keys again. That is only wasteful, and their traces need it.
         "fetched-keys": "gained", FetchesKeptKeys = "all";

@@ -93,7 +93,11 @@ fn as_released(scenario: &Scenario) -> Vec<Scenario> {
         old.with_old_numbering(),
     ];
     // The releases up to da92a666 also took these in another way.
-    for (decision, choice) in [("ask-again", "after-gossip"), ("fetched-keys", "all")] {
+    for (decision, choice) in [
+        ("ask-again", "after-gossip"),
+        ("requests-at-removal", "abandoned"),
+        ("fetched-keys", "all"),
+    ] {
         for mut it in all.clone() {
             it.cluster.policy.choose(decision, choice);
             all.push(it);

@@ -111,6 +111,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "an-old-copy-goes-although-its-put-is-open",
             "a-node-that-has-left-is-not-heard",
             "a-change-ends-under-a-put",
+            "a-removed-node-goes-on-reading",
             "a-get-is-admitted-like-a-put",
             "a-level-reads-both-layouts",
             "a-renewed-put-is-not-sent-again",

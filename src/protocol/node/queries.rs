@@ -133,7 +133,7 @@ impl Node {
 
     /// Whether this node has finished its part of the current stage of a layout change.
     pub fn has_done(&self) -> bool {
-        self.change.has_done(&self.base, self.requests.has_unanswered())
+        self.change.has_done(&self.base, &self.requests)
     }
 
     /// The nodes that a layout change still waits for: they have not finished its current stage.

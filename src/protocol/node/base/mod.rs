@@ -23,7 +23,7 @@ pub(crate) use transition::{Course, Transition};
 use crate::config::{Config, DurabilityMode};
 use crate::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
-use crate::membership::Membership;
+use crate::membership::{Membership, Phase};
 use crate::message::{Answer, Message};
 use crate::policy::{Flaw, Policy};
 use crate::store::{Durability, Indexes, Record, RecordKey, Store};
@@ -99,6 +99,14 @@ impl Base {
     /// Whether this node is leaving: it is not a member of the layout that the cluster moves to.
     pub(crate) fn is_leaving(&self) -> bool {
         !self.rings.target().contains(self.id)
+    }
+
+    /// Whether the next stage removes `node`, and does not wait for it.
+    pub(crate) fn is_evicting(&self, node: NodeId) -> bool {
+        self.rings.view.phase == Phase::Reading
+            && self.rings.down.contains(&node)
+            && !self.rings.target().contains(node)
+            && !self.policy().has_flaw(Flaw::RequestsAbandoned)
     }
 
     /// The cluster's layouts as this node knows them; `None` if the cluster was configured without

@@ -13,6 +13,7 @@ pub(super) mod leftovers;
 pub(super) use commands::{check, command, forget_decided_plan, staged};
 
 use super::base::Base;
+use super::requests::Requests;
 use crate::door::{Delay, Timer};
 use crate::ids::NodeId;
 use crate::membership::{Membership, Phase, View};
@@ -45,9 +46,8 @@ impl Change {
         }
     }
 
-    /// Whether this node has finished its part of the layout change's current stage. `serves` is
-    /// true if the node still has unanswered requests.
-    pub(super) fn has_done(&self, base: &Base, serves: bool) -> bool {
+    /// Whether this node has finished its part of the layout change's current stage.
+    pub(super) fn has_done(&self, base: &Base, requests: &Requests) -> bool {
         let is_refilling = base.refill().is_some();
         match base.rings.view.phase {
             // Finish the cleanup of the previous layout change first, because the new change may
@@ -58,9 +58,8 @@ impl Change {
                 self.settling.is_none() && (base.may_send_hints() || base.homes().next().is_none())
             }
             // The layout change must wait while this node fetches data, for example after a disk
-            // loss. A leaving node must also finish its requests first, because peers drop its
-            // messages once it has left.
-            Phase::Reading => !(is_refilling || serves && base.is_leaving()),
+            // loss.
+            Phase::Reading => !(is_refilling || requests.need_a_leaving_node(base)),
             Phase::Moving => !is_refilling && self.has_handed_off(base),
         }
     }

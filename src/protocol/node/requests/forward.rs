@@ -31,8 +31,10 @@ impl Coordinator<'_> {
     /// Forwards a client's put to one of its replicas.
     pub(super) fn forward(&mut self, request: Request) {
         let id = request.id;
-        if let Some(forward) = send_on(self.base, request, BTreeSet::new()) {
-            self.wait(id, Pending::Forward(forward));
+        match send_on(self.base, request, BTreeSet::new()) {
+            Some(forward) => self.wait(id, Pending::Forward(forward)),
+            // Only a local level can rule out all replicas.
+            None => self.base.reply(id, Answer::Refused(Refusal::LevelTooHigh)),
         }
     }
 
@@ -129,6 +131,8 @@ fn send_on(base: &mut Base, request: Request, refused: BTreeSet<NodeId>) -> Opti
     let targets = targets.filter(|target| base.may_forward_to(target.node, quorum));
     let is_left = |node: &NodeId| *node != base.id && !refused.contains(node);
     let left = targets.map(|target| target.node).filter(is_left);
+    // The change waits for such puts, so a stream of them would keep it from ending.
+    let left = left.filter(|node| !base.is_evicting(*node));
     let to = left.min_by_key(|node| base.suspects.contains(node))?;
     base.send(to, AnyLayout::Forward(request.clone()));
     Some(Forward { request, to, refused })

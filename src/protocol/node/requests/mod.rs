@@ -15,6 +15,7 @@ use crate::ids::{Key, NodeId, RequestId};
 use crate::limits;
 use crate::membership::Phase;
 use crate::message::{Answer, AnyLayout, Operation, Refusal, Request};
+use crate::policy::Flaw;
 use crate::quorum::{Score, Target};
 use crate::versions::Object;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -254,10 +255,18 @@ impl Coordinator<'_> {
     pub(crate) fn layout_changed(&mut self) {
         self.requests.behind.clear();
         self.requests.bytes = 0;
+        let is_removed = !self.base.rings.contains(self.base.id)
+            && !self.base.policy().has_flaw(Flaw::RequestsAbandoned);
         for (id, pending) in core::mem::take(&mut self.requests.open) {
             match pending {
                 pending if pending.is_answered() => self.base.cancel(Timer::Straggler(id)),
                 Pending::Put(put) => self.renew_put(id, put),
+                // No member would answer, so the client should ask another node. A put cannot be
+                // refused any more, because it may have been applied.
+                Pending::Get(_) if is_removed => {
+                    self.base.cancel(Timer::Request(id));
+                    self.base.reply(id, Answer::Refused(Refusal::NotAMember));
+                }
                 Pending::Get(get) => self.get(id, get.key, get.quorum),
                 Pending::Forward(forward) => self.requests.keep(id, Pending::Forward(forward)),
             }
@@ -297,9 +306,14 @@ impl Requests {
         self.open.values().any(|pending| pending.waits_for(node))
     }
 
-    /// Whether a client or another node waits for an answer.
-    pub(crate) fn has_unanswered(&self) -> bool {
-        self.open.values().any(|pending| !pending.is_answered())
+    /// Whether a request would fail if the change ended now, because members drop the messages of a
+    /// node that has left. A leaving node waits for its own requests. Nobody waits for a node that is
+    /// declared down, so those that have forwarded a put to it wait in its place.
+    pub(crate) fn need_a_leaving_node(&self, base: &Base) -> bool {
+        self.open.values().any(|pending| match pending {
+            Pending::Forward(forward) if base.is_evicting(forward.to) => true,
+            _ => !pending.is_answered() && base.is_leaving(),
+        })
     }
 
     pub(crate) fn key_read_by(&self, id: RequestId) -> Option<&Key> {

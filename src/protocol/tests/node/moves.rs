@@ -403,3 +403,21 @@ fn nobody_is_awaited_when_nothing_changes() {
     assert_eq!(scene.town.node(0).awaited(), BTreeSet::new());
     assert!(scene.town.node(0).has_done() && !scene.town.node(0).is_refilling());
 }
+
+#[test]
+fn the_last_stage_waits_for_old_forwards_to_a_down_node_and_makes_no_new_one() {
+    let mut town = Town::of((1, 1, 1), 3, 3, Quorum::Strict);
+    let founding = town.founding();
+    let without_n2: Layout = founding.current().leave(NodeId(2)).unwrap();
+    let key = key_of(&[(founding.current(), &[2]), (&without_n2, &[1])]);
+    let put = |client| Request { key: key.clone(), ..put(client, "milk") };
+    let reading = founding.propose(without_n2).declare_down(NodeId(2)).advance().advance();
+    town.ask(0, put(1));
+    town.tell(0, 1, &reading);
+    town.ask(0, put(2));
+    let forwarded = |to| Vec::from_iter(town.node(0).forwarded_to(NodeId(to)));
+    assert_eq!([2, 1].map(forwarded), [[put(1).id], [put(2).id]]);
+    assert!(!town.node(0).has_done());
+    town.fire(0, Timer::Request(put(1).id));
+    assert!(town.node(0).has_done());
+}
