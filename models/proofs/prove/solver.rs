@@ -81,7 +81,15 @@ impl Solver {
         let run = |arguments: &[&str]| self.run(arguments, script, limit.saturating_add(GRACE));
         let finished = match self {
             Solver::Z3 => {
-                run(&["-in", &format!("-t:{milliseconds}"), &format!("smt.random_seed={seed}")])
+                // Without its relevancy filter, z3 5 solves at once what takes it long otherwise.
+                // Most queries need the filter, so only the first restart goes without.
+                let relevancy = if seed == 1 && limit == RESTART_AFTER { 0 } else { 2 };
+                run(&[
+                    "-in",
+                    &format!("-t:{milliseconds}"),
+                    &format!("smt.random_seed={seed}"),
+                    &format!("smt.relevancy={relevancy}"),
+                ])
             }
             // cvc5 needs `--finite-model-find`. Without it, cvc5 can neither prove nor refute some
             // obligations.
