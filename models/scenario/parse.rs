@@ -48,7 +48,7 @@ const MEMBERSHIP_KEYS: &[&str] = &["founders", "operators", "gossips"];
 /// uses this list to name the right place.
 const SCHEMA: &[(&str, &[&str])] = &[
     ("at the top of the file, above the first table", ROOT_KEYS),
-    ("in a file of models/museum/", exhibit::KEYS),
+    ("in a file of models/museum/, which `dynamo museum` opens", exhibit::KEYS),
     ("in [exhibit]", exhibit::CASES_KEYS),
     ("in [exhibit] beside [unsafe]", exhibit::WORLD_KEYS),
     ("in [cluster]", CLUSTER_KEYS),
