@@ -79,6 +79,7 @@ fn a_wrong_outcome_is_refused_with_its_line() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_checks_of_the_tutorial_are_short_and_their_advice_ends() {
     let page = std::fs::read_to_string(root().join("docs/tutorial.md")).unwrap();
     let files =

@@ -288,6 +288,7 @@ fn memory_is_limited() {
 /// The memory that the first try has freed must not count against the second.
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_search_gets_further_on_disk() {
     let flags = "--n 3 --faults crashes=1,partitions=1 --property no-lost-write --reductions off \
                  --threads 1 --max-memory 128MiB --max-states 900000 --quick --json";
@@ -352,6 +353,7 @@ fn many_scenarios_are_summed_up() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn each_verdict_of_a_large_scenario_names_its_search() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/models/ordinary/client-retries.toml");
     let (code, printed, _) = run(&[file, "--json"]);

@@ -35,6 +35,7 @@ fn a_disk_that_goes_back_in_time_unnoticed_loses_writes() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_damaged_disk_and_no_power_cut_loses_an_acknowledged_write() {
     let report = torture(240, false);
     println!("{:#?}", report.trials);

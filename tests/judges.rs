@@ -358,6 +358,7 @@ fn random(scenario: &Scenario, withheld: Withheld, compared: &mut Compared) -> R
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_history_agrees_with_the_model() {
     let mut compared = Compared::default();
     // `.ci/thorough` sets `THOROUGH`, to compare all scenarios.

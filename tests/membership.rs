@@ -543,6 +543,7 @@ fn no_write_is_lost_during_changes_over_a_bad_network() {
 /// Tests a join under the paper's partitioning strategies 1 and 2, in which random tokens decide
 /// who owns a key.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn clusters_with_random_tokens_grow() {
     let (tokens, partitions) = (8, 64);
     for strategy in [

@@ -39,6 +39,7 @@ impl ReportFolder {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_museum_is_a_table() {
     let reports = ReportFolder::new();
     let kept = reports.0.path().join("kept");

@@ -133,6 +133,7 @@ fn copies(cluster: &Cluster) -> usize {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn n_goes_from_three_to_five_and_back_under_load() {
     // Turn off all repair mechanisms, so that only the change of N, R and W can copy data to a
     // replica.

@@ -144,6 +144,7 @@ fn balance(arguments: &str, what: &str) -> Vec<[f64; 3]> {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn balance_is_that_of_figure_8() {
     let (ours, paper) = (balance("", "efficiency"), balance("--rings 1", "paper"));
     assert_eq!((ours.len(), paper.len()), (10, 10));

@@ -197,6 +197,7 @@ fn the_table_of_changes_is_checked_and_goes_with_the_results() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn every_step_of_a_changing_cluster_is_compared_with_the_models() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/models/simulations/changes.toml");
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));

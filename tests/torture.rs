@@ -106,6 +106,7 @@ fn an_interrupted_run_prints_its_results_and_leaves_no_process() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_cluster_that_keeps_changing_loses_no_acknowledged_write() {
     let words = "torture --changes --seconds 20 --loss 0.02 --seed 3 --json";
     let output = Command::new(BINARY).args(words.split(' ')).output().unwrap();

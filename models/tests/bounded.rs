@@ -73,6 +73,7 @@ fn each_bounded_run_is_a_run_of_the_full_model() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn joined_steps_hide_no_violation_of_convergence_or_safety() {
     let museum = Museum::load(format!("{SCENARIOS}/../museum")).unwrap().worlds.into_iter();
     let museum =
@@ -116,6 +117,7 @@ fn more_delays_reach_more_outcomes() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_two_bounds_miss_only_wrong_answers_of_a_cluster_that_stands_still() {
     let museum = Museum::load(format!("{SCENARIOS}/../museum")).unwrap().worlds.into_iter();
     let mut known = Vec::from_iter(museum.map(|it| (it.bug, it.broken, it.property)));

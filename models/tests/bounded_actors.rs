@@ -50,6 +50,7 @@ fn stateright_counts_the_states_of_the_bounded_cluster_model() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_encodings_give_the_same_verdicts_within_a_bound() {
     let mut seen = Vec::new();
     let small = suite_up_to(150).into_iter().map(|it| it.1);
@@ -129,6 +130,7 @@ fn own_properties_are_searched_with_heartbeats() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_limit_on_memory_applies_to_own_properties() {
     let scenario = join("");
     for (bytes, expected) in [(1, Status::Inconclusive), (1 << 30, Status::Holds)] {

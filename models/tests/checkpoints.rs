@@ -72,6 +72,7 @@ fn only_file(folder: &Path) -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn whoever_is_interrupted_again_and_again_finds_the_same() {
     let mut interruptions = 0;
     for name in crate::thinned(SCENARIOS) {
@@ -344,6 +345,7 @@ fn what_a_limit_cuts_short_is_done_again() {
 /// The time limit is too short for a whole batch of states. But each resumed attempt finishes some
 /// look-ahead searches and saves their results, so the exploration eventually completes.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn who_has_little_time_gets_on() {
     let asked = [Property::Converges, Property::AvailableWrites];
     let tree = Tree { slow: WRONG - 2_000..=WRONG + 2_000, long: 1_500 };

@@ -354,6 +354,7 @@ impl Oracle {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_searches_ahead_find_what_a_naive_search_finds() {
     let cases: &[(&str, &[&str], u8, u8, u8)] = &[
         ("nodes=2 n=2 r=1 w=2", &["put k@0", "get k@1"], 1, 1, 0),

@@ -134,6 +134,7 @@ const WORLDS: &[(&str, &str, &[&str], &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn both_encodings_reach_the_same_nodes_and_answers() {
     for (name, cluster, scripts, other_w) in WORLDS {
         println!("{name}");
@@ -169,6 +170,7 @@ fn timers_reach_more() {
 /// The cluster model and the actor model refute the same properties, among those that clients can
 /// observe. `w=1` and `r=1` break the session guarantees, and plain vector clocks lose writes.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn both_encodings_judge_alike() {
     let mut refuted = Vec::new();
     for (name, cluster, scripts, other_w) in WORLDS {

@@ -45,6 +45,7 @@ fn passes_of(
 /// Checks the coverage counts. Every step is counted once, and every state except the first is
 /// discovered by exactly one step. No scenario takes a kind of action that it does not allow.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn coverage_adds_up_and_keeps_to_the_budgets() {
     let mut taken = Vec::new();
     for (name, model, found) in passes_of(suite_up_to(SMALL)) {

@@ -10,6 +10,7 @@ fn expect(cluster: &str, script: &str, rest: &str) {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn its_refill_and_its_ignored_gossip_do_not_prevent_convergence() {
     let wiped = "operators=[['leave_1@0']] [faults] disk-losses=1 [expect] converges='holds'";
     expect("nodes=2 n=1 r=1 w=1 partitions=8", "put k@0", wiped);

@@ -137,6 +137,7 @@ fn broken() -> Vec<(String, Scenario, Property)> {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn clients_see_the_bugs_that_the_checker_finds() {
     let (mut seen, mut unseen) = (BTreeMap::<Property, u32>::new(), vec![]);
     for (name, scenario, property) in broken() {
@@ -181,6 +182,7 @@ const UNSEEN: &[&str] = &[
 ];
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn where_the_checker_finds_nothing_the_judge_finds_nothing() {
     let (mut judged, mut wrong) = (BTreeMap::<Property, u32>::new(), vec![]);
     let mut worlds = Scenario::load_all(SCENARIOS).expect("scenarios");

@@ -103,6 +103,7 @@ fn what_is_no_exhibit_is_refused() {
 /// The scenario of a known bug (an exhibit) may make several changes to the protocol. Each change
 /// must be necessary: without it, the bug must disappear.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_change_of_an_exhibit_is_for_nothing() {
     let mut tried = 0;
     for exhibit in short() {

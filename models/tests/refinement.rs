@@ -57,6 +57,7 @@ const ALLOWED: [(&str, &[&str]); 8] = [
 ];
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
     let mut caught = 0;
     let museum = Museum::load(concat!(models!(), "/museum")).unwrap();

@@ -33,6 +33,7 @@ fn states_of(report: &Report, kinds: &[&str]) -> u64 {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_proof_gets_more_states_than_the_other_searches() {
     let report =
         Check::new(&asking(ordinary("replaced-disk"), Property::NoLostWrite)).run().unwrap();
@@ -42,6 +43,7 @@ fn a_proof_gets_more_states_than_the_other_searches() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_hopeless_full_model_is_tried_once() {
     let join = "membership = { founders = 3, operators = [['join 3@0']] }";
     let join = scenario("nodes = 4, n = 3, r = 2, w = 2, partitions = 16", "put k, get k", join);
@@ -63,6 +65,7 @@ fn a_livelock_is_found_if_the_full_model_is_too_large() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn rival_layouts_race() {
     let rest = "setup = ['call 0']
         faults.disk-losses = 1

@@ -32,6 +32,7 @@ fn by(threads: usize) -> Limits {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn scenarios_have_the_same_result_on_disk() {
     let (folder, mut refuted) = (tempfile::tempdir().unwrap(), 0);
     for (place, (name, scenario)) in sampled(suite_up_to(3_000), 5).enumerate() {

@@ -24,11 +24,13 @@ fn stays_split(policy: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_split_lasts() {
     assert!(!stays_split(""));
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_split_lasts_if_neither_rival_wins() {
     assert!(stays_split("[policy] rival-layouts='both-stay'"));
 }

@@ -8,6 +8,7 @@ use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::scenario::{Fault, FaultCounts, Faults, Property, Quorum, Switch};
 use dynamo_models::search::Limits;
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// Maximum number of faults, of all kinds together.
 const MOST: u8 = 2;
@@ -17,6 +18,9 @@ fn row(name: &str, limits: Limits) -> Row {
     let effort = Effort { most: MOST, gets: Gets::Three, reductions: Switch::Off, limits };
     configuration.theorems(&effort, &mut |_| true).expect("a cluster")
 }
+
+/// Two tests read this row.
+static STRICT: LazyLock<Row> = LazyLock::new(|| row("211-strict-off", Limits::default()));
 
 /// All sets of at most [`MOST`] faults.
 fn sets() -> Vec<FaultCounts> {
@@ -51,6 +55,7 @@ fn checked(configuration: &Configuration, set: FaultCounts) -> Vec<(Property, Op
 /// A single search for all minimal sets of faults must agree with separate checks, one for each set
 /// of faults.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
     assert_eq!(sets().len(), 28);
     let (mut broken, mut whole, mut minimal) = (0, 0, 0);
@@ -58,7 +63,7 @@ fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
         .into_iter()
         .chain(is_whole().then_some("211-strict-async"))
     {
-        let row = row(name, Limits::default());
+        let row = if name == "211-strict-off" { &*STRICT } else { &row(name, Limits::default()) };
         for set in sampled(sets(), 9) {
             for (theorem, (property, shortest)) in
                 row.theorems.iter().zip(checked(&name.parse().expect("a configuration"), set))
@@ -89,8 +94,9 @@ fn a_set_of_faults_breaks_a_property_exactly_if_it_has_a_minimal_one_within() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_limit_leaves_what_fewer_faults_do() {
-    let whole = row("211-strict-off", Limits::default());
+    let whole = &*STRICT;
     let limits = Limits { states: Some(2_000), ..Limits::default() };
     let limited = row("211-strict-off", limits);
     let mut short = 0;
@@ -127,6 +133,7 @@ fn configurations_have_names() {
 /// The standard scenario of `dynamo promises` has two gets. A third concurrent get must not change
 /// which sets of faults violate a property.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn two_gets_together_are_as_good_as_three() {
     let found = |configuration: &Configuration, gets| {
         let (reductions, limits) = (Switch::On, Limits::default());

@@ -108,6 +108,7 @@ fn misses_the_tombstone(state: &State, action: &Action) -> bool {
 /// Museum bug B2: a tombstone is removed after one round in which every node confirms that it has
 /// no older copy. That is not enough, because the nodes confirm at different times.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_tombstone_reaped_after_one_round_lets_a_value_return() {
     World::new(MISSED).only(misses_the_tombstone).canary(ask_once);
 }

@@ -178,6 +178,7 @@ fn false_claims() -> Vec<Claim> {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn answers_that_were_false_are_refuted() {
     for claim in false_claims() {
         let refutes = |seed: &u64| {

@@ -33,6 +33,7 @@ fn proved_claim(promise: Promise, rng: &mut Rng) -> Claim {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_proved_answer_is_refuted() {
     use Promise::{ConcurrentWrites, DurableF, NoLostWrite, ReadYourWrites, Regular};
     let promises = [NoLostWrite, DurableF, ConcurrentWrites, ReadYourWrites, Regular];

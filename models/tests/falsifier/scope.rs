@@ -64,6 +64,7 @@ fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_yes_is_refuted_by_what_it_covers() {
     let mut counts = BTreeMap::<_, usize>::new();
     let most = if crate::is_thorough() { usize::MAX } else { 15 };
@@ -77,6 +78,7 @@ fn no_yes_is_refuted_by_what_it_covers() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn what_a_yes_does_not_cover_refutes_it() {
     for feature in FEATURES {
         let seed = (0..1_000).find(|seed| tried(feature, false, *seed).0 == Outcome::Refuted);

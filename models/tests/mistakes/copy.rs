@@ -137,7 +137,7 @@ impl Copy {
             // Do not let Proptest save a failing input, because it would run that input again for
             // the next planted bug.
             cargo.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1");
-            run(cargo.args(tests).arg("--").args(skipped), mistake)
+            run(cargo.args(tests).args(["--", "--include-ignored"]).args(skipped), mistake)
         })
     }
 
@@ -149,7 +149,11 @@ impl Copy {
             |tests| {
                 let mut cargo = self.cargo();
                 run(
-                    cargo.args(REDUCTION_TESTS).args(["--", &format!("reductions::{tests}")]),
+                    cargo.args(REDUCTION_TESTS).args([
+                        "--",
+                        "--include-ignored",
+                        &format!("reductions::{tests}"),
+                    ]),
                     mistake,
                 )
             },

@@ -79,6 +79,7 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
 /// These scenarios are chosen so that the test detects the deliberate bugs in
 /// `mistakes/reductions.toml`.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_abstraction_misses_no_observation() {
     let sloppy = "nodes=3 n=2 r=1 w=2 read-repair='off' anti-entropy='off'";
     let zones = "nodes=3 n=3 r=1 w=1 zones=['a','a','b'] read-repair='off' anti-entropy='off'";

@@ -8,6 +8,7 @@ use dynamo_models::scenario::Scenario;
 /// The model removes messages that can no longer have any effect, such as answers to finished
 /// requests. This removal must not change any verdict.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_verdict_of_the_suite_depends_on_messages_that_never_matter() {
     let (mut compared, mut changes) = (Compared::default(), 0);
     for (name, scenario) in thinned(suite_up_to(MOST_STATES)) {

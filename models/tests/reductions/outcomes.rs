@@ -74,6 +74,7 @@ fn abstracted(scenario: &Scenario, sought: Sought) -> (Verdict, Option<Method>) 
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_outcomes_are_those_of_the_unreduced_model() {
     let (wanted, mut compared, mut by_abstraction) =
         (if crate::is_thorough() { 100 } else { 15 }, 0, 0);

@@ -52,6 +52,7 @@ fn walk(name: &str, model: &ClusterModel, most: usize) -> usize {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_packed_model_takes_the_steps_of_the_cluster_model() {
     let (most, mut compared) = (if is_whole() { usize::MAX } else { 500 }, 0);
     for (place, (name, scenario)) in suite_up_to(u64::MAX).into_iter().enumerate() {

@@ -100,6 +100,7 @@ fn faults(cluster: &Cluster) -> Vec<Faults> {
 const SAMPLE: usize = 7;
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_verdict_depends_on_who_of_those_alike_is_which() {
     let mut compared = Compared::default();
     let mut questions = Vec::new();

@@ -39,6 +39,7 @@ fn marks_of_steps(run: &Trace) -> Vec<Marks> {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn each_mechanism_of_the_suite_has_a_run_whose_last_step_is_the_first_to_reach_it() {
     let mut shown = HashSet::new();
     for (name, scenario) in suite_up_to(36_000) {

@@ -45,6 +45,7 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     for file in ["procedures.toml", "reaping.toml"] {
         let all = safe_runs(&read(file), 0..sample(12, 500));
@@ -78,6 +79,7 @@ fn nodes_move_before_and_after_the_first_change() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn no_step_reads_all_keys_of_a_member_that_returns() {
     let all = safe_runs(&read("many-keys.toml"), 0..sample(2, 20));
     assert!(

@@ -158,6 +158,7 @@ fn published_sweep_of_exponential_writes() {
 /// paper took the first time at which 99.9 % of 50,000 reads happened to be consistent
 /// (`reports/pbs.md`).
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn published_quantiles_are_reproduced() {
     for (name, (r, w), [read, write, visibility]) in [
         ("lnkd-ssd", (1, 1), [0.66, 0.66, 1.85]),

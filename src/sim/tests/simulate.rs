@@ -147,6 +147,7 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
 /// whether its disk is an old backup (`marks.rs` in the core). The node then starts a new
 /// incarnation, which adds an entry to contexts.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn contexts_do_not_grow_with_the_number_of_outages() {
     let setup = usual(|setup| {
         setup.load.duration_ms = 20 * 60_000;
@@ -187,6 +188,7 @@ fn outcomes_are_the_same_everywhere() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn neither_threads_nor_shards_change_anything() {
     let setup = usual(|setup| setup.load.duration_ms = 5_000);
     let seeds = |shard: &str| Seeds { seed: 3, runs: 20, shard: shard.parse().unwrap() };
@@ -254,6 +256,7 @@ fn overlapping_quorums_are_never_stale_without_failures() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn quorums_that_do_not_overlap_are_sometimes_stale() {
     for (n, r, w) in [(4, 1, 1), (4, 1, 2), (4, 2, 1), (3, 1, 1), (5, 2, 2)] {
         let cluster = format!("n = {n}\nr = {r}\nw = {w}\nquorum = \"strict\"");
@@ -266,6 +269,7 @@ fn quorums_that_do_not_overlap_are_sometimes_stale() {
 /// compares three methods: the simulator, the PBS model, and (for R=W=1) a formula. All
 /// coordinators are owners.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_simulator_and_pbs_agree_on_how_stale_reads_are() {
     let times = [0.0, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0];
     for &(r, w) in sample(&[(1, 1)][..], &[(1, 1), (1, 2)]) {
@@ -303,6 +307,7 @@ think = { constant = 1 }\nprobes-ms = [0, 1, 2, 5, 10, 20, 50]";
 /// Checks that the simulator can detect a violation of each property that must hold. Each case has
 /// a property, and a setup that should violate it.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn each_property_can_be_violated() {
     let lost = usual(|setup| setup.cluster.w = 1);
     let apart = usual(|setup| {
@@ -337,6 +342,7 @@ fn each_property_can_be_violated() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_failing_run_is_shrunk_to_a_smaller_one_that_fails_alike() {
     let setup = usual(|setup| {
         setup.cluster.w = 1;

@@ -212,6 +212,7 @@ fn what_a_version_came_to_is_the_same_everywhere_and_in_the_end_all_know_it() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn what_a_version_came_to_is_the_same_everywhere_even_if_live_nodes_are_declared_down() {
     let versions = runs(1500, anything(), None).unwrap_or_else(|wrong| panic!("{wrong}"));
     assert!(versions > 200, "{versions} changes or withdrawals came to their end");
