@@ -38,9 +38,9 @@ fn installed_unshare_without_proc_a_put_replaces_only_what_its_script_has_read()
         "$DYNAMO" put k read >&2
         old=$("$DYNAMO" get k | cat)
         bash -c '"$DYNAMO" put k blind; true' >&2
-        "$DYNAMO" get k --no-context | sort | xargs
+        "$DYNAMO" get k --no-context 2>&1 | grep "^ " | sort | xargs
         "$DYNAMO" put k new >&2
-        "$DYNAMO" get k | sort | xargs"#,
+        "$DYNAMO" get k 2>&1 | grep "^ " | sort | xargs"#,
     );
     assert_eq!(String::from_utf8_lossy(&output.stdout), "blind read\nblind new\n", "{output:?}");
 }

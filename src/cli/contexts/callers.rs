@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use std::fs;
 
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
 /// Identifies a running process by its id and its start time. The id alone is not enough, because
 /// process ids are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,10 +63,15 @@ pub(super) fn myself() -> Process {
 /// Returns a short hash that identifies this machine, its current boot and the container. A process
 /// id is only meaningful while all three stay the same.
 pub(super) fn machine() -> String {
-    let boot = fs::read("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let boot = fs::read(BOOT_ID).unwrap_or_default();
     let container = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
     let name = [&boot, container.as_os_str().as_encoded_bytes()].concat();
     blake3::hash(&name).to_hex()[..8].into()
+}
+
+/// Whether [`machine`] differs from that of other machines, which may share the state folder.
+pub(super) fn is_machine_known() -> bool {
+    fs::metadata(BOOT_ID).is_ok()
 }
 
 impl Process {

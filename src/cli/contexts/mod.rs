@@ -23,7 +23,7 @@ pub(crate) use origin::Origin;
 
 use crate::hex;
 use anyhow::{Context as _, Result, bail};
-use callers::{Process, callers, machine, myself, script};
+use callers::{Process, callers, is_machine_known, machine, myself, script};
 use dynamo_protocol::versions::Context;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -288,7 +288,7 @@ fn remove_closed_terminals() {
 fn is_out_of_use(folder: &fs::DirEntry) -> bool {
     let name = folder.file_name();
     let terminal = name.to_str().and_then(|name| name.strip_prefix(&machine())?.strip_prefix('-'));
-    if let Some(terminal) = terminal.and_then(Process::named) {
+    if let Some(terminal) = terminal.and_then(Process::named).filter(|_| is_machine_known()) {
         return !terminal.runs();
     }
     let changed = folder.metadata().and_then(|data| data.modified());

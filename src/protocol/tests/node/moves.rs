@@ -406,18 +406,26 @@ fn nobody_is_awaited_when_nothing_changes() {
 
 #[test]
 fn the_last_stage_waits_for_old_forwards_to_a_down_node_and_makes_no_new_one() {
-    let mut town = Town::of((1, 1, 1), 3, 3, Quorum::Strict);
+    let town = Town::of((2, 1, 2), 4, 4, Quorum::Strict);
     let founding = town.founding();
     let without_n2: Layout = founding.current().leave(NodeId(2)).unwrap();
-    let key = key_of(&[(founding.current(), &[2]), (&without_n2, &[1])]);
-    let put = |client| Request { key: key.clone(), ..put(client, "milk") };
-    let reading = founding.propose(without_n2).declare_down(NodeId(2)).advance().advance();
-    town.ask(0, put(1));
-    town.tell(0, 1, &reading);
-    town.ask(0, put(2));
-    let forwarded = |to| Vec::from_iter(town.node(0).forwarded_to(NodeId(to)));
-    assert_eq!([2, 1].map(forwarded), [[put(1).id], [put(2).id]]);
-    assert!(!town.node(0).has_done());
-    town.fire(0, Timer::Request(put(1).id));
-    assert!(town.node(0).has_done());
+    let key = key_of(&[(founding.current(), &[2, 1]), (&without_n2, &[1, 3])]);
+    let moving = founding.propose(without_n2).declare_down(NodeId(2)).advance();
+    let (reading, moved) = (moving.advance(), moving.advance().advance());
+    let mut scene = Scene { town, key, founding, moving, reading, moved };
+    let (early, late) = (scene.put(1), scene.put(2));
+    for source in [1, 3] {
+        scene.town.tell(source, 0, &scene.moving);
+        scene.town.tell(0, source, &scene.moving);
+        scene.town.fire(0, Timer::Exchange(NodeId(source)));
+    }
+    scene.town.deliver_all();
+    scene.town.ask(0, early.clone());
+    scene.town.tell(0, 1, &scene.reading);
+    scene.town.ask(0, late.clone());
+    let forwarded = |to| Vec::from_iter(scene.town.node(0).forwarded_to(NodeId(to)));
+    assert_eq!([2, 1].map(forwarded), [[early.id], [late.id]]);
+    assert!(!scene.town.node(0).has_done());
+    scene.town.fire(0, Timer::Request(early.id));
+    assert!(scene.town.node(0).has_done());
 }
