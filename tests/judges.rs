@@ -374,10 +374,12 @@ fn the_history_agrees_with_the_model() {
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };
         let report = check(&asked, &Options::from(limits), &mut |_| true).expect("a cluster");
-        let watched = Watched::new(&scenario, Withheld::Nothing);
-        for judgement in report.judgements {
-            if let Verdict::Refuted(trace) = judgement.verdict {
-                let mut left = trace.into_iter();
+        for judgement in &report.judgements {
+            if let Verdict::Refuted(trace) = &judgement.verdict {
+                // The run may be of another placement of the keys.
+                let placed = report.model_of(judgement.property);
+                let watched = Watched::new(placed.scenario(), Withheld::Nothing);
+                let mut left = trace.iter().cloned();
                 let mut next = |_: &[Action]| left.next();
                 watched
                     .follow(&mut next, &mut compared)
