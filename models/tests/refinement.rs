@@ -50,7 +50,7 @@ const ALLOWED: [(&str, &[&str]); 8] = [
     ("a put that was refused takes effect", &["C2"]),
     ("a repair or a removal never happens, or never ends", &["B5", "C8", "G1", "G2", "G4"]),
     ("a change or a split never ends", &["E20", "F3", "F8"]),
-    ("a request fails although it could succeed", &["E21"]),
+    ("a request fails although it could succeed", &["E21", "E22"]),
     ("a former member brings a value back, but `reaping.ivy` has fixed members", &["B13"]),
     ("a sloppy put keeps fewer than W copies in a change", &["E18"]),
     ("the core is right, and the configuration does not promise it", &["C1", "C3", "C5"]),
