@@ -14,7 +14,7 @@ fn a_founder_moves_before_the_first_change() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/thorough procedures` runs it"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn a_grown_cluster_is_restored_on_new_machines() {
     let mut cluster = filled(3, false);
     let joiner = cluster.start_joiner();

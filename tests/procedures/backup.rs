@@ -5,7 +5,7 @@ use crate::support::Cluster;
 use std::fs;
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn resume_a_backup_without_one_node_and_restore_it() {
     let mut old = filled(3, false);
     let file = old.folder().join("backup");
@@ -22,7 +22,7 @@ fn resume_a_backup_without_one_node_and_restore_it() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn move_to_a_new_cluster() {
     let (old, new) = (Cluster::start(3, 3, 2, 2), Cluster::start(4, 2, 1, 2));
     let copy = |name: &str| {

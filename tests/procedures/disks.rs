@@ -14,7 +14,7 @@ fn start_restored(cluster: &mut Cluster, node: usize) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn start_a_founder_and_a_joiner_on_empty_disks() {
     let mut cluster = filled(3, false);
     let joiner = cluster.start_joiner();
@@ -29,7 +29,7 @@ fn start_a_founder_and_a_joiner_on_empty_disks() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn restore_one_node() {
     for reap in [false, true] {
         let mut cluster = filled(3, reap);
@@ -53,7 +53,7 @@ fn restore_one_node() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn restore_all_nodes_with_reaping_turned_off_once() {
     let mut cluster = filled(3, true);
     (0..3).for_each(|node| _ = cluster.stop(node));
@@ -81,7 +81,7 @@ fn go_on_without_n2(cluster: &mut Cluster) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn restore_all_nodes_but_one() {
     for reap in [false, true] {
         let mut cluster = filled(3, reap);
@@ -97,7 +97,7 @@ fn restore_all_nodes_but_one() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn found_a_cluster_without_one_founder() {
     for flags in [&[][..], &["--bootstrap"]] {
         let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -112,7 +112,7 @@ fn found_a_cluster_without_one_founder() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn start_a_node_whose_records_are_damaged() {
     let mut cluster = filled(3, false);
     cluster.stop(1);
@@ -135,7 +135,7 @@ fn reserve(cluster: &mut Cluster, node: usize, mib: u64) {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn free_a_full_disk_that_holds_up_a_replacement() {
     let (mut cluster, mut keys) = (filled(4, false), 0..);
     reserve(&mut cluster, 3, 1 << 40);

@@ -16,7 +16,7 @@ fn replace_a_dead_node() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn replace_a_dead_node_at_its_address() {
     let mut cluster = filled(3, true);
     let old = cluster.start_joiner();
@@ -33,7 +33,7 @@ fn replace_a_dead_node_at_its_address() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn remove_a_node_and_add_it_again_after_a_member_has_lost_its_disk() {
     let mut cluster = filled(4, true);
     (0..5).for_each(|_| age(&cluster, 1));
@@ -50,7 +50,7 @@ fn remove_a_node_and_add_it_again_after_a_member_has_lost_its_disk() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn let_a_removed_node_hand_off_a_large_object() {
     let mut cluster = filled(3, false);
     let old = cluster.start_joiner();
@@ -78,7 +78,7 @@ fn let_a_removed_node_hand_off_a_large_object() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn change_weight_zone_and_address_at_once() {
     let mut cluster = filled(4, false);
     let address = free_address();
@@ -91,7 +91,7 @@ fn change_weight_zone_and_address_at_once() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn swap_two_addresses() {
     let mut cluster = filled(3, true);
     let [one, two] = [1, 2].map(|node| cluster.address(node));
@@ -106,7 +106,7 @@ fn swap_two_addresses() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn go_on_without_a_member_that_returns_later() {
     let mut cluster = filled(4, false);
     cluster.kill(3);
@@ -119,7 +119,7 @@ fn go_on_without_a_member_that_returns_later() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn undo_down_and_abort_a_change() {
     let cluster = filled(3, false);
     let join = format!("join absent {} --id 9", free_address());
@@ -130,7 +130,7 @@ fn undo_down_and_abort_a_change() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "`.ci/thorough procedures` runs it"]
 fn raise_and_lower_n_r_and_w() {
     let cluster = filled(5, false);
     for quorums in ["--n 5 --r 3 --w 3", "--n 3 --r 2 --w 2"] {
