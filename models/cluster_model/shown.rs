@@ -9,7 +9,7 @@ use crate::table::Table;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::store::{Record, RecordKey};
-use dynamo_protocol::versions::Object;
+use dynamo_protocol::versions::{self, Object};
 use smallvec::SmallVec;
 use std::sync::{Mutex, PoisonError};
 
@@ -45,6 +45,14 @@ pub(crate) type Disks = SmallVec<[Hashed<DiskSummary>; 4]>;
 
 pub(crate) type Dot = usize;
 
+/// What identifies a version of a key.
+#[derive(Debug, PartialEq)]
+enum Version {
+    Dot(versions::Dot),
+    /// A vector clock or a timestamp.
+    Text(String),
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Views {
     hosts: Table<Hashed<Host>, Hashed<DiskSummary>>,
@@ -52,14 +60,14 @@ pub(crate) struct Views {
     shown: Table<Hashed<DiskSummary>, Hashed<DiskSummary>>,
     held: Table<(Disks, u32), Puts>,
     stores: Table<(Disks, Ghost), Violated>,
-    /// The write ids (dots) seen so far, as (key index, id as text). The position in this list is a
+    /// The write ids (dots) seen so far, each with the index of its key. The position in this list is a
     /// dot's interned number. The list is never cleared, because these numbers must stay valid. It
     /// remains small.
-    dots: Mutex<Vec<(usize, String)>>,
+    dots: Mutex<Vec<(usize, Version)>>,
 }
 
 impl Views {
-    fn number(&self, dot: (usize, String)) -> Dot {
+    fn number(&self, dot: (usize, Version)) -> Dot {
         let mut dots = self.dots.lock().unwrap_or_else(PoisonError::into_inner);
         dots.iter().position(|known| *known == dot).unwrap_or_else(|| {
             dots.push(dot);
@@ -192,12 +200,11 @@ impl ClusterModel {
         let mut dots = Vec::new();
         for (key, object) in objects {
             let key = self.plan().keys().iter().position(|k| k == key).unwrap_or(0);
-            // Format the write's id (dot) with `Debug`. `Display` omits the node's incarnation, so
-            // different dots could look equal.
-            let named = object.dots().map(|(dot, by)| (format!("{dot:?}"), by));
+            let named = object.dots().map(|(dot, by)| (Version::Dot(dot), by));
             let others =
-                object.versions().into_iter().map(|(version, written)| (version, written.by));
-            let others = others.filter(|_| !matches!(object, Object::Dotted(_)));
+                if let Object::Dotted(_) = object { Vec::new() } else { object.versions() };
+            let others =
+                others.into_iter().map(|(text, written)| (Version::Text(text), written.by));
             for (dot, by) in named.chain(others) {
                 let put = self.plan().put_of_request(by);
                 dots.extend(put.map(|put| (self.views.number((key, dot)), put)));

@@ -206,10 +206,10 @@ impl Facts<'_> {
         copy
     }
 
-    pub(super) fn disk(&mut self, side: Side, path: &[Layouts]) {
+    pub(super) fn disk(&mut self, side: Side, homes: &BTreeSet<NodeId>) {
         let (step, key, id) = (self.step, self.key, self.step.node.id());
         let me = self.node(id);
-        for home in step.homes(path, key) {
+        for &home in homes {
             let copy = self.known(step.stored(side, home, key).as_ref());
             let home = self.node(home);
             self.facts.push(Fact::new("stored", &[me, home]).is(copy));

@@ -38,12 +38,13 @@ pub(super) fn follow(step: &Step<'_>, path: &[Layouts], key: &Key) -> Followed {
     let mut state = State::new(&DYNAMO, Universe::new(owners.primaries()));
     let (id, me) = (step.node.id(), state.universe.nodes.of(step.node.id()));
     let mut facts = Facts { step, key, universe: &mut state.universe, facts: Vec::new() };
-    facts.disk(Side::Before, path);
+    let homes = &step.homes(path, key);
+    facts.disk(Side::Before, homes);
     facts.memory(Side::Before);
     facts.requests();
     step.received().into_iter().for_each(|(from, message)| facts.message(from, id, message));
     let given = std::mem::take(&mut facts.facts);
-    facts.disk(Side::After, path);
+    facts.disk(Side::After, homes);
     facts.memory(Side::After);
     step.sent().for_each(|(to, message)| facts.message(id, to, message));
     let mut answers = Vec::new();

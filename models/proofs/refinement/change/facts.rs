@@ -21,6 +21,7 @@ use dynamo_protocol::quorum::Tally;
 use dynamo_protocol::ring::Replication;
 use dynamo_protocol::store::{Missing, Record, RecordKey};
 use dynamo_protocol::versions::{Dot, Object};
+use std::collections::BTreeSet;
 
 /// The models that a fact belongs to.
 #[derive(Clone, Copy, PartialEq)]
@@ -48,6 +49,7 @@ pub(super) struct Facts<'a> {
     step: &'a Step<'a>,
     path: &'a [Layouts],
     key: &'a Key,
+    homes: BTreeSet<NodeId>,
     pub(super) line: Line,
     /// The copies and dots of the step.
     pub(super) versions: Universe,
@@ -57,7 +59,8 @@ pub(super) struct Facts<'a> {
 impl<'a> Facts<'a> {
     pub(super) fn new(step: &'a Step<'a>, path: &'a [Layouts], key: &'a Key) -> Facts<'a> {
         let line = Line::new(step.node.id(), step.settings, path, key);
-        Facts { step, path, key, line, versions: Universe::new(&[]), facts: Vec::new() }
+        let homes = step.homes(path, key);
+        Facts { step, path, key, homes, line, versions: Universe::new(&[]), facts: Vec::new() }
     }
 
     /// The node's state before the step, and its input.
@@ -129,7 +132,7 @@ impl<'a> Facts<'a> {
     /// Adds the disk and the memory. `place` is that side's place in the path.
     fn state(&mut self, side: Side, place: usize) {
         let (step, layouts, view) = (self.step, &self.path[place], self.line.views.0[place]);
-        for home in step.homes(self.path, self.key) {
+        for &home in &self.homes {
             let copy = self.versions.copy(step.stored(side, home, self.key).as_ref());
             let (models, fact) = match self.line.nodes.of(home) {
                 ME => (Both, Fact::new("holds", &[ME])),
