@@ -36,11 +36,11 @@ build() {
 
 # Runs the tests that are ignored as "slow", with these arguments for Cargo.
 slow_tests() {
-  local names known name test=(cargo test --no-fail-fast --test all --test models --test protocol --test sim "$@" -- --ignored)
-  names=$(grep -rh --include '*.rs' -A1 '#\[ignore = "slow:' models src tests | sed -n 's/.*fn \([a-z0-9_]*\)(.*/\1/p')
+  local names known name test=(cargo test --no-fail-fast --test all --test models --test protocol --test sim --example property "$@" -- --ignored)
+  names=$(grep -rh --include '*.rs' -A1 '#\[ignore = "slow:' examples models src tests | sed -n 's/.*fn \([a-z0-9_]*\)(.*/\1/p')
   known=$("${test[@]}" --list) || return
   for name in ${names:?}; do
-    [[ $known = *"::$name: test"* ]] || { echo "The slow test $name is in none of these programs: ${test[*]}" >&2 && return 1; }
+    grep -qE "(^|::)$name: test" <<<"$known" || { echo "The slow test $name is in none of these programs: ${test[*]}" >&2 && return 1; }
   done
   "${test[@]}" $names
 }

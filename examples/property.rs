@@ -68,6 +68,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_invariant_holds_only_if_the_new_owner_gets_the_data() {
     use dynamo::Status::{Holds, Reached, Refuted};
     let [protocol, variant] = check().unwrap();

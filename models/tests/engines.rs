@@ -210,6 +210,7 @@ mod stateright {
     /// Stateright's checkers give the same verdicts as our engine. Each of Stateright's traces
     /// leads to a violation, and none is shorter than our trace.
     #[test]
+    #[ignore = "slow: `.ci/run slow` runs it"]
     fn both_of_stateright_s_checkers_judge_as_ours_does() {
         let small = passes().map(|(name, ..)| name).collect::<Vec<_>>();
         let (mut refuted, mut held, mut longer) = (0, 0, 0);

@@ -50,6 +50,7 @@ fn each_wrong_decision_is_shown() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn bugs_show_within_their_length_and_the_safe_protocol_holds() {
     for exhibit in short() {
         let shown = show(&exhibit, Limits::default(), &mut |_| true).expect("a cluster");

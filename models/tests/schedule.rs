@@ -53,6 +53,7 @@ fn a_hopeless_full_model_is_tried_once() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_candidate_gets_a_second_attempt() {
     assert_eq!(refuter(ordinary("five-copies"), Property::Linearizable), "candidate-walks");
 }
@@ -144,6 +145,7 @@ fn a_hard_line_starves_no_other() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_long_check_gives_the_quick_answer_and_goes_on() {
     let faults = "faults = { drops = 3, duplicates = 3, suspicions = 3 }";
     let large = scenario("nodes = 3, n = 3, r = 2, w = 2", "put k@0", faults);

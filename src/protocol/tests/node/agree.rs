@@ -206,6 +206,7 @@ fn runs(
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn what_a_version_came_to_is_the_same_everywhere_and_in_the_end_all_know_it() {
     let versions = runs(1500, usual(), None).unwrap_or_else(|wrong| panic!("{wrong}"));
     assert!(versions > 200, "{versions} changes or withdrawals came to their end");
