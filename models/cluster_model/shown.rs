@@ -45,7 +45,7 @@ pub(crate) type Disks = SmallVec<[Hashed<DiskSummary>; 4]>;
 
 pub(crate) type Dot = usize;
 
-/// What identifies a version of a key.
+/// The id of a version of a key.
 #[derive(Debug, PartialEq)]
 enum Version {
     Dot(versions::Dot),

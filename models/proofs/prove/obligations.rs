@@ -155,8 +155,14 @@ impl<'a> Script<'a> {
         invariants.iter().chain(guards).for_each(|claim| self.assert(claim));
     }
 
+    /// Asserts each conjunct of a claim by itself. A solver instantiates a quantifier when it has
+    /// seen terms for all its variables, and a conjunct often has fewer variables than the claim.
+    /// With whole claims, z3's time depends much on its version.
     fn assert(&mut self, Claim { name, formula, .. }: &Claim) {
-        self.line(format!("; {name}\n(assert {})", self.formula(formula)));
+        self.line(format!("; {name}"));
+        for conjunct in conjuncts(&formula.body) {
+            self.line(format!("(assert {})", self.expr(formula, &conjunct)));
+        }
     }
 
     fn line(&mut self, line: String) {
@@ -237,5 +243,26 @@ impl<'a> Script<'a> {
                 format!("(let ({}) {})", bound.join(" "), self.formula(body))
             }
         }
+    }
+}
+
+/// Splits `expr` into parts whose conjunction is equivalent to it. For example,
+/// `forall X. a -> b & c` becomes `forall X. a -> b` and `forall X. a -> c`.
+fn conjuncts(expr: &Expr) -> Vec<Expr> {
+    match expr {
+        Expr::Binary(Operator::And, sides) => {
+            let mut parts = conjuncts(&sides[0]);
+            parts.extend(conjuncts(&sides[1]));
+            parts
+        }
+        Expr::Binary(Operator::Implies, sides) => {
+            let implied = |it| Expr::Binary(Operator::Implies, Box::new([sides[0].clone(), it]));
+            conjuncts(&sides[1]).into_iter().map(implied).collect()
+        }
+        Expr::Quantified(Quantifier::Forall, variable, body) => {
+            let for_all = |it| Expr::Quantified(Quantifier::Forall, *variable, Box::new(it));
+            conjuncts(body).into_iter().map(for_all).collect()
+        }
+        _ => vec![expr.clone()],
     }
 }

@@ -45,14 +45,6 @@ pub(crate) enum Answer {
     Unknown,
 }
 
-/// The settings of one run of a solver. cvc5 takes only the limit.
-struct Attempt {
-    limit: Duration,
-    seed: u32,
-    /// Whether the relevancy filter is on.
-    filters: bool,
-}
-
 impl Solver {
     /// The solvers that can be used.
     pub const ALL: [Solver; 2] = [Solver::Z3, Solver::Cvc5];
@@ -76,28 +68,21 @@ impl Solver {
     pub(crate) fn ask(self, script: &str, limit: Duration) -> Result<Answer, SolverError> {
         let mut seed = 0;
         while self == Solver::Z3 && seed < MAX_RESTARTS && RESTART_AFTER * (seed + 1) <= limit / 5 {
-            // Without its relevancy filter, z3 5 solves at once what takes it long otherwise.
-            // Most queries need the filter, so only the first restart goes without.
-            let attempt = Attempt { limit: RESTART_AFTER, seed, filters: seed != 1 };
-            match self.ask_once(script, attempt)? {
+            match self.ask_once(script, RESTART_AFTER, seed)? {
                 Answer::Unknown => seed += 1,
                 answer => return Ok(answer),
             }
         }
-        self.ask_once(script, Attempt { limit: limit - RESTART_AFTER * seed, seed, filters: true })
+        self.ask_once(script, limit - RESTART_AFTER * seed, seed)
     }
 
-    fn ask_once(self, script: &str, attempt: Attempt) -> Result<Answer, SolverError> {
-        let Attempt { limit, seed, filters } = attempt;
+    fn ask_once(self, script: &str, limit: Duration, seed: u32) -> Result<Answer, SolverError> {
         let milliseconds = limit.as_millis().clamp(1, u32::MAX.into());
         let run = |arguments: &[&str]| self.run(arguments, script, limit.saturating_add(GRACE));
         let finished = match self {
-            Solver::Z3 => run(&[
-                "-in",
-                &format!("-t:{milliseconds}"),
-                &format!("smt.random_seed={seed}"),
-                if filters { "smt.relevancy=2" } else { "smt.relevancy=0" },
-            ]),
+            Solver::Z3 => {
+                run(&["-in", &format!("-t:{milliseconds}"), &format!("smt.random_seed={seed}")])
+            }
             // cvc5 needs `--finite-model-find`. Without it, cvc5 can neither prove nor refute some
             // obligations.
             Solver::Cvc5 => {

@@ -103,6 +103,30 @@ fn installed_solvers_show_a_counterexample_in_the_words_of_the_model() {
     }
 }
 
+/// A stronger assertion could prove a false theorem, and a weaker one could refute a true one.
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_finds_a_claim_equivalent_to_its_conjuncts() {
+    let head = "type t relation a(X:t) relation b(X:t) relation c(X:t) axiom [it]";
+    for (claim, count) in [
+        ("a(X) & b(Y) & c(X)", 3),
+        ("a(X) -> b(X) & (b(Y) -> a(Y) & c(X))", 3),
+        ("a(X) & b(X) -> c(X)", 1),
+        ("a(X) | b(X) & c(X)", 1),
+        ("a(X) <-> b(X) & c(X)", 1),
+        ("~(a(X) & b(X))", 1),
+        ("c(Y) -> exists X. a(X) & b(X)", 1),
+    ] {
+        let model = Model::parse(&format!("{head} {claim}")).unwrap();
+        let (script, whole) = (model.enabled(&model.init), model.expanded(&model.axioms[0]));
+        let (declarations, asserted) = script.split_once("; it\n").unwrap();
+        assert_eq!(asserted.lines().count(), count, "{claim}");
+        let parts = asserted.replace("(assert ", "(and true ");
+        let differ = format!("{declarations}(assert (xor {whole} (and true {parts})))(check-sat)");
+        assert!(matches!(Solver::Z3.ask(&differ, LIMIT), Ok(Answer::Unsatisfiable)), "{claim}");
+    }
+}
+
 #[test]
 #[ignore = "needs z3"]
 fn installed_z3_proves_nothing_after_a_stop() {
