@@ -16,8 +16,11 @@ const LEVELS: [(&str, Operator); 4] = [
 /// The maximum nesting depth of a formula. It prevents a stack overflow, because the parser and all
 /// code that reads the syntax tree are recursive.
 const MAX_DEPTH: usize = 64;
-/// The same limit for a flat formula, in which each operator nests the terms before it.
+/// The same limit for a flat formula, in which each operator nests the terms before it. Each
+/// variable of a quantifier counts as an operator.
 const MAX_OPERATORS: usize = 2_000;
+/// The same limit for [`Formula::height`].
+const MAX_HEIGHT: usize = 2 * MAX_OPERATORS;
 
 /// Parses one statement and tracks its variables. A variable name has the same sort (type)
 /// throughout the statement.
@@ -72,12 +75,17 @@ impl<'p, 'a> Scope<'p, 'a> {
         if self.variables.len() > MAX_VARIABLES {
             return Err(self.tokens.error(format!("more than {MAX_VARIABLES} variables")));
         }
+        let height = height(self.model, &body);
+        if height > MAX_HEIGHT {
+            let problem = format!("with its definitions, a formula is nested {height} deep");
+            return Err(self.tokens.error(problem));
+        }
         let typed = |(name, sort): (String, Option<SortId>)| match sort {
             Some(sort) => Ok(Variable { name, sort }),
             None => Err(self.tokens.error(format!("the type of `{name}` is unknown"))),
         };
         let variables = self.variables.into_iter().map(typed).collect::<Parsed<_>>()?;
-        Ok(Formula { variables, body })
+        Ok(Formula { variables, body, height })
     }
 
     /// Parses an expression, and checks that its type is `sort`. `None` means a truth value.
@@ -107,16 +115,20 @@ impl<'p, 'a> Scope<'p, 'a> {
         Err(self.tokens.error(format!("expected {wanted}")))
     }
 
+    fn count_operator(&mut self) -> Parsed<()> {
+        self.operators += 1;
+        if self.operators > MAX_OPERATORS {
+            let problem = format!("a formula has more than {MAX_OPERATORS} operators; split it");
+            return Err(self.tokens.error(problem));
+        }
+        Ok(())
+    }
+
     fn binary(&mut self, level: usize) -> Parsed<Expr> {
         let Some(&(sign, operator)) = LEVELS.get(level) else { return self.unary() };
         let mut left = self.binary(level + 1)?;
         while self.tokens.take(sign) {
-            self.operators += 1;
-            if self.operators > MAX_OPERATORS {
-                return Err(self.tokens.error(format!(
-                    "a formula has more than {MAX_OPERATORS} operators; split it"
-                )));
-            }
+            self.count_operator()?;
             let right = self.binary(level + 1)?;
             self.unify(&left, None).and(self.unify(&right, None))?;
             left = Expr::Binary(operator, Box::new([left, right]));
@@ -146,6 +158,7 @@ impl<'p, 'a> Scope<'p, 'a> {
     fn quantifier(&mut self, quantifier: Quantifier) -> Parsed<Expr> {
         let outer = self.bound.len();
         while self.bound.len() == outer || self.tokens.take(",") {
+            self.count_operator()?;
             let name = self.tokens.name()?;
             let variable = self.variable(name);
             self.bound.push(variable);
@@ -209,4 +222,16 @@ impl<'p, 'a> Scope<'p, 'a> {
 fn quantified(quantifier: Quantifier, variables: &[usize], body: Expr) -> Expr {
     let bind = |body, &variable| Expr::Quantified(quantifier, variable, Box::new(body));
     variables.iter().rev().fold(body, bind)
+}
+
+fn height(model: &Model, expr: &Expr) -> usize {
+    1 + match expr {
+        Expr::Bool(_) | Expr::Variable(_) => 0,
+        Expr::Apply(symbol, terms) => {
+            let defined = model.symbols[*symbol].definition.as_ref().map_or(0, |it| it.height);
+            terms.iter().map(|term| height(model, term)).fold(defined, usize::max)
+        }
+        Expr::Not(inner) | Expr::Quantified(_, _, inner) => height(model, inner),
+        Expr::Binary(_, sides) => height(model, &sides[0]).max(height(model, &sides[1])),
+    }
 }

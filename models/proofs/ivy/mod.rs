@@ -96,6 +96,8 @@ pub(crate) struct Assignment {
 pub(crate) struct Formula {
     pub(crate) variables: Vec<Variable>,
     pub(crate) body: Expr,
+    /// The height of the syntax tree, with all definitions expanded.
+    height: usize,
 }
 
 #[derive(Clone, Debug)]

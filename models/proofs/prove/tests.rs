@@ -170,6 +170,7 @@ fn has_all_sentences(model: &Model) {
 #[test]
 fn a_wrong_model_is_refused_with_its_line() {
     let head = "type node\nrelation up(N:node)\n";
+    let definition = |at| format!("relation p{} = {}p{at} ", at + 1, "~".repeat(49));
     for (rest, problem) in [
         ("axiom [a] down(N)", "line 3: `down` is not declared"),
         ("axiom [a] up(true)", "line 3: expected a `node`"),
@@ -185,6 +186,14 @@ fn a_wrong_model_is_refused_with_its_line() {
         (
             &format!("axiom [a] {}up(N)", "up(N) & ".repeat(2_001)),
             "line 3: a formula has more than 2000 operators; split it",
+        ),
+        (
+            &format!("axiom [a] forall {}N. up(N)", "N, ".repeat(40_000)),
+            "line 3: a formula has more than 2000 operators; split it",
+        ),
+        (
+            &format!("relation p0 {}", String::from_iter((0..100).map(definition))),
+            "line 3: with its definitions, a formula is nested 4050 deep",
         ),
     ] {
         let error = Model::parse(&format!("{head}{rest}")).unwrap_err().to_string();
