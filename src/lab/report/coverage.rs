@@ -79,7 +79,11 @@ fn idle(reports: &[Checked]) -> Vec<String> {
         let never = |(_, report): &&Checked| report.never_taken().any(|never| never == kind);
         let names: Vec<&str> =
             reports.iter().filter(never).map(|(named, _)| named.name.as_str()).collect();
-        let what = format!("{}, never taken in {} with room for it", kind.name(), names.len());
+        let what = format!(
+            "{} is allowed but never taken in {} of the scenarios",
+            kind.name(),
+            names.len()
+        );
         (!names.is_empty()).then(|| sentence(&what, names.into_iter()))
     };
     Kind::ALL.iter().copied().filter_map(idle).collect()
