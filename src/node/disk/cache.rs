@@ -70,7 +70,7 @@ impl Cache {
         record
     }
 
-    /// Call this for each write or removal of an object.
+    /// Call this for each write or removal of an object. Caching what is written would slow puts.
     pub(super) fn forget(&mut self, key: &Key) {
         self.objects.get_mut().remove(key);
     }
