@@ -74,6 +74,15 @@ fn replace(client: &mut Client, key: &Key, value: &str) {
     client.put(key, Value::from(value), Some(context)).unwrap();
 }
 
+/// Puts a sibling at n0. A restored node answers pings, but refuses puts until it is confirmed.
+fn put_once_confirmed(cluster: &Cluster, key: &Key, value: &str) {
+    wait_until("a confirmed layout", || match cluster.client(0).put(key, value.into(), None) {
+        Ok(_) => true,
+        Err(PutError::Refused(Refusal::UNCONFIRMED)) => false,
+        Err(error) => panic!("{error:?}"),
+    });
+}
+
 #[test]
 fn a_restored_backup_loses_no_acknowledged_write() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
@@ -91,8 +100,7 @@ fn a_restored_backup_loses_no_acknowledged_write() {
     fs::remove_dir_all(&data).unwrap();
     copy(&backup, &data);
     cluster.restart(0);
-    let mut client = cluster.client(0);
-    client.put(&key, Value::from("at once"), None).unwrap();
+    put_once_confirmed(&cluster, &key, "at once");
     assert!(cluster.log(0).contains("restored copy"));
     for node in 0..3 {
         let values = values(&mut cluster.client(node), &key);
@@ -128,7 +136,7 @@ fn a_backup_of_a_moment_ago_is_noticed() {
     cluster.kill(0);
     restore(&cluster, 0, &backup);
     cluster.restart(0);
-    put(&cluster, "c");
+    put_once_confirmed(&cluster, &key, "c");
     assert!(cluster.log(0).contains("restored copy"), "{}", cluster.log(0));
     for node in 0..3 {
         let values = values(&mut cluster.client(node), &key);
