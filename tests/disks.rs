@@ -158,6 +158,8 @@ fn a_context_from_after_the_backup_of_all_nodes_replaces_no_later_write() {
         copy(&cluster.configs[node].data, &backup(&cluster, node));
     }
     (0..3).for_each(|node| cluster.spawn(node, &[]));
+    // The put needs only two nodes, and a process that is still starting cannot handle SIGTERM.
+    (0..3).for_each(|node| assert!(cluster.came_up(node), "{}", cluster.log(node)));
     wait_until("a put", || cluster.client(0).put(&key, Value::from("pears"), None).is_ok());
     let Read::Found { context, .. } = cluster.client(0).get(&key).unwrap() else { panic!() };
     for node in 0..3 {
