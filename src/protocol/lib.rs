@@ -118,6 +118,7 @@ pub mod internal {
     pub use crate::node::base::suffice;
     pub use crate::node::reap::{Vote, votes};
     pub use crate::node::refill::wants_only_gained;
+    pub use crate::node::requests::origins::{forget_spent_origins, has_spent_origin};
 }
 pub mod level;
 pub mod limits;

@@ -29,7 +29,7 @@ mod queries;
 pub(crate) mod reap;
 pub(crate) mod refill;
 mod replica;
-mod requests;
+pub(crate) mod requests;
 mod start;
 
 #[doc(hidden)]

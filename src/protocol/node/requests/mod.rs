@@ -2,6 +2,7 @@
 
 mod forward;
 mod get;
+pub(crate) mod origins;
 mod put;
 pub(crate) mod sessions;
 mod version;

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) struct Put {
-    origin: Origin,
+    pub(super) origin: Origin,
     pub(super) tally: Tally,
     pub(super) key: Key,
     /// The dot (unique write id) of the new version.
