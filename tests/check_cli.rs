@@ -303,7 +303,7 @@ fn a_search_gets_further_on_disk() {
 #[test]
 fn a_smaller_question_is_suggested_after_a_limit() {
     let large = ["--n", "2", "--r", "1", "--w", "1", "--faults", "crashes=3,drops=3,timeouts=3"];
-    let (code, stdout, stderr) = run(&[&large[..], &["--max-states", "3000", "--json"]].concat());
+    let (code, stdout, stderr) = run(&[&large[..], &["--max-states", "800", "--json"]].concat());
     assert_eq!(code, Some(2), "{stderr}");
     let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
     let smaller = &line["smaller"]["can-be-explored"][0];
@@ -314,7 +314,7 @@ fn a_smaller_question_is_suggested_after_a_limit() {
     assert_eq!(code, Some(0), "{command}: {stderr}");
     let again: Value = serde_json::from_str(&stdout).expect("one JSON object");
     assert_eq!(again["unique"], smaller["unique"], "{command}");
-    let (_, stdout, _) = run(&[&large[..], &["--max-states", "3000"]].concat());
+    let (_, stdout, _) = run(&[&large[..], &["--max-states", "800"]].concat());
     assert!(stdout.contains("What can be explored completely:\n  without "), "{stdout}");
     assert!(stdout.contains("no violation in any run of the model of up to "), "{stdout}");
     let (code, _, stderr) = run(&[&large[..], &["--without", "partition"]].concat());

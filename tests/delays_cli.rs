@@ -35,7 +35,7 @@ fn with_a_bound_the_check_of_a_join_ends() {
 #[test]
 fn json_has_the_delays_of_each_placement() {
     for (flags, code, verdict) in
-        [("--delays 1", 0, "holds"), ("--max-states 18000", 2, "inconclusive")]
+        [("--delays 1", 0, "holds"), ("--max-states 15000", 2, "inconclusive")]
     {
         let (exit, output, _) = ask("check", &format!("{flags} --json"));
         let property = &serde_json::from_str::<Value>(&output).unwrap()["properties"][0];

@@ -6,6 +6,7 @@
 //! parts are added back first.
 
 use crate::check::Report;
+use crate::scenario::internal::obstacles;
 use crate::scenario::{Feature, Op, Part, Scenario};
 
 /// The result of checking a smaller scenario.
@@ -115,7 +116,7 @@ fn removable(scenario: &Scenario) -> Vec<Part> {
             faults.push(fault);
             faults[..faults.len() - 1].contains(&fault)
         }
-        _ if part.is_of_script() && !crate::scenario::internal::waits(scenario).is_empty() => false,
+        _ if part.is_of_script() && obstacles(scenario).to_removing_steps.is_some() => false,
         Part::Step(client, step) => {
             scenario.clients[usize::from(client)][usize::from(step)].op != Op::Get
                 || std::mem::replace(&mut has_get, true)

@@ -57,10 +57,11 @@ impl Searcher<'_> {
         let own = Vec::from_iter(self.question.own.iter().filter(is_asked).cloned());
         let unpruned = extras.unpruned || own.iter().any(UserProperty::reads_messages);
         let space = self.caches.space(self.task, Extras { unpruned, ..extras });
-        let (model, search) = (&space.0, self.record.plan.search);
+        let model = &space.model;
+        let search = self.record.plan.search;
         let searched =
             if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
-        let actors = ActorCluster::over(space.1.clone(), searched, search.delays());
+        let actors = ActorCluster::over(space.packed.clone(), searched, search.delays());
         // Stateright stops at a budget by its clock, and a search with heartbeats must be repeatable.
         let order = self.question.actors.and_then(Engine::order).filter(|_| !extras.heartbeats);
         let is_blind = || !unpruned && own.iter().any(UserProperty::reads_messages);

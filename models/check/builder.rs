@@ -1,5 +1,6 @@
 //! [`Check`], the entry point for checking a scenario.
 
+use super::budgets::first_states;
 use super::early::Early;
 use super::internal::Interim;
 use super::placed::Placed;
@@ -83,6 +84,7 @@ pub struct Check<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) options: Options,
     is_quick: bool,
+    pub(super) is_test: bool,
     encoding: Encoding,
     engine: Option<Engine>,
     pub(super) variant: Variant,
@@ -103,6 +105,7 @@ impl<'a> Check<'a> {
             options: Options::default(),
             encoding: Encoding::default(),
             is_quick: false,
+            is_test: false,
             engine: None,
             variant: Variant::default(),
             #[cfg(feature = "stateright")]
@@ -243,8 +246,8 @@ impl<'a> Check<'a> {
     /// an I/O error; a refuted property is not an error.
     pub fn run(mut self) -> Result<Report, CheckError> {
         self.refuse_conflicts()?;
-        let (deadline, checkpoints) =
-            (Deadline::start(self.options.limits), self.options.checkpoints.take());
+        let deadline = Deadline::start(self.options.limits);
+        let checkpoints = self.options.checkpoints.take();
         let (encoding, engine, scenario) = (self.encoding, self.chosen_engine(), self.scenario);
         let is_usual =
             (encoding, engine) == (Encoding::Cluster, Engine::Dynamo) && self.team.is_none();
@@ -297,8 +300,12 @@ impl<'a> Check<'a> {
     }
 
     pub(super) fn question(&self, deadline: Deadline) -> Question<'a> {
-        let (takes_shortcuts, is_quick) = (self.options.reductions.is_on(), self.is_quick);
-        Question { takes_shortcuts, is_quick, ..Question::new(self.scenario, deadline) }
+        Question {
+            takes_shortcuts: self.options.reductions.is_on(),
+            is_quick: self.is_quick,
+            first_states: first_states(self.scenario, self.is_test),
+            ..Question::new(self.scenario, deadline)
+        }
     }
 
     fn chosen_engine(&self) -> Engine {

@@ -12,8 +12,13 @@ pub(super) struct Extras {
     pub(super) unpruned: bool,
 }
 
-/// The model on which runs are replayed, and the form that is searched.
-pub(super) type Space = (ClusterModel, Arc<Packed>);
+#[derive(Clone)]
+pub(super) struct Space {
+    /// The model on which runs are replayed.
+    pub(super) model: ClusterModel,
+    /// The form that is searched.
+    pub(super) packed: Arc<Packed>,
+}
 
 #[derive(Default)]
 pub(super) struct Caches {
@@ -32,8 +37,9 @@ impl Caches {
             checking => checking.flatten().unwrap_or_else(|| task.model.clone()),
         };
         let model = if extras.unpruned { model.without_pruning() } else { model };
-        let wider = extras.heartbeats.then(|| model.clone().with_heartbeats());
-        let space = (model.clone(), Arc::new(wider.unwrap_or(model).packed()));
+        let searched =
+            if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
+        let space = Space { model, packed: Arc::new(searched.packed()) };
         self.spaces.push(((task.pass, extras), space.clone()));
         space
     }
@@ -41,7 +47,7 @@ impl Caches {
 
 impl Drop for Caches {
     fn drop(&mut self) {
-        let models = self.spaces.iter().map(|(_, space)| &space.0);
+        let models = self.spaces.iter().map(|(_, space)| &space.model);
         models.chain(&self.model).for_each(ClusterModel::forget_steps);
     }
 }

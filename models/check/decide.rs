@@ -1,9 +1,9 @@
 //! Runs the loop on one model that the caller has built.
 
 use super::Verdict;
+use super::budgets::FIRST_STATES;
 use super::deadline::Deadline;
 use super::question::{Aim, Question, Task};
-use super::schedule::FIRST_STATES;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{Property, Switch};
 use crate::search::{Exploration, Limits, Progress};

@@ -13,6 +13,9 @@ pub struct Cleared {
     pub placement: Option<String>,
     /// The runs that were searched.
     pub runs: Runs,
+    /// If `runs` is [`Runs::None`] only for lack of a search with heartbeats: the delays that were
+    /// searched without missed heartbeats, and without a check of the disk that the scenario lacks.
+    pub delays_without_heartbeats: Option<u8>,
 }
 
 /// A set of runs in which a property has no violation.
@@ -25,6 +28,13 @@ pub enum Runs {
     UpTo(u8),
     /// All runs.
     All,
+}
+
+impl Cleared {
+    /// Whether no search with a delay has ended.
+    pub fn is_empty(&self) -> bool {
+        self.runs == Runs::None && self.delays_without_heartbeats.is_none()
+    }
 }
 
 impl Runs {
@@ -63,7 +73,14 @@ impl Report {
 impl fmt::Display for Cleared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.runs {
-            Runs::None => f.write_str("no bounded search has ended")?,
+            Runs::None => match self.delays_without_heartbeats {
+                None => f.write_str("no bounded search has ended")?,
+                Some(delays) => write!(
+                    f,
+                    "no violation in any run {} in which no node misses a heartbeat or checks its disk",
+                    with_delays(delays)
+                )?,
+            },
             Runs::UpTo(delays) => write!(f, "no violation in any run {}", with_delays(delays))?,
             Runs::All => f.write_str("no violation in any run")?,
         }

@@ -41,7 +41,8 @@ impl Early<'_> {
             let properties =
                 Vec::from_iter(record.cleared.iter().filter(is_new).map(|it| it.flag()));
             if !properties.is_empty() {
-                tell(&properties, &Cleared { placement: task.model.placement(), runs });
+                let placement = task.model.placement();
+                tell(&properties, &Cleared { placement, runs, delays_without_heartbeats: None });
             }
         }
         for goal in goals {

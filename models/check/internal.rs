@@ -1,8 +1,8 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
+use super::budgets::UNLIMITED;
 use super::question::{Goal, Question, Task};
 use super::record::{End, Record};
-use super::schedule::UNLIMITED;
 use super::{Check, Method, Report};
 use std::time::Duration;
 
@@ -22,6 +22,13 @@ pub enum Interim<'a> {
 
 pub fn with_interim<'a>(mut check: Check<'a>, tell: impl FnMut(Interim<'_>) + 'a) -> Check<'a> {
     check.early.interim = Some(Box::new(tell));
+    check
+}
+
+/// Makes `check` a test of the protocol code. It then spends more on the full model before it turns to the
+/// abstraction, which replaces the code of repair.
+pub fn as_test(mut check: Check<'_>) -> Check<'_> {
+    check.is_test = true;
     check
 }
 

@@ -4,12 +4,15 @@
 //! |---|---|
 //! | `question.rs` | the input: goals, and a model for each placement |
 //! | `rounds.rs` | the loop |
-//! | `schedule.rs` | the table of searches, and their budgets |
+//! | `schedule.rs` | the order of the searches |
+//! | `rows.rs`, `owed.rs` | when each search is due |
+//! | `budgets.rs`, `tries.rs` | what a search may spend, and what it has spent |
 //! | `searches.rs`, `actors.rs`, `record.rs` | one search, and what it leaves |
 //! | `verdicts.rs`, `summary.rs` | from records to verdicts, and from those to a report |
 
 #[cfg(feature = "stateright")]
 mod actors;
+mod budgets;
 mod builder;
 mod caches;
 mod deadline;
@@ -24,6 +27,7 @@ mod header;
 #[doc(hidden)]
 pub mod internal;
 mod outcomes;
+mod owed;
 mod own;
 mod placed;
 mod premise;
@@ -31,11 +35,13 @@ mod question;
 mod reach;
 mod record;
 mod rounds;
+mod rows;
 mod schedule;
 mod searches;
 mod shorten;
 mod storage;
 mod summary;
+mod tries;
 mod verdicts;
 
 pub use builder::{Check, Encoding, Engine};

@@ -1,9 +1,9 @@
 //! The input of the loop. Every verb and the library turn their arguments into a [`Question`].
 
+use super::budgets::first_states;
 use super::deadline::Deadline;
 use super::placed::Placed;
 use super::record::Record;
-use super::schedule::first_states;
 use super::storage::Storage;
 use crate::cluster_model::{Class, ClusterModel, internal::dropping_hopeless};
 use crate::scenario::{Property, Scenario, Sought, Subject};
@@ -122,7 +122,7 @@ impl<'a> Question<'a> {
             actors: None,
             #[cfg(feature = "stateright")]
             own: Vec::new(),
-            first_states: first_states(scenario),
+            first_states: first_states(scenario, false),
             takes_shortcuts: true,
             is_quick: false,
             checks_disks: true,
@@ -142,7 +142,9 @@ impl<'a> Question<'a> {
         for model in models.into_iter().flat_map(|(_, it)| [it.clone(), it.clone().with_history()])
         {
             let asked = Vec::from_iter(model.asked().filter(|it| is_wanted(*it)));
-            self.tasks.extend((!asked.is_empty()).then(|| Task::new(model, &asked)));
+            if !asked.is_empty() {
+                self.tasks.push(Task::new(model, &asked));
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! Each search leaves one [`Record`]. The schedule and the verdicts read nothing else.
+//! Each search leaves one [`Record`]. The verdicts read nothing else.
 
 use super::question::Goal;
 use crate::cluster_model::{Action, ClusterModel};

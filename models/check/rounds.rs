@@ -1,11 +1,11 @@
 //! The loop. In each round, each task runs the searches that the schedule gives it.
 
 use super::CheckError;
+use super::budgets::{QUICK_BUDGET, UNLIMITED};
 use super::caches::Caches;
 use super::deadline::Deadline;
 use super::question::{Aim, Goal, Pass, Question, Task};
 use super::record::{End, Plan, Record, Search};
-use super::schedule::{QUICK_BUDGET, UNLIMITED};
 use super::searches::Searcher;
 use super::storage::{OtherEngine, Storage};
 use crate::clock::Instant;
@@ -68,14 +68,15 @@ impl Question<'_> {
         caches: &mut Caches,
         Callbacks { progress, engine, .. }: &mut Callbacks<'_>,
     ) -> Result<Record, CheckError> {
-        let (began, records) = (Instant::now(), || self.tasks.iter().flat_map(|it| &it.records));
-        let mut record = Record::new(records().count(), plan, goals);
+        let began = Instant::now();
+        let records = self.tasks.iter().flat_map(|it| &it.records);
+        let mut record = Record::new(records.clone().count(), plan, goals);
         let before = self.counts_beside(task, plan.search);
         let deadline = Deadline::start(self.limits(task, plan, before.unique));
         let is_other = plan.search == Search::Full
             && self.actors.is_none()
             && self.storage_of(task) == Storage::OtherEngine;
-        let stop = records().filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
+        let stop = records.filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
         let spent = (deadline.limits.states == Some(0)).then_some(Stopped::States);
         let progress = &mut |now: &Progress| progress(&before.and(now));
         // All workers of a team must enter a search, even if one of them is already stopped.
@@ -87,7 +88,8 @@ impl Question<'_> {
             }
         }
         if record.end == End::Limit(Stopped::Time) && self.precedes_saved(task, plan) {
-            (record.end, record.plan.budget) = (End::Budget, record.states());
+            record.end = End::Budget;
+            record.plan.budget = record.states();
         }
         Ok(Record { time: began.elapsed(), ..record })
     }
@@ -107,7 +109,8 @@ impl Question<'_> {
 
     /// The part of the caller's limits that this search may use.
     fn limits(&self, task: &Task, plan: Plan, counted: u64) -> Limits {
-        let (mut limits, half) = (self.deadline.left(), self.deadline.halved());
+        let mut limits = self.deadline.left();
+        let half = self.deadline.halved();
         limits.states =
             limits.states.filter(|_| !plan.is_owed).map(|it| it.saturating_sub(counted));
         if self.precedes_saved(task, plan) {

@@ -1,9 +1,9 @@
 //! Runs one search, and fills in its record.
 
+use super::budgets::UNLIMITED;
 use super::caches::{Caches, Extras, Space};
 use super::question::{Aim, Goal, Question, Task};
 use super::record::{Candidate, End, Record, Run, Search};
-use super::schedule::UNLIMITED;
 use super::shorten::{confirmed, shortened};
 use super::storage::{OtherEngine, explore};
 use super::{CheckError, Deadline, Gap};
@@ -33,7 +33,8 @@ pub(super) struct Searcher<'a> {
 
 impl<'a> Searcher<'a> {
     pub(super) fn run(mut self, engine: Option<&mut OtherEngine<'_>>) -> Result<(), CheckError> {
-        let (model, search) = (&self.task.model, self.record.plan.search);
+        let model = &self.task.model;
+        let search = self.record.plan.search;
         let moves = self.caches.model.as_ref().is_some_and(|it| it.scenario() != model.scenario());
         if moves || self.record.plan.budget == UNLIMITED {
             *self.caches = Caches::default();
@@ -65,18 +66,21 @@ impl<'a> Searcher<'a> {
 
     /// Searches real runs. If a pruned answer turns out to matter, searches again without pruning.
     fn concrete(&mut self, extras: Extras) -> Result<(), CheckError> {
-        let (space, search) = (self.caches.space(self.task, extras), self.record.plan.search);
+        let space = self.caches.space(self.task, extras);
+        let search = self.record.plan.search;
         // The full model has many nodes that no other search meets.
         self.caches.spaces.retain(|it| search != Search::Full || it.0 != (self.task.pass, extras));
-        let ((model, whole), mut refuted) = (&space, self.flags());
-        let (found, ended) = self.explore(model, whole)?;
+        let model = &space.model;
+        let (found, ended) = self.explore(model, &space.packed)?;
+        let mut refuted = self.flags();
         refuted.retain(|it| found.trace(*it).is_some());
         // A run without the check of the disk is easier to understand.
         if model.scenario() != self.task.model.scenario() && !refuted.is_empty() {
             let plain = self.caches.space(self.task, Extras { disk_check: false, ..extras });
-            let (space, every_way) = (Bounded::new(&plain.1, bound(search)), self.is_every_way());
-            let found = space.search_for(&refuted, every_way, self.limits(), self.progress);
-            self.conclude(&plain.0, &found, None);
+            let space = Bounded::new(&plain.packed, bound(search));
+            let found =
+                space.search_for(&refuted, self.is_every_way(), self.limits(), self.progress);
+            self.conclude(&plain.model, &found, None);
         }
         self.conclude(model, &found, ended);
         match self.has_pruned_wrongly(&space) {
@@ -85,10 +89,10 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    pub(super) fn has_pruned_wrongly(&mut self, (model, whole): &Space) -> bool {
+    pub(super) fn has_pruned_wrongly(&mut self, space: &Space) -> bool {
         let search = self.record.plan.search;
-        let claims = model.prunes() && (search == Search::Full || search.delays() > Some(0));
-        claims && self.broken_premise(|it| whole.late_answers_are_idle(it)).is_some()
+        let claims = space.model.prunes() && (search == Search::Full || search.delays() > Some(0));
+        claims && self.broken_premise(|it| space.packed.late_answers_are_idle(it)).is_some()
     }
 
     fn explore(
@@ -96,18 +100,24 @@ impl<'a> Searcher<'a> {
         model: &ClusterModel,
         whole: &Packed,
     ) -> Result<(Found, Ended), CheckError> {
-        let (plan, task) = (self.record.plan, self.task);
-        let (flags, every_way, limits) = (self.flags(), self.is_every_way(), self.limits());
-        let (storage, disk) = (self.question.storage_of(task), self.disk());
+        let plan = self.record.plan;
+        let task = self.task;
+        let flags = self.flags();
+        let every_way = self.is_every_way();
+        let limits = self.limits();
+        let storage = self.question.storage_of(task);
+        let disk = self.disk();
         let is_saved = plan.search == Search::Full && storage.is_saved();
-        let (before, mut is_spent) = (probes(whole), false);
+        let before = probes(whole);
+        let mut is_spent = false;
         // A search on disk reports at moments that depend on its threads.
         let probed = || if is_saved || disk.is_some() { 0 } else { probes(whole) - before };
         let report = &mut |now: &Progress| {
-            (self.progress)(now) && {
-                is_spent = probed() > 0 && now.unique + probed() >= plan.budget;
-                !is_spent
+            if !(self.progress)(now) {
+                return false;
             }
+            is_spent = probed() > 0 && now.unique + probed() >= plan.budget;
+            !is_spent
         };
         let mut all = task.model.scenario().faults.budgets;
         all[Fault::Suspicion] = u8::MAX;
@@ -128,11 +138,14 @@ impl<'a> Searcher<'a> {
             Search::Walks => Some(part(None, all).walk(&flags, steps, limits, report)),
             _ => None,
         };
-        let (found, ended) = packed.map(|it| (whole.unpacked(it), None)).unwrap_or_else(|| {
-            let space = Bounded::new(whole, bound(plan.search));
-            let (found, ended) = search_each(space, &flags, every_way, limits, report);
-            (found, Some(ended))
-        });
+        let (found, ended) = match packed {
+            Some(found) => (whole.unpacked(found), None),
+            None => {
+                let space = Bounded::new(whole, bound(plan.search));
+                let (found, ended) = search_each(space, &flags, every_way, limits, report);
+                (found, Some(ended))
+            }
+        };
         self.count(&found);
         self.record.counts.marks = found.marks.with(deviation(whole));
         // The other threads stop anywhere when one probe gives up.
@@ -146,10 +159,12 @@ impl<'a> Searcher<'a> {
 
     /// Records the runs in `found`, and the goals that it clears.
     pub(super) fn conclude(&mut self, model: &ClusterModel, found: &Found, ended: Ended) {
-        let (search, every_way) = (self.record.plan.search, self.is_every_way());
+        let search = self.record.plan.search;
+        let every_way = self.is_every_way();
         self.record.cleared.clear();
         for goal in self.record.asked.clone() {
-            let (flag, mut is_doubtful) = (goal.flag(), found.trace(goal.flag()).is_some());
+            let flag = goal.flag();
+            let mut is_doubtful = found.trace(flag).is_some();
             for run in confirmed(model, flag, found, search == Search::Full) {
                 is_doubtful = false;
                 let faults = run.iter().fold(model.initial(), |at, it| model.step(&at, it)).spent;
@@ -166,12 +181,16 @@ impl<'a> Searcher<'a> {
             // A bound may keep the replicas from agreeing. That neither refutes nor clears.
             let has_ended = ended.as_ref().map_or(!found.hit_limit(), |all| all.contains(&flag));
             let is_open = every_way || self.record.runs.iter().all(|it| it.goal != goal);
-            self.record.cleared.extend((has_ended && is_open && !is_doubtful).then_some(goal));
+            if has_ended && is_open && !is_doubtful {
+                self.record.cleared.push(goal);
+            }
         }
     }
 
     fn abstraction(&mut self) {
-        let (task, flags, every_way) = (self.task, self.flags(), self.is_every_way());
+        let task = self.task;
+        let flags = self.flags();
+        let every_way = self.is_every_way();
         let kept = self.caches.abstractions.extract_if(.., |it| it.0 == task.pass).next();
         let mut space = match kept.map_or_else(|| Abstraction::of(&task.model), |it| Ok(it.1)) {
             Ok(abstraction) => abstraction,
@@ -179,7 +198,8 @@ impl<'a> Searcher<'a> {
         };
         space.judge_only(&flags);
         let asked = BTreeSet::from_iter(flags.into_iter().map(Abstraction::stand_in));
-        let (asked, limits) = (Vec::from_iter(asked), self.limits());
+        let asked = Vec::from_iter(asked);
+        let limits = self.limits();
         let found = explore((&space, self.disk()), &asked, every_way, limits, self.progress);
         self.count(&found);
         // Its steps may be impossible, so they reach no mechanism.
@@ -191,11 +211,14 @@ impl<'a> Searcher<'a> {
                 self.record.candidates.push(Candidate { goal, outline, faults });
             }
             let is_open = every_way || found.trace(stand_in).is_none();
-            self.record.cleared.extend((found.stopped.is_none() && is_open).then_some(goal));
+            if found.stopped.is_none() && is_open {
+                self.record.cleared.push(goal);
+            }
         }
         self.record.doubt = self.broken_premise(|it| space.check_premises(it.0, it.1));
-        let returns = self.record.end == End::Budget;
-        self.caches.abstractions.extend(returns.then_some((task.pass, space)));
+        if self.record.end == End::Budget {
+            self.caches.abstractions.push((task.pass, space));
+        }
     }
 
     /// A reduction clears nothing until `check` has confirmed its premises.
@@ -203,8 +226,11 @@ impl<'a> Searcher<'a> {
         &mut self,
         check: impl FnOnce((Threads, &(dyn Fn() -> bool + Sync))) -> Result<(), PremiseError>,
     ) -> Option<String> {
-        self.record.cleared.first()?;
-        let (deadline, threads) = (self.deadline, Threads::new(self.deadline.limits.threads));
+        if self.record.cleared.is_empty() {
+            return None;
+        }
+        let deadline = self.deadline;
+        let threads = Threads::new(deadline.limits.threads);
         let error = check((threads, &|| deadline.met().is_none())).err()?;
         self.record.cleared.clear();
         if let PremiseError::Broken(premise) = error {
@@ -234,9 +260,12 @@ impl<'a> Searcher<'a> {
     }
 
     pub(super) fn limits(&self) -> Limits {
-        let (left, budget) =
-            (self.deadline.left(), Some(self.record.plan.budget).filter(|it| *it != UNLIMITED));
-        Limits { states: left.states.into_iter().chain(budget).min(), ..left }
+        let mut limits = self.deadline.left();
+        let budget = self.record.plan.budget;
+        if budget < limits.states.unwrap_or(UNLIMITED) {
+            limits.states = Some(budget);
+        }
+        limits
     }
 
     fn is_every_way(&self) -> bool {

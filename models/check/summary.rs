@@ -76,7 +76,10 @@ impl Question<'_> {
         let bound = self.scenario.delays().filter(|_| self.verdict(goal).1.is_some());
         self.tasks_for(goal).map(move |task| {
             let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
-            Cleared { placement: task.model.placement(), runs }
+            let written = task.bound(Search::Delays, goal);
+            let delays_without_heartbeats =
+                written.filter(|delays| *delays > 0 && runs == Runs::None);
+            Cleared { placement: task.model.placement(), runs, delays_without_heartbeats }
         })
     }
 

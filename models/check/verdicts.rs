@@ -1,7 +1,7 @@
 //! Derives verdicts and bounds from the records.
 //!
-//! A goal has no run if each placement has a *proof*, and owes no search with heartbeats. A limit can
-//! only take records away, so it can only make a verdict inconclusive.
+//! A goal has no run if each placement has a search that covers all runs, and owes no search with
+//! heartbeats. A limit can only take records away, so it can only make a verdict inconclusive.
 
 use super::question::{Aim, Goal, Pass, Question, Task};
 use super::record::{Candidate, Record, Run, Search};
@@ -56,12 +56,12 @@ impl Question<'_> {
 
     /// A premise never holds, because some step was seen to violate it.
     fn holds_in(&self, task: &Task, goal: Goal) -> Option<Method> {
-        self.proof(task, goal)
+        self.covering_search(task, goal)
             .filter(|_| !task.owes(goal) && !matches!(task.pass, Pass::Premise(_)))
     }
 
     /// The search that has covered all runs of the scenario as it is written.
-    pub(super) fn proof(&self, task: &Task, goal: Goal) -> Option<Method> {
+    pub(super) fn covering_search(&self, task: &Task, goal: Goal) -> Option<Method> {
         task.clearing(goal).find_map(|search| match search {
             Search::Full => Some(Method::Exhaustive),
             Search::Abstraction if self.unconfirmed(task, goal).next().is_none() => {
@@ -86,7 +86,7 @@ impl Question<'_> {
 
     /// The runs that do not meet `goal`. A bound counts only if it was searched with heartbeats too.
     pub(super) fn cleared(&self, task: &Task, goal: Goal) -> Runs {
-        let written = match self.proof(task, goal) {
+        let written = match self.covering_search(task, goal) {
             None | Some(Method::Bounded) => task.bound(Search::Delays, goal),
             Some(_) if task.owes(goal) => Some(u8::MAX),
             Some(_) => return Runs::All,
@@ -118,7 +118,7 @@ impl Task {
         self.clearing(goal).filter_map(|it| it.delays().filter(|delays| kind(*delays) == it)).max()
     }
 
-    /// Whether a limit has stopped a search with heartbeats. No proof makes up for that.
+    /// Whether a limit has stopped a search with heartbeats. No other search makes up for that.
     pub(super) fn is_cut_short(&self, goal: Goal) -> bool {
         let wider = self.records.iter().filter(|it| it.plan.search.adds_heartbeats());
         let mut stopped = wider.filter(|it| it.limit().is_some() && it.asked.contains(&goal));

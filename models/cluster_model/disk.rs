@@ -115,6 +115,11 @@ impl Disk {
         self.is_older
     }
 
+    /// Makes a crash undo all writes since `old`, an earlier state of this disk.
+    pub(crate) fn buffer_since(&mut self, old: &Disk) {
+        self.durable = Some(old.after_crash().visible).filter(|it| *it != self.visible);
+    }
+
     fn write(&mut self, durability: Durability, write: impl Fn(&mut Records)) {
         let durability = if self.goes_back { Durability::Buffered } else { durability };
         self.is_older = false;

@@ -273,7 +273,7 @@ impl Event {
 
     /// This message at time zero, unless it can start a request. The core reads the clock for no other
     /// message (`models/tests/inputs.rs`), so one cached step serves all times.
-    fn without_clock(&self) -> Option<Event> {
+    pub(crate) fn without_clock(&self) -> Option<Event> {
         let Event::Message(envelope, _) = self else { return None };
         self.request().is_none().then(|| Event::Message(envelope.clone(), Ambient::default()))
     }

@@ -22,7 +22,7 @@ use crate::internal::model_like;
 use crate::{ClusterModel, ModelError};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{Position, PreferenceList, Ring};
-use dynamo_scenario::{Durability, Move, Placement, Property, Scenario, stem};
+use dynamo_scenario::{Durability, Move, Placement, Property, Scenario, SetupStep, stem};
 use std::collections::BTreeSet;
 
 /// The maximum number of key names (`k~1`, `k~2`, ...) that are hashed to find a key for each
@@ -233,16 +233,29 @@ fn moved(scenario: &Scenario, tuple: &[&Spot]) -> Scenario {
     moved
 }
 
+/// The node at which `step` begins a fault. Such a step sends nothing, so it treats all other nodes alike.
+fn stopped_node(step: &SetupStep) -> Option<u8> {
+    use dynamo_scenario::Kind::{Crash, Fill, LoseDisk, OneWayPartition, Partition};
+    match step {
+        SetupStep::Once {
+            kind: Crash | LoseDisk | Fill | Partition | OneWayPartition, of, ..
+        } => *of,
+        _ => None,
+    }
+}
+
 fn names_all(scenario: &Scenario) -> bool {
-    !scenario.begins_empty()
+    !scenario.past.is_empty()
+        || scenario.setup.iter().any(|step| stopped_node(step).is_none())
         || scenario.membership.is_some()
         || scenario.faults.skewed_clocks
         || scenario.refers_to_zones()
 }
 
 fn is_named(scenario: &Scenario, node: NodeId) -> bool {
-    let mut steps = scenario.clients.iter().flatten();
-    names_all(scenario) || steps.any(|step| step.contact.map(u64::from) == Some(node.0))
+    let contacts = scenario.clients.iter().flatten().filter_map(|step| step.contact);
+    let stopped = scenario.setup.iter().filter_map(stopped_node);
+    names_all(scenario) || contacts.chain(stopped).any(|it| u64::from(it) == node.0)
 }
 
 /// Whether the order of the owners has an effect, and that of the other nodes. It can decide which owner

@@ -93,6 +93,7 @@ pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
     pub use crate::claims::{MAX_OUTCOMES, sought_line};
     pub use crate::outcome::{contradicts, tells_failures_apart, widened};
+    pub use crate::scope::{Obstacles, obstacles};
 }
 mod kind;
 mod levels;

@@ -124,9 +124,9 @@ impl Scenario {
         }
         // Outcomes name requests and values by their positions.
         if !smaller.clients.iter().map(Vec::len).eq(self.clients.iter().map(Vec::len)) {
-            if !super::after::waits(self).is_empty() {
+            if let Some(what) = super::scope::obstacles(self).to_removing_steps {
                 return Err(Problem::new(
-                    "`after` names the steps by their places",
+                    format!("{what} names the steps by their places"),
                     "remove the step in the file",
                 ));
             }

@@ -7,7 +7,7 @@ use super::claims::Claims;
 use super::clocks::{self, Clocks};
 use super::limits::between;
 use super::table::Table;
-use super::{MAX_BUDGET, Problem, Scenario, ScenarioError};
+use super::{FaultMode, MAX_BUDGET, Problem, Scenario, ScenarioError};
 use dynamo_protocol::named;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -39,6 +39,44 @@ named! {
     pub enum Numbering: "numbering" {
         Ring = "ring",
         Old = "old",
+    }
+}
+
+/// For each shortcut, the part of a scenario's `Scope` that rules it out, as a noun phrase.
+pub struct Obstacles {
+    /// The over-approximating model.
+    pub to_abstraction: Option<&'static str>,
+    /// The symmetry between equal clients.
+    pub to_symmetry: Option<&'static str>,
+    /// Stateright's plain `ActorModel` of nodes and clients.
+    pub to_plain_actors: Option<&'static str>,
+    /// A smaller scenario without some of the clients' steps.
+    pub to_removing_steps: Option<&'static str>,
+}
+
+/// The pattern has no `..`, so a new field does not compile until it is judged here.
+pub fn obstacles(scenario: &Scenario) -> Obstacles {
+    let Scope {
+        // A bound has its own searches.
+        delays: _,
+        // These choose among models, and change no step.
+        pins_keys: _,
+        clocks: _,
+        has_old_numbering: _,
+        // An outcome has its own model, without symmetry.
+        claims: _,
+        waits,
+        modes,
+    } = scenario.faults.zones.scope;
+    let after = (!waits.is_empty()).then_some("`after`");
+    let lasting = scenario.faults.has(FaultMode::Lasting).then_some("lasting faults");
+    let other_mode =
+        (modes & !(1 << FaultMode::Lasting as u32) != 0).then_some("special mode of a fault");
+    Obstacles {
+        to_abstraction: other_mode,
+        to_symmetry: after.or(other_mode),
+        to_plain_actors: after.or(lasting).or(other_mode),
+        to_removing_steps: after,
     }
 }
 

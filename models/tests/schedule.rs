@@ -120,8 +120,10 @@ fn a_hard_line_starves_no_other() {
     let rest = "setup = ['call 0', 'partition 2']
         faults.partitions = 1
         outcomes = { 'c1.2 = failed' = 'never', 'c2.2 = stored' = 'possible' }";
-    let clients = "put A w=all; get A@0, put B@0; get A@2, put B@2";
-    let split = scenario("nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict'", clients, rest);
+    let clients = "put A w=all; get A@0, put A@0; get A@2, put A@2";
+    // Reaping keeps the abstraction from deciding the first line.
+    let split =
+        scenario("nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', reap = 'on'", clients, rest);
     let mut told = Vec::new();
     let check = with_interim(Check::new(&split).progress(|it| it.unique < 100_000), |it| {
         if let Interim::Outcome { name, is_possible: true, .. } = it {
@@ -148,7 +150,7 @@ fn a_hard_line_starves_no_other() {
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_long_check_gives_the_quick_answer_and_goes_on() {
     let faults = "faults = { drops = 3, duplicates = 3, suspicions = 3 }";
-    let large = scenario("nodes = 3, n = 3, r = 2, w = 2", "put k@0", faults);
+    let large = scenario("nodes = 3, n = 3, r = 2, w = 2, reap = 'on'", "put k@0", faults);
     let (large, interim) = (asking(large, Property::NoLostWrite), RefCell::new(None));
     let answer = |it: &Report| (it.limited_by(), it.unique(), it.cleared(Property::NoLostWrite));
     let check = with_interim(Check::new(&large).progress(|_| interim.borrow().is_none()), |it| {
@@ -159,4 +161,56 @@ fn a_long_check_gives_the_quick_answer_and_goes_on() {
     assert_eq!(check.run().unwrap().limited_by(), Some("an interruption"));
     let quick = answer(&Check::new(&large).quick().run().unwrap());
     assert_eq!((quick.0, interim.take()), (Some(QUICK_EFFORT), Some(quick)));
+}
+
+fn cart(rest: &str) -> Scenario {
+    scenario("nodes = 3, n = 3, r = 2, w = 2", "get k, put k; get k, put k", rest)
+}
+
+#[test]
+fn an_expected_verdict_changes_no_search() {
+    let budgets = |scenario: &Scenario| {
+        let report = Check::new(scenario).run().unwrap();
+        Vec::from_iter(searches(&report).iter().map(|it| (it.kind, it.budget)))
+    };
+    let expecting = cart("expect.no-lost-write = 'holds'");
+    assert_eq!(budgets(&expecting), budgets(&asking(cart(""), Property::NoLostWrite)));
+}
+
+#[test]
+fn the_first_search_leaves_half_of_the_limit() {
+    let cart = asking(cart(""), Property::NoLostWrite);
+    let report = Check::new(&cart).limits(up_to(20_000)).run().unwrap();
+    assert_eq!(searches(&report)[0].budget, Some(10_000));
+    assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
+}
+
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn a_higher_bound_takes_the_place_of_a_distant_full_model() {
+    let change = "membership = { founders = 2, operators = [['replace 1 2@0']] }";
+    let change =
+        scenario("nodes = 3, n = 2, r = 2, w = 1, quorum = 'strict'", "put k@0, get k@0", change);
+    let report =
+        Check::new(&asking(change, Property::Regular)).limits(up_to(300_000)).run().unwrap();
+    assert_eq!(report.delays(Property::Regular), Some(3));
+    assert_eq!(searches(&report).iter().filter(|it| it.kind == "full").count(), 1);
+}
+
+#[test]
+fn a_bound_without_heartbeats_says_what_it_leaves_out() {
+    let reaping = scenario(
+        "nodes = 3, n = 3, r = 2, w = 2, reap = 'on'",
+        "put k@0, get k@1",
+        "faults.crashes = 1",
+    );
+    let reaping = asking(reaping, Property::NoLostWrite);
+    let longer = Check::new(&reaping).limits(up_to(80_000)).run().unwrap();
+    let before = searches(&longer).iter().take_while(|it| it.kind != "heartbeats");
+    let states: u64 = before.map(|it| it.states).sum();
+    let report = Check::new(&reaping).progress(|it| it.unique <= states).run().unwrap();
+    let cleared = &report.cleared(Property::NoLostWrite)[0];
+    assert_eq!(report.delays(Property::NoLostWrite), None);
+    assert!(cleared.delays_without_heartbeats >= Some(1), "{:#?}", searches(&report));
+    assert!(cleared.to_string().ends_with("no node misses a heartbeat or checks its disk"));
 }

@@ -3,7 +3,8 @@
 //! property that cannot fail would prove nothing.
 
 use crate::{GOLDEN, SCENARIOS, all_up_to, is_whole};
-use dynamo_models::check::{Judgement, Options, Outcome, Report, Verdict, check};
+use dynamo_models::check::internal::as_test;
+use dynamo_models::check::{Check, Judgement, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::scenario::{Expectation, Mechanism, Property, Scenario, Tier};
 use dynamo_models::search::Exploration;
@@ -29,7 +30,7 @@ fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
                     let place = next.fetch_add(1, Ordering::Relaxed);
                     scenarios.get(place).map(|scenario| (place, scenario))
                 } {
-                    let report = check(scenario, &Options::default(), &mut |_| true);
+                    let report = as_test(Check::new(scenario)).run();
                     let report = report.unwrap_or_else(|error| panic!("{name}: {error}"));
                     reports.lock().expect("no panic").push((place, report));
                 }

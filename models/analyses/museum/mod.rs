@@ -5,7 +5,8 @@
 mod placement;
 mod reconcile;
 
-use crate::check::{CheckError, Options, Outcome, Report, Verdict, check};
+use crate::check::internal::as_test;
+use crate::check::{Check, CheckError, Outcome, Report, Verdict};
 use crate::scenario::{Enumerated, Exhibit, Property};
 use crate::search::{Limits, Progress};
 use crate::trace::{self, Trace};
@@ -69,9 +70,10 @@ pub fn show(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Shown, CheckError> {
-    let options = Options::from(limits);
-    let broken = check(&exhibit.broken, &options, report)?;
-    let safe = check(&exhibit.safe, &options, report)?;
+    let mut check =
+        |scenario| as_test(Check::new(scenario)).limits(limits).progress(&mut *report).run();
+    let broken = check(&exhibit.broken)?;
+    let safe = check(&exhibit.safe)?;
     let mut counterexample = match &broken.judgements[0].verdict {
         Verdict::Refuted(actions) => {
             let property = exhibit.property;

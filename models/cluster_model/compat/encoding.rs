@@ -74,12 +74,9 @@ impl ActorEncoding {
         let needs_clock = scenario.cluster.versioning.has_stamps();
         let cluster = "use the cluster encoding";
         refuse(scenario.schedule == Schedule::Sequential, "turns between clients", cluster)?;
-        refuse(!dynamo_scenario::internal::waits(scenario).is_empty(), "`after`", cluster)?;
-        refuse(
-            scenario.faults.has(dynamo_scenario::FaultMode::Lasting),
-            "lasting faults",
-            cluster,
-        )?;
+        if let Some(what) = dynamo_scenario::internal::obstacles(scenario).to_plain_actors {
+            refuse(true, what, cluster)?;
+        }
         refuse(needs_clock, "clock, which this versioning needs", cluster)?;
         for (fault, _) in scenario.faults.budgets.iter() {
             let can_happen = match fault {

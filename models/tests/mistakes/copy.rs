@@ -145,8 +145,9 @@ impl Copy {
     /// unreduced searches. Returns the first failure, if any.
     pub(crate) fn reductions(&self, mistake: usize) -> Option<String> {
         // The fastest tests come first.
-        ["abstraction", "packed", "symmetry", "verdicts", "messages"].into_iter().find_map(
-            |tests| {
+        ["stories", "abstraction", "packed", "symmetry", "verdicts", "messages"]
+            .into_iter()
+            .find_map(|tests| {
                 let mut cargo = self.cargo();
                 run(
                     cargo.args(REDUCTION_TESTS).args([
@@ -156,8 +157,7 @@ impl Copy {
                     ]),
                     mistake,
                 )
-            },
-        )
+            })
     }
 
     fn cargo(&self) -> Command {

@@ -8,7 +8,8 @@
 //! scenarios or folders; without arguments it checks the default suite. For named scenarios it also
 //! prints the setup, and the counterexamples of unexpected verdicts.
 
-use dynamo_models::check::{Options, Outcome, Report, Verdict, check};
+use dynamo_models::check::internal::as_test;
+use dynamo_models::check::{Check, Outcome, Report, Verdict};
 use dynamo_models::search::Limits;
 use dynamo_models::analyses::families::{FAMILIES, SCENARIOS};
 use dynamo_models::scenario::{Scenario, Tier};
@@ -43,7 +44,8 @@ fn main() -> ExitCode {
         println!("{name}");
         // Skip the scenario if the planted bug prevents its setup steps. That error is not a
         // violation of a property.
-        let report = check(scenario, &Options::from(limits), &mut |_| true).ok()?;
+        let check = Check::new(scenario).limits(limits);
+        let report = if tells { check } else { as_test(check) }.run().ok()?;
         println!("{name}: {} states", report.unique());
         if tells {
             tell(&report);

@@ -6,7 +6,7 @@
 use super::{passes, random, world};
 use crate::is_whole;
 use dynamo_models::cluster_model::hashed::fingerprint;
-use dynamo_models::cluster_model::{Abstraction, State};
+use dynamo_models::cluster_model::{Abstraction, PremiseError, State};
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
 use dynamo_models::search::{Marks, Space, Threads};
 use dynamo_protocol::store::RecordKey;
@@ -28,7 +28,8 @@ fn observe(observed: &mut Observed, state: &State) {
         state.nodes.iter().map(|host| Vec::from_iter(host.disk().records().filter(is_copy)));
     let answers = Vec::from_iter(ghost.history.iter().flatten().map(|operation| operation.phase));
     let replaced = Vec::from_iter(ghost.called.iter().map(|put| ghost.overwrote(put)));
-    let seen = fingerprint(&(Vec::from_iter(copies), clients, answers, replaced));
+    let seen =
+        fingerprint(&(Vec::from_iter(copies), clients, answers, replaced, ghost.acknowledged));
     observed.entry(seen).or_default().insert(state.spent);
 }
 
@@ -51,6 +52,13 @@ fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
 /// Also asserts that the protocol core meets the abstraction's assumptions. Returns the number of
 /// observable states, or `None` if the scenario has more than `most` states.
 fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
+    let (observations, premises) = cover(scenario, most)?;
+    assert_eq!(premises, Ok(()), "{}", scenario.to_toml());
+    Some(observations)
+}
+
+/// Like [`compare`], but returns whether the assumptions hold.
+pub(super) fn cover(scenario: &Scenario, most: usize) -> Option<(usize, Result<(), PremiseError>)> {
     let [_, model] = passes(scenario);
     let whole = model.packed();
     let mut abstraction = Abstraction::of(&model).expect("it is covered");
@@ -67,13 +75,7 @@ fn compare(scenario: &Scenario, most: usize) -> Option<usize> {
     let missed =
         real.iter().filter(|(seen, faults)| !faults.iter().all(|spent| is_allowed(seen, spent)));
     assert_eq!(missed.count(), 0, "observations are missed in\n{}", scenario.to_toml());
-    assert_eq!(
-        abstraction.check_premises(Threads::new(None), &|| true),
-        Ok(()),
-        "{}",
-        scenario.to_toml()
-    );
-    Some(real.len())
+    Some((real.len(), abstraction.check_premises(Threads::new(None), &|| true)))
 }
 
 /// These scenarios are chosen so that the test detects the deliberate bugs in

@@ -9,6 +9,7 @@ mod messages;
 mod outcomes;
 mod packed;
 mod random;
+mod stories;
 mod symmetry;
 mod verdicts;
 

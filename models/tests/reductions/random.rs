@@ -1,10 +1,12 @@
 //! Seeded random scenarios, most of them small enough for the unreduced search.
 
 use super::world;
+use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Fault, Scenario};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus as Rng;
+use std::collections::BTreeMap;
 
 fn one_of<'a>(rng: &mut Rng, choices: &[&'a str]) -> &'a str {
     choices.choose(rng).expect("some choices")
@@ -82,4 +84,91 @@ pub(super) fn operated(seed: u64) -> Scenario {
     let script = |script: &str| Vec::from_iter(script.split(',').map(&mut step)).join(",");
     let scripts = Vec::from_iter(scripts.split('|').map(script)).join("|");
     world(&cluster, &scripts, &format!("[faults]\n{faults}"))
+}
+
+/// Each fault that can stay open: its budget, and the steps of a setup that begin and end it.
+const OPEN_FAULTS: [(&str, &str, &str); 7] = [
+    ("crashes", "crash #", "recover #"),
+    ("crashes", "crash #", "recover #"),
+    ("partitions", "partition #", "heal"),
+    ("partitions", "partition #", "heal"),
+    ("one-way-partitions", "one-way-partition #", "heal"),
+    ("disk-losses", "lose-disk #", "recover #"),
+    ("full-disks", "fill #", "make-room #"),
+];
+
+/// A scenario with a setup, lasting faults, suspicions, small batches or buffered writes. The seed
+/// chooses one of these, and chance adds others. `None` if the setup is impossible.
+pub(super) fn story(seed: u64) -> Option<Scenario> {
+    let rng = &mut Rng::seed_from_u64(seed);
+    let [has_setup, lasts, suspects, is_small, buffers] =
+        [0, 1, 2, 3, 4].map(|it| seed % 5 == it || rng.random_bool(if it < 2 { 0.4 } else { 0.1 }));
+    let (nodes, n) =
+        *[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3)].choose(rng)?;
+    let cluster = format!(
+        "nodes={nodes}, n={n}, r={}, w={}, quorum='{}', read-repair='{}', anti-entropy='{}', versioning='{}', durability='{}'",
+        rng.random_range(1..=n),
+        rng.random_range(1..=n),
+        one_of(rng, &["sloppy", "sloppy", "strict"]),
+        one_of(rng, &["async", "async", "off", "blocking"]),
+        one_of(rng, &["on", "off"]),
+        one_of(rng, &["dotted", "dotted", "last-writer-wins"]),
+        one_of(rng, if buffers { &["buffered", "one-durable"] } else { &["durable"] }),
+    );
+    let mut budgets =
+        BTreeMap::from([("suspicions", u8::from(suspects)), ("crashes", buffers.into())]);
+    let (fault, begin, end) = *OPEN_FAULTS.choose(rng)?;
+    if has_setup || lasts || is_small {
+        *budgets.entry(fault).or_default() += 1;
+    }
+    if rng.random_bool(0.4) {
+        *budgets.entry(Fault::ALL.choose(rng)?.budget()).or_default() += 1;
+    }
+    let mut text = format!("format = 1\ntitle = 'Seed {seed}'\ncluster = {{ {cluster} }}\n");
+    if has_setup {
+        let late = format!("call 0 late {}", rng.random_range(0..nodes));
+        let call = one_of(rng, &["call 0", &late]);
+        let setups: [&[&str]; 6] = [
+            &[begin],
+            &[call],
+            &[call, begin],
+            &[begin, call],
+            &[begin, call, end],
+            &[call, begin, end],
+        ];
+        let node = rng.random_range(0..nodes).to_string();
+        text += &format!("setup = {:?}\n", setups.choose(rng)?).replace('#', &node);
+    }
+    if is_small {
+        text += "batches = 'small'\n";
+    }
+    text += &clients(rng, nodes, if is_small { &["a", "b"] } else { &["k"] });
+    text += if lasts { "[faults]\nlasting = 'on'\n" } else { "[faults]\n" };
+    text.extend(budgets.iter().map(|(fault, times)| format!("{fault} = {times}\n")));
+    let scenario = Scenario::parse(&text, "a story").unwrap_or_else(|error| panic!("{error}"));
+    ClusterModel::new(&scenario).is_ok().then_some(scenario)
+}
+
+fn clients(rng: &mut Rng, nodes: u8, keys: &[&str]) -> String {
+    let all = "put put,get put|get put|put put,put put|get,get put,get,get put,get,delete put,put,get put|get,put";
+    let mut text = String::new();
+    for (client, script) in one_of(rng, &Vec::from_iter(all.split(' '))).split('|').enumerate() {
+        let mut steps = Vec::new();
+        for verb in script.split(',') {
+            let mut step = format!("{verb} {}", one_of(rng, keys));
+            if rng.random_bool(0.8) {
+                step += &format!("@{}", rng.random_range(0..nodes));
+            }
+            if rng.random_bool(0.2) {
+                step += &one_of(rng, &[" _=all", " p_=1"])
+                    .replace('_', if verb == "get" { "r" } else { "w" });
+            }
+            steps.push(step);
+        }
+        if client > 0 && rng.random_bool(0.4) {
+            steps[0] += " after c0.1";
+        }
+        text += &format!("[[client]]\nsteps = {steps:?}\n");
+    }
+    text
 }

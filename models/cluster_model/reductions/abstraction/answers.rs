@@ -68,7 +68,7 @@ impl Abstraction {
         let owns = |key| model.config().ring().preference_list(key).contains_primary(envelope.from);
         model.scenario().cluster.read_repair != ReadRepair::Blocking
             || envelope.message.request().is_some_and(is_of_put)
-            || (self.disks_are_sound(state)
+            || (self.responses_stay_true(state)
                 && self.left(state)[Fault::Drop] == 0
                 && model.plan().keys().iter().all(owns))
     }
@@ -106,15 +106,17 @@ impl Abstraction {
     /// still duplicate the response, or if the receiver suspects the sender. It is also not allowed
     /// if a premature timeout can first redirect the request to fallbacks.
     fn may_hurry(&self, state: &AbstractState, answer: Packet) -> bool {
+        let may_ask_again = self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0;
         self.left(state)[Fault::Duplicate] == 0
-            && !(self.has_fallbacks && self.in_all(state, Fault::Timeout) > 0)
+            && !may_ask_again
             && !self.ends_suspicion(state, answer)
+            && !state.is_cut_off(answer.from(), answer.to())
     }
 
     /// Simplifies a state by immediately taking two kinds of step whose order does not matter.
     /// First, it delivers a response to a put, if no fault can still affect that response. Second,
     /// it removes a copy in flight whose sender no longer waits for a response (`is_owed`). It
-    /// removes such a copy only if the copy may be lost, or would change nothing.
+    /// removes such a copy only if the copy or a buffer may be lost, or if it would change nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;
         while let Some(&packet) = state.real.network.get(place) {
@@ -122,8 +124,11 @@ impl Abstraction {
             let may_be_lost = state.lossy.may_lose(packet, facts.role);
             let is_sure = facts.role == Role::Answer && !may_be_lost && self.left(&state).is_none();
             if self.is_owed(&state, packet, facts) {
-                self.note_packet(caches, state.pool, packet);
-                if may_be_lost || self.changes_nothing(caches, &state, packet) {
+                self.note_packet(caches, state.pool_at(packet.from()), packet);
+                if may_be_lost
+                    || self.may_lose_a_buffer(&state)
+                    || self.changes_nothing(caches, &state, packet)
+                {
                     self.take(&mut state.real, packet);
                     continue;
                 }

@@ -4,11 +4,13 @@
 //!
 //! **A handoff is one step**, which happens when the fallback deletes the hint. If the owner merges
 //! the hint earlier, that is modelled as a background merge. This is valid only if the owner keeps
-//! the merged data. So no disk may be full, and no further disk may be lost.
+//! the merged data. So no disk may be full, and no further disk may be lost or put out of reach. Nor may
+//! batches be small: a confirmation can then release a hint that a new batch would not offer.
 //!
 //! **A refill request arrives as soon as it is sent.** Resending a lost request has the same effect
 //! as sending it late. The request stays in flight only if a second lost disk could make it
-//! outdated, or if it could be duplicated. The response (a page of data) also arrives immediately
+//! outdated, if it could be duplicated, or if a lasting fault could stop its sender.
+//! The response (a page of data) also arrives immediately
 //! if it has no new data and is not the last page, because only the timing of the last page
 //! matters.
 
@@ -20,7 +22,8 @@ use crate::hashed::long_fingerprint;
 use crate::packed::PackedAction;
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
-use dynamo_scenario::Fault;
+use dynamo_protocol::store::Durability;
+use dynamo_scenario::{Batches, Fault};
 
 impl Abstraction {
     /// Whether the timer in `action` only sends messages, and leaves its node unchanged. If so, the
@@ -62,6 +65,7 @@ impl Abstraction {
         begun.retain(|it| self.facts(caches, *it).is_exchange);
         if self.amnesias(self.faults(state)) + self.amnesias(self.left(state)) > 1
             || self.left(state)[Fault::Duplicate] > 0
+            || self.may_fall_silent(state)
             || !self.only_sends(caches, state, action)
         {
             return self.unblocked(caches, state, action, &begun, meet);
@@ -73,7 +77,7 @@ impl Abstraction {
             let is_new = |packet: &&Packet| !state.real.network.contains(packet);
             match asked.real.network.iter().filter(is_new).collect::<Vec<_>>()[..] {
                 [&question] => {
-                    self.note_packet(caches, asked.pool, question);
+                    self.note_packet(caches, asked.pool_at(action.node), question);
                     let mut served = Vec::new();
                     self.deliver(
                         caches,
@@ -121,12 +125,18 @@ impl Abstraction {
         action: PackedAction,
         meet: &mut Meet<'_>,
     ) {
+        let is_one_step = self.model().scenario().batches != Batches::Small
+            && self.responses_stay_true(state)
+            && self.only_sends(caches, state, action);
+        if !is_one_step {
+            return self.run(caches, (state, false), action, meet);
+        }
         self.lazily(caches, state, action, &mut |caches, _, mut offered, is_moved| {
             let mut hints = Packets::from_slice(&offered.real.network);
             hints.retain(|packet| !state.real.network.contains(packet));
             hints.retain(|packet| self.facts(caches, *packet).role == Role::Hint);
             for &hint in &hints {
-                self.set_aside(caches, &mut offered.real, offered.pool, hint);
+                self.set_aside(caches, &mut offered, hint);
             }
             if hints.is_empty() {
                 return meet(Some(action), is_moved, self.tidied(caches, offered));
@@ -153,7 +163,8 @@ impl Abstraction {
         for (key, object) in self.real.envelope(hint.number).message.objects() {
             let Some(key) = key else { continue };
             let object = (key.clone(), object.clone(), long_fingerprint(&(key, object)));
-            let merged = self.merged(caches, (home, after.real.hosts[usize::from(home)]), &object);
+            let host = after.real.hosts[usize::from(home)];
+            let merged = self.merged(caches, (home, host), &object, Durability::Durable);
             after = self.with_host(caches, &after, home, merged);
         }
         let (confirmations, ..) = self.real.effect(caches, &state.real, hint.action(Kind::Deliver));

@@ -1,5 +1,6 @@
 //! Checks an assumption of the over-approximating model: the steps that it reorders must commute.
 //! That model delivers responses immediately, and ends a get as soon as the client has its answer.
+//! An answered put forgets who has forwarded it.
 //! This module swaps each such step with the node's next step. Both orders must give the same
 //! messages, answers and node state.
 
@@ -7,10 +8,10 @@ use super::Abstraction;
 use super::met::Met;
 use super::premises::{Checked, GoesOn, each, ensure};
 use super::roles::Role;
-use crate::hashed::fingerprint;
+use crate::hashed::{Hashed, fingerprint};
 use crate::memo::Event;
 use crate::search::Threads;
-use crate::{Host, network};
+use crate::{Handled, Host};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::Answer;
@@ -20,7 +21,7 @@ use std::collections::BTreeSet;
 /// client answers that it sent.
 #[derive(Clone, PartialEq)]
 struct Outcome {
-    host: Host,
+    host: Hashed<Host>,
     said: Vec<u64>,
 }
 
@@ -28,10 +29,13 @@ impl Abstraction {
     pub(super) fn steps_commute(&self, threads: (Threads, GoesOn<'_>), met: &Met) -> Checked {
         let next = |host: u32| met.events.get(&host).into_iter().flatten();
         let begin = |host: u32| Outcome {
-            host: Host::clone(&self.real.parts.hosts[host].host),
+            host: self.real.parts.hosts[host].host.clone(),
             said: Vec::new(),
         };
-        each::<_, ()>(threads, &Vec::from_iter(&met.hurried), |(before, answer, after), _| {
+        // Neighbours in this order share most of their steps, so the cache still has them.
+        let mut hurried = Vec::from_iter(&met.hurried);
+        hurried.sort_unstable_by_key(|(before, _, after)| (*after, *before));
+        each::<_, ()>(threads, &hurried, |(before, answer, after), _| {
             let before = begin(*before);
             let early = self.then(&before, answer);
             let errors =
@@ -43,9 +47,11 @@ impl Abstraction {
         each::<_, ()>(threads, &stragglers, |&(_, host, settled), _| {
             let (with, without) = (begin(host), begin(settled));
             let get = self.straggler(&with.host);
-            let mut others = next(settled).filter(|event| request_of(event) != get);
-            let is_same = others.all(|event| self.then(&with, event) == self.then(&without, event));
-            ensure(is_same, || "an answered get changes other steps of its node".into())
+            let mut others =
+                next(settled).filter(|event| get.is_none() || request_of(event) != get);
+            let is_same =
+                others.all(|event| self.then_uncached(&with, event) == self.then(&without, event));
+            ensure(is_same, || "an answered request changes other steps of its node".into())
         })?;
         Ok(())
     }
@@ -58,7 +64,6 @@ impl Abstraction {
         answer: &Event,
         event: &Event,
     ) -> Checked {
-        let first = self.then(before, event);
         // If both events belong to the same request, check only one case: two responses from
         // different replicas, both before the quorum is reached. The model never swaps other events
         // of one request, because a request cannot time out while a response is in flight.
@@ -66,14 +71,17 @@ impl Abstraction {
             let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
                 return Ok(());
             };
-            if one.from == other.from || !first.said.is_empty() || !early.said.is_empty() {
+            if one.from == other.from
+                || !early.said.is_empty()
+                || !self.then(before, event).said.is_empty()
+            {
                 return Ok(());
             }
         }
-        let [one, other] =
-            [self.then(early, event), self.then(&first, answer)].map(|it| self.trusting_all(it));
+        let one = self.then(early, event);
+        let other = self.then(&self.then(before, event), answer);
         let Event::Message(answer, _) = answer else { return Ok(()) };
-        ensure(one == other, || {
+        ensure(one == other || self.trusting_all(one) == self.trusting_all(other), || {
             format!("an answer does not commute with the next step: {}", **answer)
         })
     }
@@ -81,12 +89,26 @@ impl Abstraction {
     /// Applies one more event to `before`. To match the over-approximating model, it ignores repair
     /// messages, and ends gets that have already answered their client.
     fn then(&self, before: &Outcome, event: &Event) -> Outcome {
-        let Some((host, effects)) = before.host.after(self.model().config(), event) else {
+        let Some(step) = self.model().handled(&before.host, event) else { return before.clone() };
+        self.outcome_of(before, &step)
+    }
+
+    /// Like [`Self::then`], for a step that is needed only once.
+    fn then_uncached(&self, before: &Outcome, event: &Event) -> Outcome {
+        let step = before.host.after(self.model().config(), event);
+        let Some((node, (host, effects))) = before.host.up().zip(step) else {
             return before.clone();
         };
-        let from = host.up().map(|node| node.id());
-        let sent = from.into_iter().flat_map(|from| network::sent(&effects, from));
+        self.outcome_of(before, &Handled::new(node.id(), host, effects))
+    }
+
+    fn outcome_of(
+        &self,
+        before: &Outcome,
+        Handled { host, effects, sent, .. }: &Handled,
+    ) -> Outcome {
         let sent = sent
+            .iter()
             .filter(|packet| self.role(packet) != Role::Repair)
             .map(|packet| packet.short_hash());
         let answers = effects.0.iter().filter_map(|effect| match effect {
@@ -98,7 +120,8 @@ impl Abstraction {
         });
         let mut said: Vec<u64> = before.said.iter().copied().chain(sent).chain(answers).collect();
         said.sort_unstable();
-        Outcome { host: self.without_stragglers(&host, None).unwrap_or(host), said }
+        let host = self.normalised(host, None).map_or(host.clone(), Hashed::new);
+        Outcome { host, said }
     }
 
     /// Fires all retry timers, so that the node suspects no peer. The caller compares two orders of

@@ -7,7 +7,8 @@
 //! The argument for `converges` has three parts:
 //!
 //! 1. Every state can *come to rest*: all clients finish, and the network becomes empty. This needs
-//!    no faults, lost messages or background merges. The engine checks it on the state graph. A
+//!    no new faults or background merges, and only the losses that a lasting fault forces.
+//!    The engine checks it on the state graph. A
 //!    real node may have merged more objects than the abstract node, and so take a different path.
 //!    That happens only finitely often, because copies only grow.
 //! 2. From each state at rest, the real nodes reach agreement through their own timers and
@@ -42,7 +43,8 @@ impl Abstraction {
         let copies: Vec<_> = self
             .nodes()
             .map(|node| {
-                self.trusting(caches, node, state.real.hosts[usize::from(node)], state.pool)
+                let host = state.real.hosts[usize::from(node)];
+                self.trusting(caches, node, host, state.pool_at(node))
             })
             .collect();
         let mut real = state.real.clone();
@@ -98,7 +100,7 @@ impl Abstraction {
             (violated, is_visible)
         };
         let ghost = self.real.parts.scenes[state.real.scene].ghost;
-        let terms = [self.real.shown(&state.real), ghost, self.pools[state.pool].hash];
+        let terms = [self.real.shown(&state.real), ghost, self.pools_hash(state)];
         let read = terms.into_iter().fold(self.real.up(&state.real).into(), u128::wrapping_add);
         let (violated, is_visible) = cached(caches, |answers| &mut answers.stores, read, ask);
         // Also check the real state with its network. A message in flight can carry an object that

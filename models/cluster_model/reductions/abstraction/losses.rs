@@ -10,12 +10,14 @@
 //! between the two sides may be lost. All these messages may also still arrive. A one-way partition
 //! is treated as two-way, because in this model a lost request also represents a lost response
 //! (`answers.rs`). If faults follow zones, the cuts and lost disks are those of the real model.
+//! A fault that lasts also keeps messages from arriving (`lasting.rs`).
 
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
 use crate::Kind;
 use crate::packed::cache::{Caches, key};
 use crate::packed::parts::Packet;
+use crate::state::ONE_WAY;
 use dynamo_scenario::Fault;
 
 /// Describes which messages may be lost because of earlier faults. Losing these messages does not
@@ -39,7 +41,7 @@ impl Lossy {
     }
 
     #[must_use]
-    fn with_partition(self, far_side: u8) -> Lossy {
+    pub(super) fn with_partition(self, far_side: u8) -> Lossy {
         let others = |node: u8| if far_side >> node & 1 == 1 { !far_side } else { far_side };
         let links = u64::from_le_bytes(std::array::from_fn(|node| others(node as u8)));
         Lossy { links: self.links | links, ..self }
@@ -73,7 +75,7 @@ impl Abstraction {
     }
 
     /// Finds every way to remove `packets` from the network, and adds the resulting states to
-    /// `cleared`. Each state comes with a flag that says whether a message was lost. Most messages
+    /// `cleared`. Each state comes with a flag that says whether a message was lost by chance. Most messages
     /// can only be lost here. A copy for an owner can also be delivered, if its sender no longer
     /// waits for the response (`is_owed`).
     pub(super) fn clear(
@@ -91,6 +93,7 @@ impl Abstraction {
         // a response (`is_owed`), and the receiver suspects the sender. In a real run, that copy
         // may have arrived before the suspicion began.
         let is_free = state.lossy.may_lose(packet, facts.role)
+            || self.host(&state, packet.to()).up().is_none()
             || (is_owed && self.ends_suspicion(&state, packet));
         if is_owed && !is_free {
             let after = self.go(caches, &state, packet.action(Kind::Deliver));
@@ -102,41 +105,61 @@ impl Abstraction {
         }
         self.take(&mut state.real, packet);
         if is_free {
-            return self.clear(caches, (state, true), rest, cleared);
+            let is_forced =
+                self.faults_last(&state) && !self.reaches(&state, packet.from(), packet.to());
+            return self.clear(caches, (state, loses || !is_forced), rest, cleared);
         }
-        for (fault, lossy) in self.explanations(&state, packet, facts.role) {
-            let after = AbstractState { lossy, ..self.spend(caches, &state, fault) };
+        for after in self.explanations(caches, &state, packet, facts.role) {
             self.clear(caches, (after, true), rest, cleared);
         }
     }
 
-    /// Returns the faults that could cause the loss of `packet`, within the remaining fault budget.
-    /// Each fault is paired with the set of messages that may be lost after it. For a crash, this
-    /// function covers only the lost messages. `steps.rs` models what a crash does to the node's
-    /// state.
+    /// Returns the state after each new fault that could cause the loss of `packet`. For a crash, this
+    /// covers only the lost messages. `steps.rs` models what a crash does to the node's state.
     fn explanations(
         &self,
+        caches: &mut Caches,
         state: &AbstractState,
         packet: Packet,
         role: Role,
-    ) -> Vec<(Fault, Lossy)> {
-        let (left, lossy) = (self.left(state), state.lossy);
+    ) -> Vec<AbstractState> {
+        let left = self.left(state);
         let mut all = Vec::new();
         if left[Fault::Drop] > 0 {
-            all.push((Fault::Drop, lossy));
+            all.push(self.spend(caches, state, Fault::Drop));
         }
-        if left[Fault::Crash] > 0 && role != Role::Answer && !self.restores() {
-            all.push((Fault::Crash, lossy.with_node(packet.to())));
+        let restarts_at_once = !self.restores() && !self.faults_last(state);
+        if left[Fault::Crash] > 0 && role != Role::Answer && restarts_at_once {
+            let lossy = state.lossy.with_node(packet.to());
+            all.push(AbstractState { lossy, ..self.spend(caches, state, Fault::Crash) });
         }
-        for fault in
-            [Fault::Partition, Fault::OneWayPartition].into_iter().filter(|it| left[*it] > 0)
-        {
-            let is_allowed = |far: &u8| {
-                fault == Fault::OneWayPartition || self.model().scenario().may_separate(*far)
-            };
-            let sides = (0..1u8 << self.nodes().end).step_by(2).filter(is_allowed);
-            let cuts = sides.filter(|far| (far >> packet.from() ^ far >> packet.to()) & 1 == 1);
-            all.extend(cuts.map(|far| (fault, lossy.with_partition(far))));
+        for (fault, far_side) in self.partitions(state) {
+            if (far_side >> packet.from() ^ far_side >> packet.to()) & 1 == 1 {
+                let mut after = self.spend(caches, state, fault);
+                self.partition(&mut after, far_side);
+                all.push(after);
+            }
+        }
+        all
+    }
+
+    /// The partitions that may begin now, each with its far side.
+    fn partitions(&self, state: &AbstractState) -> Vec<(Fault, u8)> {
+        let (left, mut all) = (self.left(state), Vec::new());
+        if state.cut.is_some() {
+            return all;
+        }
+        let sides = 1..1u8 << self.nodes().end;
+        if left[Fault::Partition] > 0 {
+            let is_allowed = |far: &u8| far & 1 == 0 && self.model().scenario().may_separate(*far);
+            all.extend(sides.clone().filter(is_allowed).map(|far| (Fault::Partition, far)));
+        }
+        if left[Fault::OneWayPartition] > 0 {
+            // The direction matters only to a partition that blocks.
+            let is_distinct = |far: &u8| far & 1 == 0 || self.faults_last(state);
+            all.extend(
+                sides.filter(is_distinct).map(|far| (Fault::OneWayPartition, far | ONE_WAY)),
+            );
         }
         all
     }

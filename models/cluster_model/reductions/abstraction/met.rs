@@ -4,9 +4,9 @@
 use super::{AbstractState, Abstraction, cached};
 use crate::Kind;
 use crate::memo::Event;
+use crate::packed::PackedAction;
 use crate::packed::cache::{Caches, key};
 use crate::packed::parts::Packet;
-use crate::packed::{PackedAction, PackedState};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{MutexGuard, PoisonError};
 
@@ -39,12 +39,14 @@ pub(super) struct InPool {
     /// state).
     pub(super) hosts: BTreeSet<(u8, u32)>,
     /// The node states with a get that has answered its client, but still waits for late responses
-    /// to do read repair. Each entry is (node id, state with that get, state after the get was
-    /// ended).
+    /// to do read repair, or with an answered put that was forwarded. Each entry is (node id, that
+    /// state, its normal form).
     pub(super) stragglers: BTreeSet<(u8, u32, u32)>,
     /// The messages that the search removed from the network without delivering them. That is sound
     /// only if delivering such a message, at any later time, does no more than a background merge.
     pub(super) packets: BTreeSet<u32>,
+    /// The final reads that the search has left out. Each entry is (node id, its state, the request).
+    pub(super) skipped_reads: HashSet<(u8, u32, Event)>,
 }
 
 /// The kinds of fact that the search records. A cache prevents recording a fact twice, and the kind
@@ -55,6 +57,7 @@ enum Noted {
     Crashed,
     Hurried,
     Changed,
+    SkippedRead,
     Event,
 }
 
@@ -72,15 +75,32 @@ impl Abstraction {
     /// Removes a message from the network, because this model represents its delivery by background
     /// merges (`silent.rs`). Records the message, so that `premises.rs` can later check that it
     /// does nothing else.
-    pub(super) fn set_aside(
+    pub(super) fn set_aside(&self, caches: &mut Caches, state: &mut AbstractState, packet: Packet) {
+        self.note_packet(caches, state.pool_at(packet.from()), packet);
+        self.take(&mut state.real, packet);
+    }
+
+    pub(super) fn note_skipped_read(
         &self,
         caches: &mut Caches,
-        state: &mut PackedState,
-        pool: u32,
-        packet: Packet,
+        state: &AbstractState,
+        read: PackedAction,
     ) {
-        self.note_packet(caches, pool, packet);
-        self.take(state, packet);
+        let host = state.real.hosts[usize::from(read.node)];
+        let ambient = self.real.parts.scenes[state.real.scene].ambients[usize::from(read.node)];
+        once(
+            caches,
+            [Noted::SkippedRead as u32 | ambient << 8, host, read.number, state.pool],
+            || {
+                let Some(request) = self.event(state, read) else { return };
+                self.met()
+                    .pools
+                    .entry(state.pool)
+                    .or_default()
+                    .skipped_reads
+                    .insert((read.node, host, request));
+            },
+        );
     }
 
     pub(super) fn note_crashed(&self, caches: &mut Caches, node: u8, host: u32) {
@@ -141,7 +161,9 @@ impl Abstraction {
     fn event(&self, state: &AbstractState, action: PackedAction) -> Option<Event> {
         let mut whole = self.real.unpack_without_network(&state.real);
         let action = self.real.unpack_action(action);
-        self.model().event_of(&mut whole, &action).map(|(_, event)| event)
+        let (_, event) = self.model().event_of(&mut whole, &action)?;
+        // The cache of steps ignores that clock too.
+        Some(event.without_clock().unwrap_or(event))
     }
 }
 

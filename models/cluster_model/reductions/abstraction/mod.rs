@@ -11,7 +11,9 @@
 //! | `answers.rs` | a request to a replica and its response are two steps | one step, if a later response would change nothing |
 //! | `chores.rs` | a handoff and a refill request each take several steps | one step |
 //! | `losses.rs` | nodes stay down, partitions begin and heal, messages get lost | a message is lost, and a fault is spent for it, when a timeout needs the loss |
-//! | `backups.rs` | any node takes backups at any time | only a backup that will be restored |
+//! | `lasting.rs` | a lasting partition begins at any time | at the first loss that needs it |
+//! | `backups.rs` | any node takes backups, or flushes its buffer, at any time | only before a crash of that node |
+//! | `start.rs` | the state after the `setup` | the same, in the form that each step leaves |
 //! | `judge.rs`, `available.rs` | properties are checked in each state | also in each combination of the postponed merges |
 //!
 //! Each of these files starts with an argument for its soundness. The arguments make assumptions
@@ -25,12 +27,15 @@ mod backups;
 mod chores;
 mod commutes;
 mod judge;
+mod lasting;
 mod losses;
 mod met;
 pub(super) mod premises;
 mod progress;
+mod reads;
 mod roles;
 mod silent;
+mod start;
 mod steps;
 mod stragglers;
 
@@ -43,11 +48,9 @@ use crate::properties::availability::looks_ahead;
 use crate::search::{Goal, Known, Marks, Space, Spent, name};
 use crate::{Action, ClusterModel, State, Violated};
 use dynamo_engine as engine;
-use dynamo_protocol::policy::Wrong;
-use dynamo_scenario::internal::{sought_line, tells_failures_apart};
-use dynamo_scenario::{
-    Batches, Durability, Fault, FaultCounts, FaultMode, Property, ReadRepair, Scenario,
-};
+use dynamo_protocol::policy::Policy;
+use dynamo_scenario::{Fault, FaultCounts, FaultMode, Property, ReadRepair, Scenario};
+use lasting::Cut;
 use losses::Lossy;
 use met::Met;
 use silent::Objects;
@@ -80,6 +83,7 @@ pub struct AbstractState {
     /// The interned number of the *pool*: the set of objects that owners may merge in the
     /// background.
     pool: u32,
+    cut: Option<Cut>,
     lossy: Lossy,
     /// The nodes with a backup that waits for its restore, as a set of bits.
     backed_up: u8,
@@ -106,6 +110,7 @@ pub(crate) struct Cached {
     imports: Cache<u32>,
     closures: Cache<List>,
     choices: Cache<List>,
+    pools: Cache<u32>,
     settled: Cache<(u32, u32)>,
     moves: Cache<List>,
     roles: Cache<roles::Facts>,
@@ -139,23 +144,11 @@ impl Abstraction {
             (scenario.membership.is_some(), "the layout changes"),
             (scenario.cluster.reap, "tombstones are reaped"),
             (scenario.expiry.is_on(), "tombstones or hints expire"),
-            (scenario.cluster.durability != Durability::Durable, "writes are buffered"),
             (scenario.faults.has(FaultMode::DiskCheck), "restarted nodes check their disks"),
-            (scenario.faults.has(FaultMode::Lasting), "faults last"),
-            (
-                scenario.faults.modes().any(|it| it != FaultMode::SkewedClocks),
-                "a fault has a special mode",
-            ),
             (!scenario.sought_conditions().is_empty(), "a condition reads the state of the nodes"),
-            (
-                sought_line(scenario).is_some_and(tells_failures_apart),
-                "an outcome names a kind of failure",
-            ),
-            (scenario.batches == Batches::Small, "batches are small"),
-            (scenario.faults[Fault::Suspicion] > 0, "a failure detector suspects nodes"),
-            (!scenario.setup.is_empty(), "the scenario has a setup"),
         ];
-        reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason)
+        let reason = reasons.into_iter().find(|(applies, _)| *applies).map(|(_, reason)| reason);
+        reason.or(dynamo_scenario::internal::obstacles(scenario).to_abstraction)
     }
 
     /// Builds the smaller, over-approximating version of `model`.
@@ -181,7 +174,8 @@ impl Abstraction {
             real: model.packed(),
             pools: Pool::default(),
             met: Mutex::default(),
-            sets_down: model.sets_down(&model.initial()),
+            // A node that the setup has crashed may return.
+            sets_down: model.sets_down(&model.founded()),
             asks_convergence: model.asked().any(Property::is_about_convergence),
             has_fallbacks,
             has_uneven_levels: scenario.levels().any(|it| it.has_zones() || it.owners.is_some()),
@@ -200,13 +194,14 @@ impl Abstraction {
     ///
     /// The checker normally adds one read at the end of each run. To save states, this search omits
     /// that read in runs with faults, unless the read matters. It matters if `regular` or
-    /// `linearizable` checks its answer, or if it can write through read repair. It also matters
-    /// for `no-resurrection` if deletes leave no tombstones.
+    /// `linearizable` checks its answer, if read repair blocks, or if it may meet an injected
+    /// bug. Otherwise it only merges, which `reads.rs` checks.
     pub fn judge_only(&mut self, open: &[Property]) {
+        let cluster = self.model().scenario().cluster;
         self.reads_after_faults = open.contains(&Property::Regular)
             || open.contains(&Property::Linearizable)
-            || self.model().config().policy().has(Wrong::DeletionRemoves)
-            || self.model().scenario().cluster.read_repair != ReadRepair::Off;
+            || cluster.policy != Policy::default()
+            || cluster.read_repair == ReadRepair::Blocking;
     }
 
     /// Summarises a counterexample of this over-approximating model. Returns the main real action
@@ -261,16 +256,16 @@ impl Abstraction {
         self.faults(state)[fault] + self.left(state)[fault]
     }
 
-    /// Whether every disk will accept and keep all writes from now on. Two conditions must hold:
-    /// the fault budget allows no further disk loss or restore, and this run has no full disk,
-    /// earlier or later.
-    fn disks_are_sound(&self, state: &AbstractState) -> bool {
+    /// Whether a replica that has responded would give that response later too. No disk may still be
+    /// lost, restored or put out of reach, and this run must have no full disk, earlier or later.
+    fn responses_stay_true(&self, state: &AbstractState) -> bool {
         self.amnesias(self.left(state)) + self.in_all(state, Fault::FullDisk) == 0
+            && !self.may_fall_silent(state)
     }
 
     fn rehash(&self, state: &mut AbstractState) {
         let faults = u128::from(state.backed_up) << 96 | state.lossy.bits() << 16;
-        let rest = self.pools[state.pool].hash.wrapping_add(spread(faults));
+        let rest = self.pools_hash(state).wrapping_add(spread(faults));
         state.hash = state.real.fingerprint().wrapping_add(rest);
     }
 }
@@ -286,10 +281,7 @@ impl Space for Abstraction {
     type Action = AbstractStep;
 
     fn initial(&self) -> AbstractState {
-        let real = self.real.initial();
-        let pool = self.pool_of(real.hosts[..self.nodes().len()].iter().copied(), &[]);
-        let mut state =
-            AbstractState { real, pool, lossy: Lossy::default(), backed_up: 0, hash: 0 };
+        let mut state = self.start(&mut self.real.caches.mine());
         self.rehash(&mut state);
         state
     }

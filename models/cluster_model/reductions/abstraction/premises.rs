@@ -8,7 +8,7 @@
 //!    background merges can reach, and must send only known objects. Each message must bring its
 //!    exchange closer to the end.
 //! 2. **A get that has answered its client does only read repair**, whichever responses arrive
-//!    late, and whenever it ends (`stragglers.rs`).
+//!    late, and whenever it ends (`stragglers.rs`). So does a final read that is left out (`reads.rs`).
 //! 3. **Steps commute** (`commutes.rs`).
 //! 4. **A restart after a crash does not depend on when it happens.**
 //! 5. **A store only merges, and a node makes progress** (`progress.rs`).
@@ -124,6 +124,10 @@ impl Abstraction {
         new.extend(each(threads, &stragglers, |&(node, host, settled), sent| {
             let host = &self.real.parts.hosts[host].host;
             self.only_repairs(&self.site(pool, node, settled), host, sent, self.nodes().end)
+        })?);
+        let reads = Vec::from_iter(&met.skipped_reads);
+        new.extend(each(threads, &reads, |(node, host, read), sent| {
+            self.read_only_merges(&self.site(pool, *node, *host), read, sent)
         })?);
         let mut all = Packets::new();
         while !new.is_empty() {
@@ -263,12 +267,12 @@ impl Abstraction {
 
 /// Describes what background repair is allowed to do at one node: the states that the node may
 /// reach, and the objects that it may send.
-struct Site<'a> {
-    node: NodeId,
+pub(super) struct Site<'a> {
+    pub(super) node: NodeId,
     /// The states that the node can reach by merging objects in the background, or by ending
     /// suspicions (`silent.rs`). The first entry is the current state.
-    closure: Vec<&'a Host>,
-    objects: &'a [(Key, Object, u128)],
+    pub(super) closure: Vec<&'a Host>,
+    pub(super) objects: &'a [(Key, Object, u128)],
 }
 
 impl Site<'_> {
@@ -278,7 +282,7 @@ impl Site<'_> {
     /// Adds the messages to `sent`, so that the caller checks them next. Two kinds are not added.
     /// Responses are skipped, because `late.rs` checks them. Pages of
     /// data for a node that lost its disk are skipped, because the search delivers them explicitly.
-    fn sends(
+    pub(super) fn sends(
         &self,
         effects: &Effects,
         is_allowed: impl Fn(&Envelope) -> bool,

@@ -11,6 +11,7 @@
 //! dropped if silent steps can reach it from another result. This test compares real results, so it
 //! needs no assumption about the step.
 
+use super::backups::keep_in_buffer;
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
 use crate::hashed::{Hashed, long_fingerprint};
@@ -22,6 +23,8 @@ use crate::shown::objects;
 use crate::{ClusterModel, Host, Kind, Process};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::internal::{forget_spent_origins, has_spent_origin};
+use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
@@ -106,9 +109,20 @@ impl Abstraction {
         caches: &mut Caches,
         (node, host): (u8, u32),
         (key, object, hash): &(Key, Object, u128),
+        durability: Durability,
     ) -> u32 {
-        let ask = |_: &mut _| self.after(node, host, &Event::Import(key.clone(), object.clone()));
-        cached(caches, |answers| &mut answers.imports, hash.wrapping_add(host.into()), ask)
+        let ask = |_: &mut _| {
+            let merged = self.after(node, host, &Event::Import(key.clone(), object.clone()));
+            if merged == host || durability == Durability::Durable {
+                return merged;
+            }
+            let hosts = &self.real.parts.hosts;
+            let mut buffered = hosts[merged].host.clone();
+            keep_in_buffer(&mut buffered, &hosts[host].host);
+            self.real.pack_host(node.into(), &buffered)
+        };
+        let read = hash.wrapping_add(u128::from(host) << 1 | durability as u128);
+        cached(caches, |answers| &mut answers.imports, read, ask)
     }
 
     /// Returns the *closure* of `host`: every state that it can reach by merging objects from
@@ -117,9 +131,12 @@ impl Abstraction {
         let ask = |caches: &mut Caches| -> List {
             let (mut all, mut done) = (vec![host], 0);
             while let Some(&host) = all.get(done).filter(|_| done < MOST_OBJECTS) {
-                let objects = self.pools[pool].all.iter();
-                let mut next: Hosts =
-                    objects.map(|object| self.merged(caches, (node, host), object)).collect();
+                let mut next = Hosts::new();
+                for object in self.pools[pool].all.iter() {
+                    for &durability in self.durabilities() {
+                        next.push(self.merged(caches, (node, host), object, durability));
+                    }
+                }
                 let timers = self.real.parts.hosts[host].host.timers.iter();
                 let retries = timers.filter(|timer| matches!(timer, Timer::Retry(_)));
                 next.extend(retries.map(|timer| self.after(node, host, &Event::Timer(*timer))));
@@ -145,7 +162,7 @@ impl Abstraction {
     }
 
     pub(super) fn closure_at(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Hosts {
-        self.closure(caches, node, state.real.hosts[usize::from(node)], state.pool)
+        self.closure(caches, node, state.real.hosts[usize::from(node)], state.pool_at(node))
     }
 
     /// Finds a get at this host that has already answered its client. Such a get still waits for
@@ -162,10 +179,10 @@ impl Abstraction {
     }
 
     /// Ends each get that has answered its client and only waits for late responses, by firing its
-    /// timeout. Returns the new state of the node, with the disk unchanged. Returns `None` if the
-    /// node has no such get. The get `kept` stays open.
-    pub(super) fn without_stragglers(&self, host: &Host, kept: Option<RequestId>) -> Option<Host> {
-        let mut settled: Option<Host> = None;
+    /// timeout. Also forgets who has forwarded an answered put. Returns the new state of the node, with
+    /// the disk unchanged, or `None` if there is nothing to do. The get `kept` stays open.
+    pub(super) fn normalised(&self, host: &Host, kept: Option<RequestId>) -> Option<Host> {
+        let mut settled = host.up().filter(|node| has_spent_origin(node)).map(|_| host.clone());
         for id in self.stragglers(host).filter(|id| Some(*id) != kept) {
             let before = settled.as_ref().unwrap_or(host);
             settled =
@@ -173,6 +190,7 @@ impl Abstraction {
         }
         if let Process::Up(node) = &mut settled.as_mut()?.process {
             *node.store_mut() = host.disk().clone();
+            forget_spent_origins(node);
         }
         settled
     }
@@ -189,37 +207,69 @@ impl Abstraction {
         let mut real = PackedState::default();
         self.real.go(caches, &mut real, &state.real, action, &mut Marks::default());
         real.violated = real.violated.with(state.real.violated);
-        let (node, host) = (action.node, real.hosts[usize::from(action.node)]);
-        let (settled, pool) = self.settled(caches, node, host, state.pool);
-        self.note_change(caches, action.kind, state.real.hosts[usize::from(node)], settled);
-        self.set_host(&mut real, node, settled);
-        for place in (0..real.network.len()).rev() {
-            let packet = real.network[place];
-            let may_die = settled != host && packet.watches.0 != 0;
+        let mut after = AbstractState { real, ..*state };
+        if after.cut.is_some() && !self.faults_last(&after) {
+            after.cut = None;
+        }
+        let has_ended_a_get = self.settle(caches, &mut after, action.node);
+        let node = usize::from(action.node);
+        self.note_change(caches, action.kind, state.real.hosts[node], after.real.hosts[node]);
+        self.set_repair_aside(caches, &mut after, has_ended_a_get);
+        after
+    }
+
+    /// Applies [`Self::settled`] to `node` and its pools. Returns whether that has changed the node.
+    pub(super) fn settle(&self, caches: &mut Caches, state: &mut AbstractState, node: u8) -> bool {
+        let host = state.real.hosts[usize::from(node)];
+        let (settled, pool) = self.settled(caches, node, host, state.pool_at(node));
+        self.set_host(&mut state.real, node, settled);
+        state.set_side_pool(node, pool);
+        state.pool =
+            if state.cut.is_some() { self.pool_with(caches, state.pool, host) } else { pool };
+        settled != host
+    }
+
+    /// Removes the repair messages from the network. With `prunes`, also those of requests that have ended.
+    pub(super) fn set_repair_aside(
+        &self,
+        caches: &mut Caches,
+        state: &mut AbstractState,
+        prunes: bool,
+    ) {
+        for place in (0..state.real.network.len()).rev() {
+            let packet = state.real.network[place];
+            let may_die = prunes && packet.watches.0 != 0;
             let role = self.facts(caches, packet).role;
-            let is_dead = may_die && self.real.is_dead(&mut caches.is_dead, &real, packet);
+            let is_dead = may_die && self.real.is_dead(&mut caches.is_dead, &state.real, packet);
             if is_dead && role == Role::Answer {
-                self.take(&mut real, packet);
+                self.take(&mut state.real, packet);
             } else if is_dead || role == Role::Repair {
-                self.set_aside(caches, &mut real, pool, packet);
+                self.set_aside(caches, state, packet);
             }
         }
-        AbstractState { real, pool, ..*state }
+    }
+
+    /// Adds the objects of `host` to `pool`.
+    fn pool_with(&self, caches: &mut Caches, pool: u32, host: u32) -> u32 {
+        let ask = |_: &mut Caches| {
+            let known = &self.pools[pool].all;
+            let is_known = |(key, object)| known.iter().any(|it| (&it.0, &it.1) == (key, object));
+            match objects(self.real.parts.hosts[host].host.disk()).all(is_known) {
+                true => pool,
+                false => self.pool_of([host].into_iter(), known),
+            }
+        };
+        cached(caches, |answers| &mut answers.pools, key([host, pool, 0, 0]), ask)
     }
 
     /// Normalises a node's state (`host`) after a step, by ending the gets that have answered their
     /// clients. Also adds the node's objects to `pool`, the set of objects that owners may merge.
     /// Returns the new state and the new pool.
     fn settled(&self, caches: &mut Caches, node: u8, host: u32, pool: u32) -> (u32, u32) {
-        let ask = |_: &mut Caches| {
-            let known = &self.pools[pool].all;
+        let ask = |caches: &mut Caches| {
+            let pool = self.pool_with(caches, pool, host);
             let whole = &self.real.parts.hosts[host].host;
-            let is_known = |(key, object)| known.iter().any(|it| (&it.0, &it.1) == (key, object));
-            let pool = match objects(whole.disk()).all(is_known) {
-                true => pool,
-                false => self.pool_of([host].into_iter(), known),
-            };
-            let Some(settled) = self.without_stragglers(whole, None) else { return (host, pool) };
+            let Some(settled) = self.normalised(whole, None) else { return (host, pool) };
             let settled = self.real.pack_host(node.into(), &Hashed::new(settled));
             self.met().pools.entry(pool).or_default().stragglers.insert((node, host, settled));
             (settled, pool)
@@ -252,7 +302,7 @@ impl Abstraction {
             caches.abstraction.hosts.add(kept.into_iter().map(|(host, ..)| host))
         };
         let host = state.real.hosts[usize::from(node)];
-        let read = key([host, state.pool, state.real.scene, number << 5 | kind as u32]);
+        let read = key([host, state.pool_at(node), state.real.scene, number << 5 | kind as u32]);
         let list = cached(caches, |answers| &mut answers.choices, read, ask);
         Hosts::from_slice(caches.abstraction.hosts.get(list))
     }
@@ -269,7 +319,7 @@ impl Abstraction {
         let mut before = state.clone();
         self.set_host(&mut before.real, action.node, host);
         let (sent, scene, wrong, after) = self.real.effect(caches, &before.real, action);
-        let (after, pool) = self.settled(caches, action.node, after, state.pool);
+        let (after, pool) = self.settled(caches, action.node, after, state.pool_at(action.node));
         self.note_change(caches, action.kind, host, after);
         let mut rest = Vec::new();
         for packet in sent {

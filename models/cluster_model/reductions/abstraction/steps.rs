@@ -3,7 +3,10 @@
 //!
 //! **A crashed node restarts immediately.** Its disk is unchanged, and `losses.rs` lets it miss
 //! messages. A node that has lost its disk does not restart immediately, because the time of the
-//! restart determines which client sessions it refuses.
+//! restart determines which client sessions it refuses. Nor does a node whose crash lasts (`lasting.rs`)
+//! or undoes writes (`backups.rs`).
+//!
+//! **A wrong suspicion is the real step.** Only its end is silent.
 
 use super::{AbstractState, Abstraction, cached};
 use crate::packed::PackedAction;
@@ -25,6 +28,9 @@ type Actions = SmallVec<[PackedAction; 16]>;
 
 impl Abstraction {
     pub(super) fn steps(&self, caches: &mut Caches, state: &AbstractState, meet: &mut Meet<'_>) {
+        if self.real.parts.scenes[state.real.scene].is_hopeless {
+            return;
+        }
         let is_wanted = |after: &AbstractState| {
             let scene = &self.real.parts.scenes[after.real.scene];
             let reader = &scene.run.clients[self.model().plan().clients()];
@@ -45,13 +51,15 @@ impl Abstraction {
                 Kind::FinalRead if self.reads_after_faults || self.faults(state).is_none() => {
                     self.unblocked(caches, state, action, &state.real.network, meet);
                 }
-                Kind::FinalRead => {}
+                Kind::FinalRead => self.note_skipped_read(caches, state, action),
                 _ => self.run(caches, (state, false), action, meet),
             }
         }
         for &packet in &state.real.network {
             let facts = self.facts(caches, packet);
-            if self.host(state, packet.to()).up().is_some() && !self.is_owed(state, packet, facts) {
+            if self.reaches(state, packet.from(), packet.to())
+                && !self.is_owed(state, packet, facts)
+            {
                 self.deliver(caches, state, packet, Kind::Deliver, meet);
                 if self.left(state)[Fault::Duplicate] > 0 {
                     self.deliver(caches, state, packet, Kind::Duplicate, meet);
@@ -100,9 +108,18 @@ impl Abstraction {
                 host.disk().is_full.then_some(Action::MakeRoom(id)),
                 host.up().filter(|_| !host.disk().is_full).map(|_| Action::Fill(id)),
             ];
-            let all =
-                host.timers.iter().filter(counts).map(fire).chain(others.into_iter().flatten());
-            caches.abstraction.actions.add(all.map(|action| self.real.pack_action(action)))
+            let mut all = Vec::from_iter(host.timers.iter().filter(counts).map(fire));
+            all.extend(others.into_iter().flatten());
+            if host.up().is_some() && self.model().faults()[Fault::Suspicion] > 0 {
+                let peers = self.nodes().filter(|peer| *peer != node);
+                all.extend(
+                    peers.map(|peer| Action::Suspect { node: id, peer: NodeId(peer.into()) }),
+                );
+            }
+            caches
+                .abstraction
+                .actions
+                .add(all.into_iter().map(|action| self.real.pack_action(action)))
         };
         let host = state.real.hosts[usize::from(node)];
         let list = cached(caches, |answers| &mut answers.moves, host.into(), ask);
@@ -124,8 +141,11 @@ impl Abstraction {
                 let Some(state) = self.reserve(state, action) else { return };
                 return self.run(caches, (&state, true), action, meet);
             }
-            Action::Crash(_) => return self.crash(caches, state, action, meet),
-            Action::LoseDisk(_) | Action::Fill(_) => {
+            Action::Recover(_) | Action::MakeRoom(_) if self.faults_last(state) => return,
+            Action::Crash(_) if !self.faults_last(state) => {
+                return self.crash(caches, state, action, meet);
+            }
+            Action::Crash(_) | Action::LoseDisk(_) | Action::Fill(_) => {
                 let lossy = state.lossy.with_node(action.node);
                 return self.run(
                     caches,
@@ -136,21 +156,16 @@ impl Abstraction {
             }
             _ => return self.run(caches, (state, false), action, meet),
         };
-        let is_up = |peer: NodeId| self.host(state, peer.0 as u8).up().is_some();
         match timer {
             Timer::Request(id) | Timer::Straggler(id) => {
                 self.time_out(caches, state, action, id, meet)
             }
-            Timer::Exchange(peer) if is_up(peer) => {
-                self.refill(caches, state, action, peer.0 as u8, meet)
-            }
-            Timer::Handoff(home) if is_up(home) => {
-                match self.disks_are_sound(state) && self.only_sends(caches, state, action) {
-                    true => self.hand_off(caches, state, action, meet),
-                    false => self.run(caches, (state, false), action, meet),
-                }
-            }
-            Timer::Exchange(_) | Timer::Handoff(_) => {}
+            // The message can as well be sent when it can arrive.
+            Timer::Exchange(peer) | Timer::Handoff(peer)
+                if !self.reaches(state, action.node, peer.0 as u8)
+                    && self.only_sends(caches, state, action) => {}
+            Timer::Exchange(peer) => self.refill(caches, state, action, peer.0 as u8, meet),
+            Timer::Handoff(_) => self.hand_off(caches, state, action, meet),
             _ => self.run(caches, (state, false), action, meet),
         }
     }

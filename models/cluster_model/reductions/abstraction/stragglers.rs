@@ -6,6 +6,7 @@
 //! their own node are of one *sort*. One get of each sort is taken to each later state.
 
 use super::Abstraction;
+use super::backups::keep_in_buffer;
 use super::commutes::request_of;
 use super::met::Met;
 use super::premises::{Checked, GoesOn, each, ensure};
@@ -18,11 +19,18 @@ use dynamo_protocol::door::{Ambient, Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::AnyLayout;
 use dynamo_protocol::node::OpenRequest;
+use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-/// For each host, its events, each with the host that follows.
-type Graph = BTreeMap<u32, Vec<(Event, u32)>>;
+/// The steps of each host.
+type Graph = BTreeMap<u32, Vec<Step>>;
+
+struct Step {
+    event: Event,
+    is_buffered_merge: bool,
+    next: u32,
+}
 
 /// An answered get, and the pool from which its late copies come.
 #[derive(Clone, Copy)]
@@ -57,12 +65,24 @@ impl Abstraction {
             // The order must not depend on the numbers, which depend on the threads.
             gets.sort_by_key(|(get, real, _)| (hosts[*real].hash, self.pools[get.pool].hash));
             let (mut seen, goes_on) = (HashSet::new(), threads.1);
+            let later = self.later_hosts(met, gets.iter().map(|it| it.0.pool).collect());
             gets.into_iter().try_for_each(|(get, real, ahead)| {
                 goes_on().then_some(()).ok_or(super::PremiseError::Unfinished)?;
-                self.follow(&graph, &mut seen, get, (Host::clone(&hosts[real].host), ahead))
+                self.follow(&graph, &later, &mut seen, get, (Host::clone(&hosts[real].host), ahead))
             })
         };
         threads.0.share(sorts.into_values().collect(), follow).into_iter().collect()
+    }
+
+    /// The hosts that can come after one of `pools`. Pools only grow, so all others belong to other runs.
+    fn later_hosts(&self, met: &Met, pools: BTreeSet<u32>) -> HashSet<u32> {
+        let mut hosts = HashSet::new();
+        for (&later, in_pool) in &met.pools {
+            if pools.iter().any(|&pool| self.pools[pool].is_within(&self.pools[later])) {
+                hosts.extend(in_pool.hosts.iter().map(|(_, host)| host));
+            }
+        }
+        hosts
     }
 
     /// Returns the steps that the search has taken, and the silent merges.
@@ -73,14 +93,30 @@ impl Abstraction {
         }
         let graph = each(threads, &Vec::from_iter(pools), |&((node, host), ref pools), graph| {
             let objects = BTreeSet::from_iter(pools.iter().flat_map(|it| &self.pools[*it].all));
-            let merges = objects.into_iter().map(|it| Event::Import(it.0.clone(), it.1.clone()));
-            let events = met.events.get(&host).into_iter().flatten().cloned().chain(merges);
-            let mut steps = Vec::from_iter(events.filter_map(|event| {
-                let after = &self.model().handled(&self.real.parts.hosts[host].host, &event)?.host;
-                let after = self.without_stragglers(after, None).map_or(after.clone(), Hashed::new);
-                Some((event, self.real.pack_host(node.into(), &after)))
-            }));
-            steps.sort_by_cached_key(|(event, _)| fingerprint(event));
+            let mut steps = Vec::new();
+            for event in met.events.get(&host).into_iter().flatten().cloned() {
+                let Some(step) = self.model().handled(&self.real.parts.hosts[host].host, &event)
+                else {
+                    continue;
+                };
+                let after =
+                    self.normalised(&step.host, None).map_or(step.host.clone(), Hashed::new);
+                let next = self.real.pack_host(node.into(), &after);
+                steps.push(Step { event, is_buffered_merge: false, next });
+            }
+            let caches = &mut *self.real.caches.mine();
+            for object in objects {
+                for &durability in self.durabilities() {
+                    let next = self.merged(caches, (node, host), object, durability);
+                    let event = Event::Import(object.0.clone(), object.1.clone());
+                    steps.push(Step {
+                        event,
+                        is_buffered_merge: durability == Durability::Buffered,
+                        next,
+                    });
+                }
+            }
+            steps.sort_by_cached_key(|step| fingerprint(&step.event));
             graph.push((host, steps));
             Ok(())
         })?;
@@ -90,6 +126,7 @@ impl Abstraction {
     fn follow(
         &self,
         graph: &Graph,
+        later: &HashSet<u32>,
         seen: &mut HashSet<u32>,
         get: Get,
         first: (Host, u32),
@@ -97,14 +134,20 @@ impl Abstraction {
         let mut open = vec![first];
         while let Some((real, ahead)) = open.pop() {
             let steps = graph.get(&ahead).into_iter().flatten();
-            for (event, next) in steps.filter(|(event, _)| self.can_follow(get.id, event)) {
+            for Step { event, is_buffered_merge, next } in steps {
+                if !later.contains(next) || !self.can_follow(get.id, event) {
+                    continue;
+                }
                 // A merge has no effects to compare.
                 if matches!(event, Event::Import(..)) && (*next == ahead || seen.contains(next)) {
                     continue;
                 }
-                let Some((real, effects)) = real.after(self.model().config(), event) else {
+                let Some((mut after, effects)) = real.after(self.model().config(), event) else {
                     continue;
                 };
+                if *is_buffered_merge {
+                    keep_in_buffer(&mut after, &real);
+                }
                 let theirs = self.model().handled(&self.real.parts.hosts[ahead].host, event);
                 ensure(theirs.is_some_and(|it| it.effects == effects), || {
                     format!(
@@ -113,7 +156,7 @@ impl Abstraction {
                     )
                 })?;
                 if *next != ahead && seen.insert(*next) {
-                    let real = self.without_stragglers(&real, Some(get.id)).unwrap_or(real);
+                    let real = self.normalised(&after, Some(get.id)).unwrap_or(after);
                     self.ends_with_repair(get, &real, *next)?;
                     open.push((real, *next));
                 }
@@ -136,7 +179,7 @@ impl Abstraction {
 
     /// Ends the get by its timeout, and by each copy that all other replicas could return.
     fn ends_with_repair(&self, Get { id, node, pool }: Get, real: &Host, ahead: u32) -> Checked {
-        let merged = self.closure(&mut self.real.caches.mine(), node, ahead, pool);
+        let merged = || self.closure(&mut self.real.caches.mine(), node, ahead, pool);
         let copies = late_copies(real, id, &self.pools[pool].all);
         for late in copies.map(|copy| self.arrivals(real, &copy)).chain([Vec::new()]) {
             let (mut host, mut is_silent) = (real.clone(), true);
@@ -146,7 +189,8 @@ impl Abstraction {
                     .all(|it| self.role(&it) == Role::Repair)
                     && !effects.0.iter().any(|effect| matches!(effect, Effect::Reply { .. }));
             }
-            let has_merged = merged.iter().any(|it| *self.real.parts.hosts[*it].host == host);
+            let is_host = |it: &u32| *self.real.parts.hosts[*it].host == host;
+            let has_merged = is_host(&ahead) || merged().iter().any(is_host);
             ensure(is_silent && has_merged, || {
                 format!("an answered get does more than repair after later steps: n{node} {id}")
             })?;

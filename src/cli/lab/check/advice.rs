@@ -33,6 +33,10 @@ enum Extra {
 }
 
 impl WithArg {
+    pub(super) fn is_empty(&self) -> bool {
+        self.with.is_empty()
+    }
+
     pub(in crate::lab) fn apply(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         Ok(self.with.iter().try_for_each(|extra| extra.add_to(scenario))?)
     }
@@ -105,13 +109,15 @@ impl FromStr for Extra {
 /// Suggests the next checks. A check with `--with` suggests none, so the advice ends.
 pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     let scenario = report.model.scenario();
-    let is_plain = args.without.is_empty() && args.question.with.with.is_empty();
+    let is_plain = args.without.is_empty() && args.question.with.is_empty();
     if args.is_for_another_verb {
         return None;
     }
     if let Some(limit) = report.limited_by() {
-        let ends =
-            scenario.delays().is_none().then(|| to_an_end(args.quick || limit == QUICK_EFFORT));
+        let ends = scenario
+            .delays()
+            .is_none()
+            .then(|| to_an_end(report, args.quick || limit == QUICK_EFFORT));
         return ends.into_iter().chain(to_narrow(scenario)).reduce(|a, b| format!("{a}\n{b}"));
     }
     if let Some(text) = to_narrow(scenario).filter(|_| report.unique() > SMALL_STATES) {
@@ -164,11 +170,22 @@ fn to_narrow(scenario: &Scenario) -> Option<String> {
 }
 
 /// `--quick` comes first, because a bound hides runs that its cheap searches find.
-fn to_an_end(was_quick: bool) -> String {
+fn to_an_end(report: &Report, was_quick: bool) -> String {
+    let bound = format!("--delays {}", highest_bound(report));
     let ways = [
         ("For an answer that ends by itself", "--quick"),
-        ("For a verdict within a bound, which hides all runs with more delays", "--delays 1"),
+        ("For a verdict within a bound, which hides all runs with more delays", &bound),
     ];
     let ways = ways.map(|(aim, flags)| format!("{aim}:\n  {}", commands::unlimited_and(flags)));
     ways[usize::from(was_quick)..].join("\n")
+}
+
+/// The most delays that the report names for an open property or outcome; at least one.
+fn highest_bound(report: &Report) -> u8 {
+    let properties = report.judgements.iter().flat_map(|it| report.cleared(it.property));
+    let outcomes = report.outcomes().iter().flat_map(|it| it.search.cleared());
+    let bounds = properties
+        .chain(outcomes)
+        .filter_map(|it| it.runs.delays().or(it.delays_without_heartbeats));
+    bounds.max().unwrap_or(1)
 }

@@ -30,7 +30,7 @@ pub(super) fn text(report: &Report) -> Option<String> {
             None => groups.push((cleared, vec![one.property])),
         }
     }
-    groups.retain(|(cleared, _)| cleared.iter().any(|it| it.runs != Runs::None));
+    groups.retain(|(cleared, _)| cleared.iter().any(|it| !it.is_empty()));
     let mut lines = vec![HEADING.to_string()];
     for (cleared, properties) in &groups {
         lines.push(paragraph("  ", &names(properties)));
@@ -44,7 +44,14 @@ const HEADING: &str =
 
 /// Adds `delays` and `placements` to the JSON object of a property that was searched with a bound.
 pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) {
-    let placement = |Cleared { placement, runs, .. }: &Cleared| json!({ "placement": placement, "delays": runs.delays(), "complete": *runs == Runs::All });
+    let placement = |it: &Cleared| {
+        json!({
+            "placement": it.placement,
+            "delays": it.runs.delays(),
+            "delays-without-heartbeats": it.delays_without_heartbeats,
+            "complete": it.runs == Runs::All,
+        })
+    };
     let cleared = report.cleared(property);
     if !cleared.is_empty() {
         object["delays"] = report.delays(property).into();

@@ -32,6 +32,7 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::suite::{Checked, FOLDER, Named};
+use dynamo_models::check::internal::as_test;
 use dynamo_models::check::{Check, Options, Outcome, Report};
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_models::search::{Limits, ProcessMemory, Progress, Threads};
@@ -257,6 +258,7 @@ pub(super) fn check_all<'a>(
         let meter = meters.start(&named.name);
         let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
+        let check = args.for_suite(check, named);
         let checked =
             early::announced(check, (args, named), &meters, scenarios.len()).progress(show).run();
         meter.finish();
@@ -303,6 +305,15 @@ impl CheckArgs {
 
     fn with_effort<'a>(&self, check: Check<'a>) -> Check<'a> {
         if self.quick { check.quick() } else { check }
+    }
+
+    /// The scenarios of the default suite test the code, and are written to fit the full model.
+    fn for_suite<'a>(&self, check: Check<'a>, named: &Named) -> Check<'a> {
+        let is_built_in =
+            named.file.iter().flat_map(|it| it.ancestors()).any(|it| it.ends_with(FOLDER));
+        let is_test =
+            is_built_in && named.scenario.tier == Tier::Default && self.question.with.is_empty();
+        if is_test { as_test(check) } else { check }
     }
 
     fn options(&self) -> Options {

@@ -7,7 +7,7 @@ use crate::lab::{is_interrupted, judged, say};
 use dynamo_lab::report::suite::Named;
 use dynamo_models::check::internal::{limits_left, some_placements};
 use dynamo_models::check::{
-    Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, Runs, Status, with_delays,
+    Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, Status, with_delays,
 };
 use dynamo_models::cluster_model::internal::{pins_a_key, waits_for_a_change};
 use dynamo_models::cluster_model::numbers::counted;
@@ -160,7 +160,7 @@ fn larger(one: &OutcomeVerdict) -> Option<ClientOutcome> {
 }
 
 fn how_far(what: &str, search: &OutcomeSearch) -> Vec<String> {
-    let cleared = search.cleared().into_iter().filter(|it| it.runs != Runs::None);
+    let cleared = search.cleared().into_iter().filter(|it| !it.is_empty());
     cleared.map(|it| format!("    {it}").replace("no violation", what)).collect()
 }
 

@@ -124,8 +124,10 @@ fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
     let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
     let properties = Vec::from_iter(inconclusive.map(|one| {
-        let cleared =
-            report.cleared(one.property).into_iter().find(|it| it.runs.delays().is_some());
+        let cleared = report
+            .cleared(one.property)
+            .into_iter()
+            .find(|it| it.runs.delays().or(it.delays_without_heartbeats).is_some());
         format!("{}{}", one.property, cleared.map_or(String::new(), |it| format!(" ({it})")))
     }));
     let text = format!("inconclusive, {limit} came first. Open: {}", properties.join(", "));

@@ -124,7 +124,7 @@ impl Large {
                     check = check.team(*team);
                 }
                 let check = early::announced(
-                    args.with_effort(check),
+                    args.for_suite(args.with_effort(check), named),
                     (args, named),
                     &meters,
                     scenarios.len(),

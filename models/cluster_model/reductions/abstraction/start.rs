@@ -1,0 +1,47 @@
+//! The abstract state after the scenario's `setup`.
+//!
+//! It has the form that each step leaves: open faults explain losses, answered gets have ended, and
+//! repair messages are set aside for the premises.
+
+use super::losses::Lossy;
+use super::{AbstractState, Abstraction};
+use crate::packed::cache::Caches;
+
+impl Abstraction {
+    pub(super) fn start(&self, caches: &mut Caches) -> AbstractState {
+        let mut whole = self.real.unpack(&self.real.initial);
+        let far_side = std::mem::take(&mut whole.far_side);
+        // A late message, or the get that waits for it, can hold an object that no disk has any more.
+        let earlier = if whole.network.is_empty() { Vec::new() } else { self.hosts_in_setup() };
+        let mut state = AbstractState {
+            real: self.real.pack(&whole),
+            pool: self.pool_of(earlier.into_iter(), &[]),
+            cut: None,
+            lossy: Lossy::default(),
+            backed_up: 0,
+            hash: 0,
+        };
+        if far_side != 0 {
+            self.partition(&mut state, far_side);
+        }
+        for (node, host) in (0..).zip(&whole.nodes) {
+            if host.up().is_none() || host.disk().is_full {
+                state.lossy = state.lossy.with_node(node);
+            }
+            self.settle(caches, &mut state, node);
+        }
+        self.set_repair_aside(caches, &mut state, true);
+        state
+    }
+
+    /// Each state that a node has had during the setup.
+    fn hosts_in_setup(&self) -> Vec<u32> {
+        let mut state = self.model().founded();
+        let mut hosts = Vec::new();
+        for action in self.model().setup() {
+            hosts.extend(&self.real.pack(&state).hosts[..self.nodes().len()]);
+            state = self.model().step(&state, action);
+        }
+        hosts
+    }
+}

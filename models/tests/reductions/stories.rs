@@ -1,0 +1,164 @@
+//! Compares the abstraction with the full model for setups, lasting faults, kinds of failure, suspicions,
+//! small batches and buffered writes. Each named scenario has a run that a simpler abstraction would
+//! lose while all premises pass (`story-…` in `mistakes/reductions.toml`).
+
+use super::{abstraction, passes, random};
+use crate::false_holds::scenario;
+use crate::{is_thorough, is_whole};
+use dynamo_models::cluster_model::Abstraction;
+use dynamo_models::scenario::{Scenario, Sought};
+use dynamo_models::search::{Exhaust as _, Limits};
+use std::collections::BTreeSet;
+
+/// Asserts that the abstraction has a candidate for each refutation of the full model, and counts them.
+/// `None` if the full model has more than `most` states.
+fn refutations(scenario: &Scenario, most: usize) -> Option<usize> {
+    let mut count = 0;
+    for model in passes(scenario) {
+        let limits = Limits { states: Some(most as u64), ..Limits::default() };
+        let whole = model.search(&Vec::from_iter(model.asked()), limits, &mut |_| true);
+        if whole.hit_limit() {
+            return None;
+        }
+        for property in BTreeSet::from_iter(whole.refuted.iter().map(|it| it.0)) {
+            let mut space = Abstraction::of(&model).expect("it is covered");
+            space.judge_only(&[property]);
+            let stand_in = Abstraction::stand_in(property);
+            let found = space.in_memory(&[stand_in], false, Limits::default(), &mut |_| true);
+            assert!(found.trace(stand_in).is_some(), "{property} in\n{}", scenario.to_bare_toml());
+            count += 1;
+        }
+    }
+    Some(count)
+}
+
+/// The same scenario, whose states record how each request has failed.
+fn with_kinds_of_failure(scenario: &Scenario) -> Scenario {
+    let text = scenario.to_bare_toml() + "\n[outcomes]\n'c0.1 = timed-out' = 'never'";
+    Scenario::parse(&text, "a story").expect("a scenario").seeking(Sought::Line(0))
+}
+
+#[derive(Debug, Default)]
+struct Compared {
+    scenarios: usize,
+    observations: usize,
+    refutations: usize,
+    /// A broken premise is safe, but leaves the verdict to the full model.
+    broken_premises: usize,
+}
+
+impl Compared {
+    fn add(&mut self, scenario: &Scenario, most: usize) -> Option<()> {
+        let (observations, premises) = abstraction::cover(scenario, most)?;
+        abstraction::cover(&with_kinds_of_failure(scenario), most).map(drop)?;
+        self.refutations += refutations(scenario, most)?;
+        self.observations += observations;
+        self.scenarios += 1;
+        if let Err(error) = premises {
+            println!("{}: {error:?}", scenario.title);
+            self.broken_premises += 1;
+        }
+        Some(())
+    }
+}
+
+fn assert_covered(cluster: &str, clients: &str, rest: &str) {
+    let mut compared = Compared::default();
+    compared.add(&scenario(cluster, clients, rest), 500_000);
+    assert!(compared.observations > 1 && compared.broken_premises == 0, "{compared:?}");
+}
+
+#[test]
+fn the_abstraction_misses_nothing_of_a_random_story() {
+    let (wanted, most) = match (is_whole(), is_thorough()) {
+        (true, _) => (1_000, 20_000),
+        (_, true) => (100, 5_000),
+        _ => (30, 3_000),
+    };
+    let mut compared = Compared::default();
+    for scenario in (0..).filter_map(random::story) {
+        compared.add(&scenario, most);
+        if compared.scenarios == wanted {
+            break;
+        }
+    }
+    println!("{compared:?}");
+    assert!(compared.observations > 5 * wanted && compared.refutations > wanted / 2);
+    assert!(compared.broken_premises <= wanted / 100);
+}
+
+#[test]
+fn a_confirmation_outlives_its_owner() {
+    let rest = "setup = ['crash 0', 'call 0', 'call 0', 'recover 0']
+        faults = { crashes = 2, lasting = 'on' }";
+    assert_covered("nodes=2, n=1, r=1, w=1", "put k@1, put k@1, get k@0, get k@1, get k@1", rest);
+}
+
+#[test]
+fn a_repaired_copy_is_lost_with_the_buffer() {
+    let rest = "setup = ['crash 1', 'call 0', 'recover 1']
+        faults.crashes = 2";
+    assert_covered(
+        "nodes=2, n=2, r=1, w=1, durability='buffered'",
+        "put k@0, get k@1, get k@1",
+        rest,
+    );
+}
+
+#[test]
+fn only_a_late_message_holds_the_write() {
+    let rest = "setup = ['call 0 late 1', 'lose-disk 0']
+        faults.disk-losses = 1";
+    assert_covered("nodes=2, n=2, r=1, w=1", "put k@0, get k@1", rest);
+}
+
+#[test]
+fn a_hint_is_released_while_another_fills_the_batch() {
+    let rest = "batches = 'small'
+        setup = ['crash 0', 'call 0', 'call 0', 'recover 0']
+        faults.crashes = 1";
+    assert_covered("nodes=2, n=1, r=1, w=1", "put k@1, put k@1, put b@1, get k@1, get k@1", rest);
+}
+
+#[test]
+fn the_node_of_the_setup_returns_and_another_goes_down() {
+    let rest = "f = 1
+        setup = ['crash 1']
+        faults.crashes = 1";
+    assert_covered("nodes=2, n=1, r=1, w=1, quorum='strict'", "put k@0", rest);
+}
+
+#[test]
+fn a_write_crosses_a_lasting_one_way_partition() {
+    let rest = "faults = { one-way-partitions = 1, lasting = 'on' }";
+    assert_covered("nodes=2, n=2, r=1, w=2", "put k@0, put k@0, get k@1", rest);
+}
+
+#[test]
+fn the_only_contact_has_died_while_idle() {
+    let rest = "faults = { crashes = 1, lasting = 'on' }";
+    assert_covered("nodes=2, n=2, r=1, w=1", "get k@0", rest);
+}
+
+#[test]
+fn the_durable_copy_of_one_put_does_not_flush_the_next() {
+    let rest = "faults.crashes = 1";
+    assert_covered(
+        "nodes=2, n=2, r=1, w=1, read-repair='blocking', anti-entropy='off', durability='one-durable'",
+        "put k@0, put k@1, get k@0",
+        rest,
+    );
+}
+
+/// This bug turns pruning off, so a response to a dead node stays in flight.
+#[test]
+fn a_response_to_a_dead_node_is_lost() {
+    let rest = "setup = ['call 0 late 1', 'deliver 1 late 0', 'crash 0']
+        faults = { crashes = 1, repeated-puts = 1, lasting = 'on' }
+        policy.empty-disk = 'same-node'";
+    assert_covered(
+        "nodes=3, n=2, r=1, w=2, quorum='strict', anti-entropy='off'",
+        "put k@2, get k@2",
+        rest,
+    );
+}
