@@ -93,7 +93,7 @@ impl Abstraction {
         // a response (`is_owed`), and the receiver suspects the sender. In a real run, that copy
         // may have arrived before the suspicion began.
         let is_free = state.lossy.may_lose(packet, facts.role)
-            || self.host(&state, packet.to()).up().is_none()
+            || (facts.role == Role::Answer && self.host(&state, packet.to()).up().is_none())
             || (is_owed && self.ends_suspicion(&state, packet));
         if is_owed && !is_free {
             let after = self.go(caches, &state, packet.action(Kind::Deliver));
