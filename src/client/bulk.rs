@@ -306,8 +306,12 @@ impl Bulk {
             }
             // Report a change only the first time that a member has a new address. Otherwise a scan
             // could retry forever if nodes disagree about that address.
-            if moved.keys().any(|node| !self.moved.contains_key(node)) {
-                self.moved.extend(moved);
+            let is_news = |(node, new): &(NodeId, SocketAddr)| {
+                self.moved.get(node).is_none_or(|old| old.port() == 0 && new.port() != 0)
+            };
+            let news = Vec::from_iter(moved.into_iter().filter(is_news));
+            if !news.is_empty() {
+                self.moved.extend(news);
                 return true;
             }
         }

@@ -25,6 +25,7 @@ use mio::{Events, Interest, Poll, Token, Waker};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::SeedableRng as _;
 use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -89,10 +90,22 @@ fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
     Ok((protocol, started, Input::Verify { life: incarnation, latest }))
 }
 
-fn shell_of(about: About, started: (Node<RecordedDisk>, Effects), now: Now) -> Shell<RecordedDisk> {
+fn shell_of(
+    about: About,
+    bound: SocketAddr,
+    started: (Node<RecordedDisk>, Effects),
+    now: Now,
+) -> Shell<RecordedDisk> {
     let mut shell = Shell::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
     shell.store_id = Some(shell.node().store().log().last().life.store());
+    dynamo_shell::internal::listen(&mut shell, bound, is_local);
     shell
+}
+
+/// Whether this machine has the address `ip`. Some machines bind any address, but connect only from their own.
+fn is_local(ip: IpAddr) -> bool {
+    let route = UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, 1)));
+    route.is_ok()
 }
 
 impl Server {
@@ -140,7 +153,8 @@ impl Server {
         let (protocol, started, verify) = start_core(config, false)?;
         let about =
             About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
-        self.shell = shell_of(about, started, self.clock.now());
+        self.shell =
+            shell_of(about, self.socket.plain.udp.local_addr()?, started, self.clock.now());
         if let Some(secrets) = secrets {
             self.shell.seal(secrets.clone(), rand::random());
         }
@@ -174,7 +188,7 @@ impl Server {
         let about = config.about(protocol, started.0.id())?;
         Ok(Server {
             name: config.name().into(),
-            shell: shell_of(about, started, clock.now()),
+            shell: shell_of(about, listen, started, clock.now()),
             socket,
             poll,
             clock,

@@ -41,6 +41,8 @@ pub mod file;
 #[doc(hidden)]
 pub mod gossip;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod leg;
 #[doc(hidden)]
 pub mod log;

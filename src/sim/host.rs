@@ -177,7 +177,10 @@ impl World {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
         let founders = self.founders_in_files();
-        let about = About { lengths, queue_bytes, founders, ..about(&self.config, id, 0) };
+        let mut about = About { lengths, queue_bytes, founders, ..about(&self.config, id, 0) };
+        if process > 0 {
+            about.me.address = self.address_of(node).to_string();
+        }
         disk.is_full = self.operator.runbook.full.contains(&node);
         self.refiner.starts(&self.config, id, &mut disk);
         let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));

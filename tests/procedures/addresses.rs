@@ -1,4 +1,4 @@
-//! "Move nodes to new addresses" in docs/membership.md.
+//! The procedures of `docs/addresses.md`.
 
 use super::{admin, assert_whole, filled, join, start_with};
 use dynamo_harness::free_address;
@@ -30,9 +30,7 @@ fn a_grown_cluster_is_restored_on_new_machines() {
         cluster.spawn(node, &["--restored"]);
     }
     assert_whole(&cluster, 3);
-    for (node, address) in addresses.iter().enumerate() {
-        admin(&cluster, &format!("address n{node} {address}"));
-    }
+    admin(&cluster, &format!("address n0 {}", addresses[0]));
     admin(&cluster, "commit --wait 60");
     assert_whole(&cluster, 0);
 }

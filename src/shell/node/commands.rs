@@ -1,6 +1,7 @@
 //! Checks and executes operator commands (`dynamo admin`), and remembers their answers.
 
 use super::Shell;
+use crate::addresses::NOWHERE;
 use crate::names::{debugged, named};
 use crate::wire::codec::Frame;
 use crate::wire::name_of;
@@ -39,21 +40,37 @@ impl Shell {
     /// answer is sent after the commit.
     pub(super) fn command(&mut self, address: SocketAddr, nonce: u64, command: Command) {
         let result = self.answers.to(nonce).unwrap_or_else(|| {
-            let result = check(&self.node, &command);
-            let told = debugged(&command, self.node.membership());
-            match &result {
-                Ok(()) => tracing::info!("{} carries out {told}", self.me.name),
-                Err(why) => tracing::info!("{} refuses {told}: {why}", self.me.name),
-            }
-            if result.is_ok() {
-                // An unconfirmed node accepts no command but `admin up` with its own name.
-                self.observed.vouched |= self.node.is_unconfirmed();
-                self.step(Input::Operator(command));
-            }
+            let result = self.obey(command);
             self.answers.keep(nonce, result.clone());
             result
         });
         self.send_to(address, &Frame::Obeyed { nonce, result });
+    }
+
+    fn obey(&mut self, command: Command) -> Result<(), String> {
+        let told = debugged(&command, self.node.membership());
+        let checked = match command {
+            Command::Commit(hash) => self.commit(hash),
+            _ => self.checked(command.clone()),
+        };
+        let name = &self.me.name;
+        let commands = checked.inspect_err(|why| tracing::info!("{name} refuses {told}: {why}"))?;
+        if let Command::Stage(Step::Address { node, .. }) = command {
+            self.named.insert(node);
+        }
+        // An unconfirmed node accepts no command but `admin up` with its own name.
+        self.observed.vouched |= self.node.is_unconfirmed();
+        for command in commands {
+            let told = debugged(&command, self.node.membership());
+            tracing::info!("{} carries out {told}", self.me.name);
+            self.step(Input::Operator(command));
+        }
+        Ok(())
+    }
+
+    pub(super) fn checked(&self, command: Command) -> Result<Vec<Command>, String> {
+        check(&self.node, &command)?;
+        Ok(vec![command])
     }
 }
 
@@ -78,6 +95,11 @@ fn check(node: &Node, command: &Command) -> Result<(), String> {
         let Ok(parsed) = address.parse::<SocketAddr>() else {
             return Err(format!("{name} cannot be reached at {address:?}; write IP:PORT"));
         };
+        let is_given = matches!(step, Some(Step::Address { node, .. }) if node == id);
+        if parsed == NOWHERE && membership.current().has(*id) && !is_given {
+            // An earlier commit has staged this (`restate.rs`).
+            continue;
+        }
         if parsed.port() == 0 || parsed.ip().is_unspecified() {
             return Err(format!("{name} cannot be reached at {address}; name address and port"));
         }

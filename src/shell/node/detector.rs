@@ -56,6 +56,10 @@ impl Detector {
 }
 
 impl Shell {
+    pub(super) fn is_silent(&self, node: NodeId) -> bool {
+        self.detector.unanswering().any(|it| it == node)
+    }
+
     /// Records that an answer or pong has arrived from `node`.
     pub(super) fn heard(&mut self, node: NodeId) {
         self.detector.silent.remove(&node);

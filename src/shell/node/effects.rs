@@ -100,8 +100,12 @@ impl Shell {
         if addresses.is_empty() {
             self.endpoint.counters.count("unsendable");
         }
-        let untried = is_gossip(frame).then(|| self.book.untried(to)).flatten();
-        for address in addresses.iter().chain(&untried) {
+        let mut untried = [None; 2];
+        if is_gossip(frame) {
+            let staged = self.book.staged(to).filter(|_| self.named.contains(&to));
+            untried = [self.book.untried(to), staged];
+        }
+        for address in addresses.iter().chain(untried.iter().flatten()) {
             self.endpoint.queue_for((*address, Some(to)), frame, self.now.at);
         }
     }

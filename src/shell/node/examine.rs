@@ -5,8 +5,8 @@ use super::Shell;
 use crate::metrics::Metrics;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, DOTTED, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, MOVED_TO, Members,
-    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED,
+    CUT_OFF, DISK_FULL, DOTTED, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, Members, REFILLS_ALL,
+    RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -184,7 +184,7 @@ impl Shell {
         let members = node.membership().map(|membership| Members {
             me: self.me.clone(),
             membership: membership.clone(),
-            staged: node.staged(),
+            staged: self.planned_steps(),
             awaited: node.awaited(),
             has_done: node.has_done(),
             is_settling: node.is_settling(),
@@ -192,7 +192,8 @@ impl Shell {
             hints: asked.hints.clone(),
         });
         let store_id = self.store_id.filter(|_| asked.digests == Digests::Layout);
-        let moved = self.book.moved().filter(|_| asked.digests == Digests::Layout);
+        let moved =
+            moved_to(self.book.moved()).into_iter().filter(|_| asked.digests == Digests::Layout);
         let quorums = [self.config.settings().r, self.config.settings().w].map(u64::from);
         let quorums = FOUNDING_QUORUMS.into_iter().zip(quorums);
         let has_dots = self.config.versioning() == Versioning::Dotted;
@@ -222,7 +223,7 @@ impl Shell {
                 .chain((asked.digests == Digests::Layout).then_some((DOTTED, has_dots.into())))
                 .chain(quorums.filter(|_| asked.digests == Digests::Layout))
                 .map(|(name, value)| (name.into(), value))
-                .chain(moved.map(|(node, address)| (format!("{MOVED_TO}{address}"), node.0)))
+                .chain(moved.map(|(name, node)| (name, node.0)))
                 .chain(self.rivals().map(|(node, view)| (format!("{RIVAL}{view}"), node.0)))
                 .collect(),
             members: members.map(Box::new),

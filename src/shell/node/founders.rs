@@ -12,6 +12,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// Rounds are counted instead of elapsed time, so that a pause of this node is not a silence.
@@ -107,16 +108,17 @@ impl Shell {
         }
     }
 
-    /// No journal records this send, so `src/journal/join.rs` must recognise the message.
     fn call_founders(&mut self) {
-        let (Some(known), Some(founding)) = (self.node.membership(), self.config.founding()) else {
-            return;
-        };
-        let message = AnyLayout::Gossip { digest: known.digest(), done: false, asks: false }.into();
-        let call = Frame::Peer { from: self.me.id, view: self.node.view(), message };
-        let founders = founding.members().map(|member| member.id);
-        for address in self.book.of_founders(founders) {
-            self.send_to(address, &call);
+        let Some(founding) = self.config.founding() else { return };
+        for address in self.book.of_founders(founding.members().map(|member| member.id)) {
+            self.show_view(address);
         }
+    }
+
+    /// No journal records this send, so `src/journal/join.rs` must recognise the message.
+    pub(super) fn show_view(&mut self, address: SocketAddr) {
+        let Some(known) = self.node.membership() else { return };
+        let message = AnyLayout::Gossip { digest: known.digest(), done: false, asks: false }.into();
+        self.send_to(address, &Frame::Peer { from: self.me.id, view: self.node.view(), message });
     }
 }

@@ -65,8 +65,8 @@ impl Shell {
             }
             Frame::Peer { from, view, message } => {
                 self.watch_layout(from, view, &message);
-                if !self.book.believes(from, address, &message) {
-                    return self.refuse_address(from, address);
+                if !self.believes((from, address), view, &message) {
+                    return;
                 }
                 // A former member gossips before it hands off its objects, which may be large.
                 if view.version > 0 && !self.trusts(address) {

@@ -1,11 +1,10 @@
-//! Updates the address of a member whose host name resolves to a new address. The driver resolves
-//! the names.
+//! Takes the addresses that only the driver knows: those of host names, and that of the socket.
 
 use super::Shell;
-use crate::addresses::AddressBook;
+use crate::addresses::{AddressBook, Socket};
 use crate::wire::endpoint::Endpoint;
 use dynamo_protocol::ids::NodeId;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 impl Shell {
     /// Records the address that a node's host name resolves to. Key ownership and the layout do not
@@ -25,6 +24,11 @@ impl Shell {
             );
         }
     }
+}
+
+/// Tells the node where its socket is bound. `is_local` says whether the machine has an IP address.
+pub fn listen(shell: &mut Shell, bound: SocketAddr, is_local: fn(IpAddr) -> bool) {
+    shell.book.listen(Socket { bound, is_local });
 }
 
 /// Tells the endpoint the addresses of the members.

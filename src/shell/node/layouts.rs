@@ -20,7 +20,6 @@ impl Shell {
         let Some(membership) = self.node.membership() else { return };
         let was_inside = self.book.is_inside();
         if self.book.learn(membership) {
-            hosts::trust(&self.book, &mut self.endpoint);
             tracing::info!(
                 "{} knows of {}",
                 self.me.name,
@@ -30,6 +29,17 @@ impl Shell {
                 tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
             }
             self.gossip.stir(self.now.at);
+            self.follow_plan();
         }
+        self.book.set_left_with_hints(!self.book.is_inside() && self.has_hints());
+    }
+
+    pub(super) fn follow_plan(&mut self) {
+        let staged = self.node.staged();
+        if staged.is_empty() {
+            self.named.clear();
+        }
+        self.book.stage(&staged);
+        hosts::trust(&self.book, &mut self.endpoint);
     }
 }

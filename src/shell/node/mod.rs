@@ -25,14 +25,16 @@ mod examine;
 mod founders;
 mod frames;
 mod health;
-mod hosts;
+pub(crate) mod hosts;
 mod inflow;
 mod layouts;
 mod marks;
 mod outlines;
 mod peers;
 mod repeats;
+mod restate;
 mod rivals;
+mod senders;
 
 use crate::addresses::AddressBook;
 use crate::admission::{Admission, Waiting};
@@ -109,6 +111,9 @@ pub struct Shell<S: ?Sized = dyn Store> {
     /// Frames that were received in this event-loop iteration and are not handled yet.
     inbox: VecDeque<(SocketAddr, Frame)>,
     book: AddressBook,
+    /// The members whose address in the plan an operator has given to this process. Older steps may
+    /// come from a backup.
+    named: BTreeSet<NodeId>,
     /// Requests for heavy background work. They wait until admission control allows more of it.
     deferred: VecDeque<(SocketAddr, Frame)>,
     comparisons: Comparisons,
@@ -177,7 +182,7 @@ impl<S: Store> Shell<S> {
         // all gossip at the same moment.
         let slow = Duration::from_millis(lengths.gossip_ms);
         let first = now.at + slow.mul_f64(chance(&mut random));
-        let book = AddressBook::new(node.id(), founders);
+        let book = AddressBook::new(node.id(), me.address.parse().ok(), founders);
         let mut endpoint = Endpoint::new(random.next_u64(), queue_bytes);
         (endpoint.node, endpoint.trusted) = (Some(node.id()), Some(book.trusted()));
         let timeout = Duration::from_millis(lengths.request_timeout_ms);
@@ -190,6 +195,7 @@ impl<S: Store> Shell<S> {
             endpoint,
             inbox: VecDeque::new(),
             book,
+            named: BTreeSet::new(),
             deferred: VecDeque::new(),
             comparisons: Comparisons::default(),
             admission: Admission::new(timeout),
@@ -422,10 +428,14 @@ impl Shell {
     /// Passes one input to the core, and carries out the resulting effects.
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
+        let is_command = matches!(input, Input::Operator(_));
         let effects = self.node.handle(input);
         // Note new writes now: the driver may commit before the next input, resetting `has_news`.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
+        if is_command {
+            self.follow_plan();
+        }
         let done = self.offers.follow(&effects.0);
         self.perform(effects);
         for home in done {

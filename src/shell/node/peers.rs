@@ -10,24 +10,6 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 impl Shell {
-    /// Drops a message that claims to be from a member but comes from the wrong address. Logs a
-    /// warning the first time. The member may really have moved to that address, and all its
-    /// messages are then lost.
-    pub(super) fn refuse_address(&mut self, from: NodeId, address: SocketAddr) {
-        let is_first = !std::mem::replace(&mut self.observed.wrong_address, true);
-        self.endpoint.counters.count("refused-spoofed");
-        let member =
-            self.node.membership().and_then(|known| known.members().find(|m| m.id == from));
-        if let Some(member) = member.filter(|_| is_first) {
-            tracing::warn!(
-                "messages of {} come from {address}, and are dropped: this node knows it at {}; give it the same address in \
-                 the files of all nodes (under [hosts] if it is no founder) and restart them, or use `dynamo admin address`",
-                member.name,
-                member.address
-            );
-        }
-    }
-
     /// Pings a suspected node, and sets the timer for the next ping. The core sends requests to
     /// that node again only after it answers. If the core retried with client requests instead,
     /// they would time out while the node is still down. A node that has left need not answer.

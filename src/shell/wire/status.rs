@@ -125,10 +125,25 @@ pub const LEVELS: &str = "levels";
 /// answers to [`Digests::Layout`].
 pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 
-/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. Such a key reports that a
-/// member's host name now resolves to ADDRESS, and that the member sends from there. Its value is
-/// the member's id. These keys appear in answers to [`Digests::Layout`].
-pub(crate) const MOVED_TO: &str = "moved-to ";
+/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. Such a key says where
+/// to look for a member, in place of the layout. Its value is the member's id. These keys appear in
+/// answers to [`Digests::Layout`].
+const MOVED_TO: &str = "moved-to ";
+
+/// Returns the keys for these members. Several may have the unknown address `0.0.0.0:0`. Leading
+/// zeros in the port then keep their keys apart, in a form that all releases read.
+pub(crate) fn moved_to(members: Vec<(NodeId, SocketAddr)>) -> BTreeMap<String, NodeId> {
+    let mut keys = BTreeMap::new();
+    for (node, address) in members {
+        let mut key = format!("{MOVED_TO}{address}");
+        let port = key.len() - address.port().to_string().len();
+        while keys.contains_key(&key) {
+            key.insert(port, '0');
+        }
+        keys.insert(key, node);
+    }
+    keys
+}
 
 /// The name of the counter behind [`Status::has_dots`].
 pub(crate) const DOTTED: &str = "dotted";

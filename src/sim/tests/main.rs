@@ -1,6 +1,7 @@
 //! Tests of the simulator, and of the staleness estimates (PBS).
 
 mod changes;
+mod copies;
 mod links;
 mod pbs;
 mod refinement;

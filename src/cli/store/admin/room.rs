@@ -73,7 +73,13 @@ impl Admin {
         let moved = self.asked(Digests::Layout)?.0.moved(self.node);
         let mut all = Statuses::new();
         for (id, member) in &members {
+            // The old address of a member that has moved may lead to the original of this cluster.
+            let is_old = layouts[0]
+                .members()
+                .iter()
+                .any(|it| (it.id, &it.address) == (*id, &member.address));
             let listed = crate::store::connect::address(&member.address).ok();
+            let listed = listed.filter(|_| !is_old || !moved.contains_key(id));
             let is_it = |it: &Status| it.members.as_ref().is_some_and(|it| it.me.id == *id);
             for address in moved.get(id).copied().into_iter().chain(listed) {
                 if let Some(status) =

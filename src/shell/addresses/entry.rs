@@ -1,0 +1,52 @@
+//! All that this node knows about the address of one node.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+#[derive(Debug, Default)]
+pub(super) struct Entry {
+    /// Whether the present or the next layout has the node.
+    pub(super) is_member: bool,
+    /// Its addresses in the present layout and in the next one.
+    pub(super) listed: [Option<SocketAddr>; 2],
+    /// Its address under `[[nodes]]` in this node's file.
+    pub(super) founder: Option<SocketAddr>,
+    /// Where its host name or `[hosts]` leads.
+    pub(super) host: Option<SocketAddr>,
+    /// Its address in this node's plan.
+    pub(super) staged: Option<SocketAddr>,
+    /// The source of its last message, unless its host name or a layout has moved it since.
+    pub(super) heard: Option<SocketAddr>,
+    /// Where messages to this member go. The book computes this from the other fields.
+    pub(super) called: BTreeSet<SocketAddr>,
+}
+
+impl Entry {
+    pub(super) fn file(&self) -> Option<SocketAddr> {
+        self.host.or(self.founder).filter(is_real)
+    }
+
+    pub(super) fn lists(&self, address: SocketAddr) -> bool {
+        self.listed.contains(&Some(address))
+    }
+
+    pub(super) fn all_listed(&self) -> BTreeSet<SocketAddr> {
+        self.listed.into_iter().flatten().filter(is_real).collect()
+    }
+
+    /// A founder's IP address may be stale, and belong to another node or to the member's old
+    /// machine. So it gets only gossip, and is void once the member is heard elsewhere.
+    pub(super) fn untried(&self) -> Option<SocketAddr> {
+        self.file().filter(|it| self.is_member && self.heard.is_none() && !self.called.contains(it))
+    }
+
+    /// Whether a commit has left this member without an address, and the file has none either.
+    pub(super) fn is_nowhere(&self) -> bool {
+        let is_blank = self.listed[0].is_some() && self.all_listed().is_empty();
+        is_blank && self.founder.is_none() && self.host.is_none()
+    }
+}
+
+pub(super) fn is_real(address: &SocketAddr) -> bool {
+    !address.ip().is_unspecified()
+}

@@ -1,0 +1,112 @@
+//! A commit at a node that is away states the address of every member that stays.
+//!
+//! Such a node may belong to a restored copy, whose layout has the addresses of the original. A new
+//! layout with one address of the copy would be near to it, and the copy would call all the others.
+
+use super::Shell;
+use crate::addresses::NOWHERE;
+use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Step, plan};
+use dynamo_protocol::ring::Layout;
+use std::collections::BTreeSet;
+
+impl Shell {
+    /// The staged steps, and those that a commit would add.
+    pub(super) fn planned_steps(&self) -> Vec<Step> {
+        let mut steps = self.node.staged();
+        steps.extend(self.restated());
+        steps
+    }
+
+    fn restated(&self) -> Vec<Step> {
+        let staged = self.node.staged();
+        let Some(known) = self.node.membership() else { return Vec::new() };
+        if staged.is_empty() || known.change().is_some() {
+            return Vec::new();
+        }
+        let Ok(next) = plan(known.current(), &staged) else { return Vec::new() };
+        if self.book.is_away() {
+            self.all_addresses(known.current(), &next)
+        } else {
+            self.outdated(known.current(), &next)
+        }
+    }
+
+    /// Corrects the addresses that an earlier process has staged for members that answer elsewhere. A
+    /// backup has the plan of its original.
+    fn outdated(&self, present: &Layout, next: &Layout) -> Vec<Step> {
+        let mut steps = Vec::new();
+        for member in next.members().iter().filter(|it| !self.named.contains(&it.id)) {
+            let moves = present
+                .members()
+                .iter()
+                .any(|it| it.id == member.id && it.address != member.address);
+            let heard = self.book.heard(member.id).filter(|_| !self.is_silent(member.id));
+            let heard = heard.map(|it| it.to_string());
+            if let Some(address) = heard.filter(|it| moves && *it != member.address) {
+                steps.push(Step::Address { node: member.id, address });
+            }
+        }
+        steps
+    }
+
+    fn all_addresses(&self, present: &Layout, next: &Layout) -> Vec<Step> {
+        let mut taken = BTreeSet::new();
+        let mut open = Vec::new();
+        for member in next.members() {
+            if present.has(member.id) && !self.named.contains(&member.id) {
+                open.push(member);
+            } else {
+                taken.extend(member.address.parse::<std::net::SocketAddr>());
+            }
+        }
+        // The address of a silent member may have passed to one that is heard.
+        open.sort_by_key(|it| self.is_silent(it.id) || self.book.heard(it.id).is_none());
+        let mut steps = Vec::new();
+        for member in open {
+            let found = self.book.heard(member.id).or(self.book.in_file(member.id));
+            let address = found.filter(|it| taken.insert(*it)).unwrap_or(NOWHERE).to_string();
+            if address != member.address {
+                steps.push(Step::Address { node: member.id, address });
+            }
+        }
+        steps
+    }
+
+    /// Returns the commands that commit the plan. `hash` may cover the added steps or not.
+    pub(super) fn commit(&self, hash: LayoutHash) -> Result<Vec<Command>, String> {
+        let planned = self.planned_steps();
+        let (Some(plain), Some(whole)) =
+            (self.hash_of(&self.node.staged()), self.hash_of(&planned))
+        else {
+            return self.checked(Command::Commit(hash));
+        };
+        self.checked(Command::Commit(if hash == whole { plain } else { hash }))?;
+        if self.is_unheard() {
+            return Err(format!(
+                "{} is not at its address in the layout, and hears no member; commit at another member, or start one",
+                self.me.name
+            ));
+        }
+        if planned.len() > dynamo_protocol::limits::MAX_STAGED {
+            return Err(CommandError::TooManySteps.to_string());
+        }
+        let mut commands = Vec::from_iter(self.restated().into_iter().map(Command::Stage));
+        commands.push(Command::Commit(whole));
+        Ok(commands)
+    }
+
+    fn hash_of(&self, steps: &[Step]) -> Option<LayoutHash> {
+        let layout = plan(self.node.membership()?.current(), steps).ok()?;
+        Some(LayoutHash::of_layout(&layout))
+    }
+
+    /// The members drop the messages of such a node, so its change could not end.
+    fn is_unheard(&self) -> bool {
+        let Some(known) = self.node.membership() else { return false };
+        let others = Vec::from_iter(known.members().filter(|it| it.id != self.me.id));
+        let hears = others.iter().any(|it| self.book.heard(it.id).is_some());
+        let listens_elsewhere =
+            self.book.heard(self.me.id).is_some_and(|at| !self.book.lists(self.me.id, at));
+        (self.book.is_away() || listens_elsewhere) && !others.is_empty() && !hears
+    }
+}

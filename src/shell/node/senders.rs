@@ -1,0 +1,63 @@
+//! Decides whether a peer's message counts, and handles those from unknown addresses.
+
+use super::Shell;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Membership, View};
+use dynamo_protocol::message::{AnyLayout, Message};
+use std::net::SocketAddr;
+
+impl Shell {
+    pub(super) fn believes(
+        &mut self,
+        (from, address): (NodeId, SocketAddr),
+        view: View,
+        message: &Message,
+    ) -> bool {
+        if let Message::AnyLayout(AnyLayout::News(news)) = message
+            && !self.book.knows(from, address)
+            && self.displaces_a_member(news)
+        {
+            self.refuse_address(from, address);
+            return false;
+        }
+        if self.book.believes(from, address, message) {
+            return true;
+        }
+        self.refuse_address(from, address);
+        // This node may have missed the sender's move. Its gossip makes the sender send the layout.
+        let is_gossip = matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. }));
+        if is_gossip && self.node.view().is_before(&view) {
+            self.show_view(address);
+        }
+        false
+    }
+
+    /// Whether `news` moves a member away from where it still answers, as the layout of a copy
+    /// does. If the move is real, that member soon falls silent.
+    fn displaces_a_member(&self, news: &Membership) -> bool {
+        let mine = self.node.view();
+        let has_only_its_file = self.node.is_unconfirmed() && mine.version == 0;
+        if !self.node.is_member() || has_only_its_file || news.view().is_before(&mine) {
+            return false;
+        }
+        self.book.displaced_by(news).into_iter().any(|it| !self.is_silent(it))
+    }
+
+    /// Drops a message that claims to be from a member but comes from the wrong address. Logs a
+    /// warning the first time. The member may really have moved to that address, and all its
+    /// messages are then lost.
+    pub(super) fn refuse_address(&mut self, from: NodeId, address: SocketAddr) {
+        let is_first = !std::mem::replace(&mut self.observed.wrong_address, true);
+        self.endpoint.counters.count("refused-spoofed");
+        let member =
+            self.node.membership().and_then(|known| known.members().find(|m| m.id == from));
+        if let Some(member) = member.filter(|_| is_first) {
+            tracing::warn!(
+                "messages of {} come from {address}, and are dropped: this node knows it at {}; give it the same address in \
+                 the files of all nodes (under [hosts] if it is no founder) and restart them, or use `dynamo admin address`",
+                member.name,
+                member.address
+            );
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Machines of two clusters on one lossy network. Each machine has its own file.
+
+use dynamo_fixtures::Disk;
+use dynamo_protocol::config::Config;
+use dynamo_protocol::door::{Input, Start};
+use dynamo_protocol::ids::{ClientId, NodeId};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::ring::{Layout, Member, Strategy};
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::versions::Incarnation;
+use dynamo_shell::Shell;
+use dynamo_shell::delays::Lengths;
+use dynamo_shell::driver::{Commit, Driver as _, InMemory};
+use dynamo_shell::gossip::Pace;
+use dynamo_shell::node::{About, Now};
+use dynamo_shell::wire::codec::{Datagram, Frame};
+use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_shell::wire::seal::{Role, Seal, Secret, Secrets};
+use rand_xoshiro::Xoshiro256PlusPlus;
+use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+const TICK_MS: usize = 10;
+const OPERATOR: u16 = 1;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Side {
+    Original,
+    Copy,
+}
+
+#[derive(Clone, Default)]
+pub(super) struct File {
+    pub(super) founders: BTreeMap<NodeId, SocketAddr>,
+    pub(super) hosts: BTreeMap<NodeId, SocketAddr>,
+}
+
+pub(super) struct Machine {
+    pub(super) side: Side,
+    pub(super) id: NodeId,
+    pub(super) address: SocketAddr,
+    pub(super) file: File,
+    /// The disk while the node is stopped.
+    pub(super) disk: Disk,
+    pub(super) shell: Option<Shell<Disk>>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Flag {
+    None,
+    Bootstrap,
+    Restored,
+}
+
+pub(super) struct Network {
+    pub(super) machines: Vec<Machine>,
+    /// Whether a datagram from one cluster may reach the other.
+    pub(super) may_cross: bool,
+    pub(super) now: Now,
+    random: Xoshiro256PlusPlus,
+    secrets: Option<Secrets>,
+    in_flight: Vec<(SocketAddr, Datagram)>,
+    operator: Endpoint,
+    last_port: u16,
+}
+
+fn at(port: u16) -> SocketAddr {
+    ([10, 0, 0, 1], port).into()
+}
+
+pub(super) fn member(id: NodeId, address: SocketAddr) -> Member {
+    Member { id, name: id.to_string(), weight: 1, zone: None, address: address.to_string() }
+}
+
+impl Network {
+    /// With every fourth seed, both clusters have the same secrets.
+    pub(super) fn new(seed: u64) -> Network {
+        let secrets = Secrets::new(vec![Secret::new(Role::Member, [1; 32])]).unwrap();
+        let secrets = seed.is_multiple_of(4).then_some(secrets);
+        let mut operator = Endpoint::new(0, QUEUE_BYTES);
+        operator.seal = secrets.clone().map(|it| Box::new(Seal::new(it, u64::MAX, [0; 32])));
+        Network {
+            machines: Vec::new(),
+            may_cross: false,
+            now: Now::default(),
+            random: Xoshiro256PlusPlus::seed_from_u64(seed),
+            secrets,
+            in_flight: Vec::new(),
+            operator,
+            last_port: OPERATOR,
+        }
+    }
+
+    pub(super) fn draw(&mut self, count: usize) -> usize {
+        self.random.next_u64() as usize % count
+    }
+
+    pub(super) fn new_address(&mut self) -> SocketAddr {
+        self.last_port += 1;
+        at(self.last_port)
+    }
+
+    pub(super) fn stop(&mut self, machine: usize) {
+        let machine = &mut self.machines[machine];
+        if let Some(shell) = machine.shell.take() {
+            machine.disk = shell.into_store().crashed();
+        }
+    }
+
+    /// Starts or restarts a node.
+    pub(super) fn start(&mut self, machine: usize, flag: Flag) {
+        self.stop(machine);
+        let Machine { id, address, file, disk, shell, .. } = &mut self.machines[machine];
+        let founders = file.founders.iter().map(|(id, at)| member(*id, *at)).collect();
+        let strategy = Strategy::EqualPartitions { partitions: 16 };
+        let layout = Layout::new(strategy, 3, founders).unwrap();
+        let settings = Settings { strategy, ..Settings::new(3, 2, 2) };
+        let config = Arc::new(Config::founded_on(settings, layout).unwrap());
+        let (incarnation, latest) = (Incarnation(self.random.next_u64()), ClientId(0));
+        let start = match flag {
+            Flag::Bootstrap => Start::Bootstrap { incarnation },
+            _ if disk.seen.is_empty() => Start::Amnesia { incarnation, latest },
+            Flag::Restored => Start::Restored { incarnation, latest },
+            Flag::None => Start::Restart { latest },
+        };
+        let mut core = Node::new(config.clone(), *id, std::mem::take(disk));
+        let effects = core.handle(Input::Start(start));
+        let about = About {
+            me: member(*id, *address),
+            config,
+            founders: file.founders.clone(),
+            lengths: Lengths::DEFAULT,
+            pace: Pace::default(),
+            queue_bytes: QUEUE_BYTES,
+        };
+        let random = Xoshiro256PlusPlus::seed_from_u64(self.random.next_u64());
+        let shell = shell.insert(Shell::new(about, (core, effects), random, self.now));
+        if let Some(secrets) = &self.secrets {
+            let mut seed = [0; 32];
+            self.random.fill_bytes(&mut seed);
+            shell.seal(secrets.clone(), seed);
+        }
+        for (node, address) in &file.hosts {
+            shell.relocate(*node, *address);
+        }
+        shell.step(Input::Verify { life: incarnation, latest });
+    }
+
+    pub(super) fn wait(&mut self, ms: usize) {
+        for _ in 0..ms / TICK_MS {
+            self.tick();
+        }
+    }
+
+    /// Sends the operator's `frame` until an answer comes, for five seconds.
+    pub(super) fn ask(&mut self, machine: usize, frame: &Frame) -> Option<Frame> {
+        for tick in 0..500 {
+            if tick % 50 == 0 {
+                self.operator.queue(self.machines[machine].address, frame, self.now.at);
+            }
+            if let Some(answer) = self.tick().pop() {
+                return Some(answer);
+            }
+        }
+        None
+    }
+
+    pub(super) fn side_at(&self, address: SocketAddr) -> Option<Side> {
+        self.machines.iter().find(|it| it.address == address).map(|it| it.side)
+    }
+
+    /// Returns the frames that reach the operator.
+    fn tick(&mut self) -> Vec<Frame> {
+        self.now.at += Duration::from_millis(TICK_MS as u64);
+        self.now.clock_us = self.now.at.as_micros() as u64;
+        let mut arriving = std::mem::take(&mut self.in_flight);
+        for (from, Datagram { to, .. }) in &arriving {
+            if let (Some(sender), Some(receiver)) = (self.side_at(*from), self.side_at(*to)) {
+                assert!(sender == receiver || self.may_cross, "{sender:?} calls {to} from {from}");
+            }
+        }
+        arriving.retain(|_| self.draw(100) > 0);
+        for machine in &mut self.machines {
+            let sent = machine.work(&arriving, self.now);
+            self.in_flight.extend(sent.into_iter().map(|it| (machine.address, it)));
+        }
+        let mut answers = Vec::new();
+        for (from, datagram) in arriving.iter().filter(|(_, it)| it.to == at(OPERATOR)) {
+            answers.extend(self.operator.receive(*from, &datagram.bytes, self.now.at));
+        }
+        self.operator.release(self.now.at);
+        while let Some(datagram) = self.operator.next(self.now.at) {
+            self.in_flight.push((at(OPERATOR), datagram));
+        }
+        answers
+    }
+}
+
+impl Machine {
+    fn work(&mut self, arriving: &[(SocketAddr, Datagram)], now: Now) -> Vec<Datagram> {
+        let mut sent = Vec::new();
+        let Some(shell) = &mut self.shell else { return sent };
+        let mine = Vec::from_iter(arriving.iter().filter(|(_, it)| it.to == self.address));
+        if mine.is_empty() && shell.next_deadline().is_none_or(|due| now.at < due) {
+            return sent;
+        }
+        let commit = |_: &mut Disk| Ok::<_, Infallible>(Commit::Done);
+        let Ok(()) = InMemory { shell, now, commit, sent: &mut sent }.iterate(|driver| {
+            for (from, datagram) in mine {
+                driver.shell().receive(*from, &datagram.bytes);
+            }
+            Ok(())
+        });
+        sent
+    }
+}

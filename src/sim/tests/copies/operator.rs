@@ -1,0 +1,197 @@
+//! What an operator does to the machines, and asks of them.
+
+use super::network::{File, Flag, Machine, Network, Side, member};
+use dynamo_fixtures::Disk;
+use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
+use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
+use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_protocol::ring::Layout;
+use dynamo_shell::admin::survey::Survey;
+use dynamo_shell::wire::codec::Frame;
+use dynamo_shell::wire::status::{Digests, Members, Status};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+pub(super) const FOUNDERS: usize = 3;
+const KEYS: u8 = 8;
+
+impl Network {
+    pub(super) fn found(&mut self) {
+        let mut file = File::default();
+        for id in 0..FOUNDERS as u64 {
+            file.founders.insert(NodeId(id), self.new_address());
+        }
+        for (id, address) in &file.founders {
+            let machine = self.add(Side::Original, *id, *address, file.clone());
+            self.start(machine, Flag::Bootstrap);
+        }
+        self.await_whole(0);
+    }
+
+    fn add(&mut self, side: Side, id: NodeId, address: SocketAddr, file: File) -> usize {
+        self.machines.push(Machine { side, id, address, file, disk: Disk::default(), shell: None });
+        self.machines.len() - 1
+    }
+
+    /// Starts a new node with the founders from the file of `like`.
+    pub(super) fn joiner(&mut self, like: usize) -> Step {
+        let (id, address) = (NodeId(self.machines.len() as u64), self.new_address());
+        let Machine { side, file, .. } = &self.machines[like];
+        let file = File { founders: file.founders.clone(), ..File::default() };
+        let machine = self.add(*side, id, address, file);
+        self.start(machine, Flag::Bootstrap);
+        Step::Join(member(id, address))
+    }
+
+    /// Restarts a node at a new address, which only its own file has.
+    pub(super) fn relocate(&mut self, machine: usize) -> Step {
+        let address = self.new_address();
+        let moved = &mut self.machines[machine];
+        moved.address = address;
+        moved.file.founders.entry(moved.id).and_modify(|it| *it = address);
+        self.start(machine, Flag::None);
+        self.address_step(machine)
+    }
+
+    pub(super) fn address_step(&self, machine: usize) -> Step {
+        let Machine { id, address, .. } = &self.machines[machine];
+        Step::Address { node: *id, address: address.to_string() }
+    }
+
+    /// Copies all disks to stopped machines with new addresses, and returns those machines.
+    pub(super) fn copy(&mut self) -> Vec<usize> {
+        let mut file = File::default();
+        let mut copies = Vec::new();
+        for original in 0..self.machines.len() {
+            let (id, address) = (self.machines[original].id, self.new_address());
+            let table = if original < FOUNDERS { &mut file.founders } else { &mut file.hosts };
+            table.insert(id, address);
+            let copy = self.add(Side::Copy, id, address, File::default());
+            let running = self.machines[original].shell.as_ref().unwrap();
+            self.machines[copy].disk = running.node().store().crashed();
+            copies.push(copy);
+        }
+        for copy in &copies {
+            self.machines[*copy].file = file.clone();
+        }
+        copies
+    }
+
+    fn status(&self, machine: usize, digests: Digests) -> Option<Status> {
+        let shell = self.machines[machine].shell.as_ref()?;
+        (!shell.node().is_verifying()).then(|| shell.status_at_once(digests))
+    }
+
+    pub(super) fn members(&self, machine: usize) -> Option<Box<Members>> {
+        self.status(machine, Digests::Layout)?.members
+    }
+
+    /// Returns whether the node obeys.
+    pub(super) fn tell(&mut self, machine: usize, command: Command) -> bool {
+        let frame = Frame::Command { nonce: self.now.clock_us, command: Box::new(command) };
+        let answer = self.ask(machine, &frame);
+        self.wait(30);
+        matches!(answer, Some(Frame::Obeyed { result: Ok(()), .. }))
+    }
+
+    fn request(&mut self, machine: usize, key: u8, operation: Operation) -> Option<Answer> {
+        let client = ClientId(self.now.clock_us);
+        let id = RequestId { client, sequence: 1 };
+        let request = Request { id, key: Key(vec![key]), operation, quorum: None };
+        match self.ask(machine, &Frame::Request(request))? {
+            Frame::Reply { id: answered, answer, .. } if answered == id => Some(answer),
+            _ => None,
+        }
+    }
+
+    pub(super) fn fill(&mut self, machine: usize) {
+        for key in 0..KEYS {
+            let put = || Operation::Put { context: None, value: Some(Value::from("v")) };
+            assert!(
+                (0..5).any(|_| matches!(
+                    self.request(machine, key, put()),
+                    Some(Answer::Stored { .. })
+                ))
+            );
+        }
+    }
+
+    pub(super) fn check_keys(&mut self, machine: usize) {
+        for key in 0..KEYS {
+            let is_result =
+                |it: &Answer| matches!(it, Answer::Found { .. } | Answer::NotFound { .. });
+            let answer =
+                (0..5).find_map(|_| self.request(machine, key, Operation::Get).filter(is_result));
+            assert!(matches!(answer, Some(Answer::Found { .. })), "{answer:?}");
+        }
+    }
+
+    pub(super) fn commit(&mut self, machine: usize) -> bool {
+        let Some(known) = self.members(machine) else { return false };
+        let Ok(layout) = plan(known.membership.current(), &known.staged) else { return false };
+        self.tell(machine, Command::Commit(LayoutHash::of_layout(&layout)))
+    }
+
+    /// Makes a change as the manual says.
+    #[track_caller]
+    pub(super) fn change(&mut self, machine: usize, step: Step) {
+        assert!(self.tell(machine, Command::Clear) && self.tell(machine, Command::Stage(step)));
+        assert!(self.commit(machine));
+        self.await_whole(machine);
+    }
+
+    /// The addresses at which a client of `machine` looks for the members. None may belong to the
+    /// other cluster, or stand for two members.
+    pub(super) fn check_addresses(&self, machine: usize) -> Vec<SocketAddr> {
+        let Some(status) = self.status(machine, Digests::Layout) else { return Vec::new() };
+        let Machine { side, address, .. } = &self.machines[machine];
+        let moved = status.moved(*address);
+        let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
+        for member in status.members.unwrap().membership.members() {
+            let at = moved.get(&member.id).copied().unwrap_or(member.address.parse().unwrap());
+            if let Some(there) = self.side_at(at) {
+                assert!(there == *side || self.may_cross, "{side:?} sends its clients to {at}");
+                assert!(seen.insert(at), "{at} counts twice");
+            }
+            all.push(at);
+        }
+        all
+    }
+
+    /// Waits like `dynamo status --wait`, and until no change is under way.
+    #[track_caller]
+    pub(super) fn await_whole(&mut self, machine: usize) {
+        let mut survey = Survey::default();
+        for _ in 0..240 {
+            self.wait(500);
+            let ask = |address| {
+                let there = self.machines.iter().position(|it| it.address == address);
+                (address, there.and_then(|it| self.status(it, Digests::Roots)))
+            };
+            survey.add(self.check_addresses(machine).into_iter().map(ask).collect());
+            let has_ended =
+                self.members(machine).is_some_and(|it| it.membership.change().is_none());
+            if has_ended && survey.is_whole() {
+                return;
+            }
+        }
+        panic!("{:?} does not become whole", self.machines[machine].side);
+    }
+
+    pub(super) fn describe(&self) -> String {
+        let addresses =
+            |it: &Layout| Vec::from_iter(it.members().iter().map(|it| it.address.clone()));
+        let mut text = String::new();
+        for Machine { side, id, address, shell, .. } in &self.machines {
+            let Some(known) = shell.as_ref().and_then(|it| it.node().membership()) else {
+                continue;
+            };
+            let next = known.change().map(|it| addresses(&it.layout));
+            text += &format!(
+                "{side:?} {id} at {address}: {known}, {:?}, {next:?}\n",
+                addresses(known.current())
+            );
+        }
+        text
+    }
+}
