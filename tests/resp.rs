@@ -307,3 +307,16 @@ fn installed_clients_speak_tls() {
         assert_eq!(cluster.values(0, "k") == ["v"], gets_in, "{flags}");
     }
 }
+
+#[test]
+fn a_gateway_refuses_to_start_on_nodes_of_two_clusters() {
+    let clusters = [3, 4].map(|nodes| Cluster::start(nodes, 3, 2, 2));
+    let [one, other] = clusters.each_ref().map(|it| it.configs[0].nodes[0].address);
+    // A node that answers too late lets the gateway start, and then the taken port stops it.
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let line = format!("resp --listen {} --node {one},{other}", taken.local_addr().unwrap());
+    wait_until("the gateway refuses", || {
+        let said = clusters[0].command(&line).output().unwrap().stderr;
+        String::from_utf8_lossy(&said).contains("are of different clusters")
+    });
+}

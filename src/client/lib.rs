@@ -19,6 +19,8 @@ mod bulk;
 mod cart;
 mod compat;
 mod gets;
+#[doc(hidden)]
+pub mod internal;
 mod levels;
 mod outcome;
 mod puts;

@@ -8,6 +8,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `line`, `tls` | a connection's bytes, its deadlines, and whether its client has given up |
+//! | `book`, `lookups` | the nodes' addresses, and the cluster that they must lead to |
 //! | `pauses` | notices a pause of the process |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | lists all commands, and implements those that concern the connection |
@@ -18,8 +19,12 @@
 //! | `scan` | cursors and patterns |
 #![warn(missing_docs)]
 
+mod book;
 mod commands;
+#[doc(hidden)]
+pub mod internal;
 mod line;
+mod lookups;
 mod order;
 mod pauses;
 mod pipeline;
@@ -70,6 +75,7 @@ pub struct Gateway {
     settings: Settings,
     #[cfg(feature = "tls")]
     tls: Option<tls::Tls>,
+    lookups: Arc<lookups::Lookups>,
     cursors: Mutex<scan::Cursors>,
     writes: writes::Writes,
     pauses: pauses::Pauses,
@@ -99,13 +105,19 @@ impl Drop for Place {
 }
 
 impl Gateway {
-    /// Fails if the settings cannot be used, for example if a TLS file cannot be read.
+    /// Fails if the settings cannot be used, for example if a TLS file cannot be read, or if the
+    /// nodes are of different clusters.
     pub fn new(settings: Settings) -> Result<Gateway> {
+        Gateway::with_names(settings, Vec::new(), |_| ())
+    }
+
+    fn with_names(settings: Settings, names: Vec<String>, log: fn(&str)) -> Result<Gateway> {
         let is_possible = cfg!(feature = "tls") || settings.tls.is_none();
         anyhow::ensure!(is_possible, "this build has no TLS; build with `--features tls`");
         Ok(Gateway {
             #[cfg(feature = "tls")]
             tls: settings.tls.as_ref().map(tls::Tls::read).transpose()?,
+            lookups: lookups::Lookups::start(&settings, names, log)?,
             settings,
             cursors: Mutex::default(),
             writes: writes::Writes::default(),

@@ -8,6 +8,7 @@ use crate::{Gateway, Settings};
 use dynamo_client::{Bulk, Key, Span};
 use dynamo_protocol::limits::MAX_KEY_BYTES;
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::PoisonError;
 
@@ -19,7 +20,11 @@ const MAX_CURSORS: usize = 16 * 1024;
 pub(crate) type Cursors = VecDeque<(u64, Key)>;
 
 #[derive(Default)]
-pub(crate) struct Scanner(Option<Bulk>);
+pub(crate) struct Scanner {
+    bulk: Option<Bulk>,
+    /// The nodes from which `bulk` has learned the members.
+    nodes: Vec<SocketAddr>,
+}
 
 impl Scanner {
     pub(crate) fn scan(&mut self, gateway: &Gateway, cursor: &[u8], options: &[&[u8]]) -> Outcome {
@@ -40,11 +45,17 @@ impl Scanner {
             let known = cursors().iter().find(|(known, _)| *known == cursor).cloned();
             span.from = known.ok_or("ERR invalid cursor: it is old, or of another gateway")?.1;
         }
-        let Settings { nodes, secrets, timeout, .. } = &gateway.settings;
+        let Settings { secrets, timeout, .. } = &gateway.settings;
+        let nodes = gateway.lookups.book().nodes(0);
+        if nodes != self.nodes {
+            *self = Scanner { bulk: None, nodes };
+        }
         let down = |error| format!("CLUSTERDOWN {error}");
-        let bulk =
-            self.0.take().map_or_else(|| Bulk::connect(nodes, secrets.as_ref(), *timeout), Ok);
-        let copies = self.0.insert(bulk.map_err(down)?).scan(&span).map_err(down)?;
+        let bulk = self
+            .bulk
+            .take()
+            .map_or_else(|| Bulk::connect(&self.nodes, secrets.as_ref(), *timeout), Ok);
+        let copies = self.bulk.insert(bulk.map_err(down)?).scan(&span).map_err(down)?;
         let next = copies.next.map_or(0, |key| {
             // Keep cursors below 2^53, so that JavaScript clients can represent them exactly.
             let (cursor, mut cursors) = (rand::random_range(1..1 << 53), cursors());

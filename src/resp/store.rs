@@ -15,15 +15,18 @@
 
 use crate::Gateway;
 use crate::line::Line;
+use crate::lookups::Lookups;
 use crate::order::{Timestamp, latest};
 use crate::width::Width;
 use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
+use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 /// A connection remembers the contexts of at least this many keys, and at most twice as many.
@@ -84,6 +87,12 @@ impl Write {
 
 pub(crate) struct Store<'a> {
     client: Client,
+    lookups: &'a Lookups,
+    connection: usize,
+    /// The nodes that `client` has.
+    nodes: Vec<SocketAddr>,
+    /// The cluster that the contexts are from.
+    cluster: Option<LayoutHash>,
     line: Line,
     writes: &'a Writes,
     pub(crate) width: Width,
@@ -101,16 +110,18 @@ pub(crate) fn shown<'a>(siblings: impl IntoIterator<Item = &'a Written>) -> Opti
 impl Store<'_> {
     pub(crate) fn new(gateway: &Gateway, connection: usize, line: Line) -> Outcome<Store<'_>> {
         let settings = &gateway.settings;
-        // Spread the load: each connection asks a different node first.
-        let mut nodes = settings.nodes.clone();
-        nodes.rotate_left(connection.checked_rem(settings.nodes.len()).unwrap_or(0));
-        let mut client = Client::connect(&nodes).map_err(|error| format!("ERR {error}"))?;
+        let mut client =
+            Client::connect(&settings.nodes).map_err(|error| format!("ERR {error}"))?;
         if let Some(secrets) = &settings.secrets {
             client = client.with_secrets(secrets);
         }
         let (client, persistence) = (client.with_timeout(settings.timeout), 2 * settings.timeout);
         Ok(Store {
             client,
+            lookups: &gateway.lookups,
+            connection,
+            nodes: settings.nodes.clone(),
+            cluster: None,
             line,
             writes: &gateway.writes,
             width: Width::default(),
@@ -118,6 +129,18 @@ impl Store<'_> {
             contexts: BTreeMap::new(),
             older_contexts: BTreeMap::new(),
         })
+    }
+
+    fn follow_book(&mut self) {
+        let book = self.lookups.book();
+        let nodes = book.nodes(self.connection);
+        if nodes != self.nodes {
+            dynamo_client::internal::set_nodes(&mut self.client, &nodes);
+            self.nodes = nodes;
+        }
+        if book.is_foreign(std::mem::replace(&mut self.cluster, book.cluster())) {
+            self.forget_contexts();
+        }
     }
 
     pub(crate) fn forget_contexts(&mut self) {
@@ -305,6 +328,7 @@ impl Store<'_> {
 
     /// Reads all keys concurrently. Retries the reads that are refused as busy.
     fn read_all(&mut self, keys: &[Key]) -> Vec<Outcome<Versions>> {
+        self.follow_book();
         let is_busy = |read: &_| matches!(read, Err(ClientError::Refused(Refusal::Busy)));
         let mut again = self.attempts();
         let mut get_all = |keys: &[Key]| {
@@ -329,6 +353,7 @@ impl Store<'_> {
 
     /// Sends the puts while the client waits for the reply `expected`.
     fn put_all(&mut self, puts: &[&Put], expected: &Outcome) -> Vec<Result<(), PutError>> {
+        self.follow_book();
         let note = |((id, result), put): ((_, Result<_, _>), &&Put)| {
             if let Err(PutError::MaybeApplied(_)) = result {
                 self.writes.doubt(&put.key, id);

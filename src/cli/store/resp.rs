@@ -4,7 +4,7 @@ use super::connect::{Contact, milliseconds};
 use super::{allow_many_files, fail, tell};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_node::wire::resolve;
-use dynamo_resp::{Gateway, Settings};
+use dynamo_resp::Settings;
 use std::net::{SocketAddr, TcpListener};
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
@@ -51,7 +51,9 @@ pub(crate) struct RespArgs {
 }
 
 pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
-    let RespArgs { listen, patience, contact: Contact { nodes, timeout, sealing }, .. } = args;
+    let nodes = args.contact.addresses();
+    let names = args.contact.nodes.iter().map(|it| it.name.clone()).collect();
+    let RespArgs { listen, patience, contact: Contact { timeout, sealing, .. }, .. } = args;
     let (password, tls) =
         (args.password_file.map(password).transpose()?, args.tls_cert.zip(args.tls_key));
     ensure!(
@@ -60,15 +62,8 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
          network that you trust --insecure"
     );
     let (secrets, max_connections) = (sealing.secrets, args.max_connections.get());
-    let gateway = Gateway::new(Settings {
-        nodes,
-        secrets,
-        timeout,
-        patience,
-        max_connections,
-        password,
-        tls,
-    })?;
+    let settings = Settings { nodes, secrets, timeout, patience, max_connections, password, tls };
+    let gateway = dynamo_resp::internal::gateway(settings, names, |line| tell(line))?;
     let listener = match TcpListener::bind(listen) {
         Ok(listener) => listener,
         Err(error) => {

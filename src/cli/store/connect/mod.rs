@@ -34,6 +34,17 @@ pub(super) struct Sealing {
     pub(super) secrets: Option<Secrets>,
 }
 
+/// A node as the user wrote it, and its address at the start.
+#[derive(Clone)]
+pub(super) struct Given {
+    pub(super) name: String,
+    address: SocketAddr,
+}
+
+fn given(text: &str) -> Result<Given, String> {
+    Ok(Given { name: text.into(), address: address(text)? })
+}
+
 #[derive(clap::Args)]
 pub(super) struct Contact {
     /// Nodes to ask, one after the other until one answers
@@ -44,10 +55,10 @@ pub(super) struct Contact {
         value_delimiter = ',',
         value_terminator = crate::END_OF_NODES,
         env = "DYNAMO_NODES",
-        value_parser = address,
+        value_parser = given,
         default_values = NODES
     )]
-    pub(super) nodes: Vec<SocketAddr>,
+    pub(super) nodes: Vec<Given>,
     /// Time to wait for an answer, in milliseconds
     #[arg(long = "timeout-ms", value_name = "MS", default_value = TIMEOUT_MS, value_parser = milliseconds())]
     pub(super) timeout: Duration,
@@ -116,8 +127,12 @@ impl Sealing {
 }
 
 impl Contact {
+    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
+        self.nodes.iter().map(|it| it.address).collect()
+    }
+
     pub(super) fn bulk(&self) -> Result<Bulk> {
-        Bulk::connect(&self.nodes, self.sealing.secrets.as_ref(), self.timeout)
+        Bulk::connect(&self.addresses(), self.sealing.secrets.as_ref(), self.timeout)
     }
 
     pub(super) fn bulk_of(&self, node: SocketAddr) -> Result<Bulk> {
@@ -125,8 +140,9 @@ impl Contact {
     }
 
     pub(super) fn client(&self) -> Result<Client> {
-        let client =
-            Client::connect(&self.nodes).context("cannot connect")?.with_timeout(self.timeout);
+        let client = Client::connect(&self.addresses())
+            .context("cannot connect")?
+            .with_timeout(self.timeout);
         Ok(self.sealing.secrets.iter().fold(client, Client::with_secrets))
     }
 }
@@ -145,7 +161,7 @@ impl ConnectArgs {
     /// [`STRAGGLERS`].
     pub(super) fn origin(&self, enough: impl Fn(&Origin) -> bool) -> Origin {
         let (sender, answers) = mpsc::channel();
-        for &node in &self.contact.nodes {
+        for node in self.contact.addresses() {
             let (sender, sealing) = (sender.clone(), self.contact.sealing.clone());
             let ask = move || {
                 sender.send(sealing.examine(node, Digests::Layout, PING_TIMEOUT).ok()??).ok()
@@ -192,6 +208,6 @@ impl ConnectArgs {
     }
 
     pub(super) fn contexts(&self, key: &str) -> Contexts {
-        Contexts::new(self.context.as_deref(), !self.no_context, &self.contact.nodes, key)
+        Contexts::new(self.context.as_deref(), !self.no_context, &self.contact.addresses(), key)
     }
 }
