@@ -46,6 +46,8 @@ impl Mock {
                     self.0.send(from, &pong).unwrap();
                 }
                 (from, Frame::Request(request)) => return Some((from, request)),
+                // A gateway asks for the cluster, and also uses a node that does not say.
+                (_, Frame::Examine { .. }) => {}
                 other => panic!("{other:?}"),
             }
         }

@@ -65,6 +65,7 @@ impl Shell {
             tracing::info!("{} carries out {told}", self.me.name);
             self.step(Input::Operator(command));
         }
+        self.follow_plan();
         Ok(())
     }
 

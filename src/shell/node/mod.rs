@@ -428,14 +428,10 @@ impl Shell {
     /// Passes one input to the core, and carries out the resulting effects.
     pub fn step(&mut self, input: Input) {
         self.inputs += 1;
-        let is_command = matches!(input, Input::Operator(_));
         let effects = self.node.handle(input);
         // Note new writes now: the driver may commit before the next input, resetting `has_news`.
         self.marks.is_behind |= self.node.store().has_news();
         self.follow_membership();
-        if is_command {
-            self.follow_plan();
-        }
         let done = self.offers.follow(&effects.0);
         self.perform(effects);
         for home in done {
