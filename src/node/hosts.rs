@@ -15,6 +15,7 @@ use super::recording::RecordedDisk;
 use super::wire::caller::{Caller, PING_TIMEOUT};
 use super::wire::seal::Secrets;
 use super::wire::status::Digests;
+use dynamo_client::internal::choose_address;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Membership;
 use dynamo_shell::Shell;
@@ -104,7 +105,7 @@ impl Hosts {
                 }
                 has_warned = found.is_empty();
                 let addresses = &mut locked(shared).addresses;
-                let chosen = choose(addresses.get(&name).copied(), &found);
+                let chosen = choose_address(addresses.get(&name).copied(), &found);
                 addresses.extend(chosen.map(|address| (name.clone(), address)));
             })?;
         }
@@ -167,13 +168,6 @@ fn repeat(
     thread::Builder::new().spawn(run).map(drop)
 }
 
-/// Chooses one of the addresses that a host name resolves to. Prefers the `known` address if it is
-/// still among them, because name servers change the order of their answers.
-fn choose(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {
-    let first = found.iter().find(|address| address.is_ipv4()).or(found.first());
-    known.filter(|known| found.contains(known)).or(first.copied())
-}
-
 /// Returns the addresses that `config` has for the initial members with host names. The result is
 /// empty for a node that joins later: such a node gets its layout from the first member that
 /// contacts it.
@@ -230,9 +224,9 @@ mod tests {
 
     #[test]
     fn a_name_keeps_its_address_while_it_has_it() {
-        assert_eq!(choose(Some(at(2)), &[at(1), at(2)]), Some(at(2)));
-        assert_eq!(choose(Some(at(3)), &[at(1), at(2)]), Some(at(1)));
-        assert_eq!(choose(Some(at(3)), &[]), None);
+        assert_eq!(choose_address(Some(at(2)), &[at(1), at(2)]), Some(at(2)));
+        assert_eq!(choose_address(Some(at(3)), &[at(1), at(2)]), Some(at(1)));
+        assert_eq!(choose_address(Some(at(3)), &[]), None);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use crate::Settings;
 use crate::book::{Answers, Book, Identity};
 use anyhow::{Result, bail};
+use dynamo_client::internal::choose_address;
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_client::wire::codec::Frame;
 use dynamo_client::wire::status::{Digests, Status};
@@ -59,10 +60,7 @@ impl Lookups {
         let mut addresses = self.book().given();
         for (address, name) in addresses.iter_mut().zip(&self.names) {
             let found = Vec::from_iter(name.to_socket_addrs().into_iter().flatten());
-            if !found.contains(address) {
-                *address =
-                    *found.iter().find(|it| it.is_ipv4()).or(found.first()).unwrap_or(address);
-            }
+            *address = choose_address(Some(*address), &found).unwrap_or(*address);
         }
         addresses
     }

@@ -43,8 +43,7 @@ pub fn resolve(text: &str) -> Result<SocketAddr, String> {
     };
     let all = text.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
     let all: Vec<SocketAddr> = all.collect();
-    let first = all.iter().find(|address| address.is_ipv4()).or(all.first());
-    first.copied().ok_or_else(|| wrong("the host has none".into()))
+    crate::internal::choose_address(None, &all).ok_or_else(|| wrong("the host has none".into()))
 }
 
 #[cfg(test)]
