@@ -1,4 +1,4 @@
-//! What the earlier tries of a search say about the next one.
+//! A task's earlier tries of a search: whether one has finished, and which budget was too small.
 
 use super::budgets::UNLIMITED;
 use super::question::{Goal, Task};
