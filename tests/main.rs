@@ -30,6 +30,7 @@ mod machines;
 mod measure;
 mod membership;
 mod museum_cli;
+mod neighbours;
 mod old_layouts;
 mod operations;
 mod pbs_cli;

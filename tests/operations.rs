@@ -141,6 +141,27 @@ fn installed_release_serves_beside_this_version() {
 
 #[test]
 #[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
+fn installed_release_serves_a_running_client_after_an_upgrade_and_a_downgrade() {
+    let released = std::env::var("DYNAMO_RELEASED").unwrap();
+    let plan = Plan { cluster: Settings::new(3, 1, 3), ..patient(3) };
+    let mut cluster = Cluster::start_changed(&plan, &|it| it.program = (&released).into());
+    let mut clients = [cluster.client(0), cluster.client(1)];
+    for (node, program) in [(0, DYNAMO), (1, DYNAMO), (0, &released)] {
+        cluster.kill(node);
+        if program == released {
+            std::fs::remove_dir_all(&cluster.configs[node].data).unwrap();
+        }
+        cluster.program = program.into();
+        cluster.restart(node);
+        for client in &mut clients {
+            let key = || Key(rand::random::<[u8; 8]>().into());
+            wait_until("a put", || client.put(&key(), "v".into(), None).is_ok());
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs the program of the last release in DYNAMO_RELEASED, which .ci/released builds"]
 fn installed_release_serves_in_a_join_with_this_version() {
     let released = std::env::var("DYNAMO_RELEASED").unwrap();
     let mut cluster = Cluster::start_changed(&patient(3), &|it| it.program = (&released).into());

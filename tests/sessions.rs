@@ -82,7 +82,10 @@ fn a_client_with_a_clock_far_behind_uses_the_nodes() {
 fn receive(socket: &UdpSocket) -> (Frame, SocketAddr) {
     let mut buffer = [0; MAX_DATAGRAM_BYTES];
     let (length, from) = socket.recv_from(&mut buffer).unwrap();
-    (codec::decode(&buffer[HEADER_BYTES..length]).unwrap(), from)
+    match codec::decode(&buffer[HEADER_BYTES..length]).unwrap() {
+        Frame::Examine { .. } => receive(socket),
+        frame => (frame, from),
+    }
 }
 
 fn send(socket: &UdpSocket, to: SocketAddr, frame: &Frame) {

@@ -16,7 +16,7 @@ use crate::wire::seal::Secrets;
 use crate::wire::status::Digests;
 use anyhow::{Context as _, Result, bail, ensure};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::membership::{Membership, Phase};
+use dynamo_protocol::membership::{LayoutHash, Membership, Phase};
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::{Object, Versioning};
 use dynamo_shell::addresses::of_layouts;
@@ -43,6 +43,8 @@ pub struct Bulk {
     /// these members, unless too few other members answer.
     absent: BTreeSet<NodeId>,
     missed: BTreeSet<String>,
+    /// The members that have answered an import.
+    reached: BTreeSet<NodeId>,
     versioning: Option<Versioning>,
     /// The only node that scans read; `None` if they read all members.
     only: Option<(NodeId, SocketAddr)>,
@@ -59,12 +61,24 @@ impl Bulk {
         secrets: Option<&Secrets>,
         timeout: Duration,
     ) -> Result<Bulk> {
+        Bulk::connect_to(None, nodes, secrets, timeout)
+    }
+
+    pub(super) fn connect_to(
+        cluster: Option<LayoutHash>,
+        nodes: &[SocketAddr],
+        secrets: Option<&Secrets>,
+        timeout: Duration,
+    ) -> Result<Bulk> {
         let mut caller =
             Caller::towards(*nodes.first().context("no node is named")?)?.sealed(secrets);
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
             for &node in nodes {
-                if let Some((membership, moved)) = membership_at(&mut caller, node) {
+                if let Some((membership, moved)) = membership_at(&mut caller, node)
+                    && cluster.is_none_or(|it| it == membership.cluster())
+                {
+                    caller.keep_to(Some(membership.cluster()));
                     let ring = Ring::new(membership.current());
                     let (absent, missed, versioning) = Default::default();
                     return Ok(Bulk {
@@ -76,6 +90,7 @@ impl Bulk {
                         absent,
                         missed,
                         versioning,
+                        reached: BTreeSet::new(),
                         only: None,
                     });
                 }
@@ -216,9 +231,10 @@ impl Bulk {
             }
         }
         // Send an empty import before a large one. A node accepts frames over 2 MiB only from an
-        // address that has imported before.
+        // address that has imported before. And the first answer tells whether the node reads stamps.
         let nothing = shares.keys().map(|owner| (*owner, Vec::new())).collect();
-        if objects.iter().map(|(_, object)| object.value_bytes()).sum::<usize>() > 1 << 19 {
+        let bytes: usize = objects.iter().map(|(_, object)| object.value_bytes()).sum();
+        if bytes > 1 << 19 || shares.keys().any(|owner| !self.reached.contains(owner)) {
             self.give(nothing)?;
         }
         self.give(shares)
@@ -231,7 +247,7 @@ impl Bulk {
         let answers = self.ask(nonce, shares.into_iter().map(frame).collect())?;
         for owner in owners {
             match answers.get(&owner) {
-                Some(Frame::Obeyed { result: Ok(()), .. }) => {}
+                Some(Frame::Obeyed { result: Ok(()), .. }) => _ = self.reached.insert(owner),
                 Some(Frame::Obeyed { result: Err(why), .. }) => {
                     bail!("{} refuses: {why}", self.name(owner))
                 }
@@ -254,9 +270,11 @@ impl Bulk {
         while open.keys().any(|node| !self.absent.contains(node)) && Instant::now() < deadline {
             if repeat <= Instant::now() {
                 for (node, frame) in &open {
-                    // Ignore the error if the send queue is full. The previous copy of this frame
-                    // is still in that queue.
-                    members[node].iter().for_each(|address| _ = self.caller.queue(*address, frame));
+                    for address in &members[node] {
+                        self.caller.address_puts(*address, *node);
+                        // If the send queue is full, it still has the previous copy of this frame.
+                        _ = self.caller.queue(*address, frame);
+                    }
                 }
                 (repeat, patience) = (Instant::now() + patience, patience * 2);
             }

@@ -103,7 +103,11 @@ impl Client {
                 Event::Other => {}
             }
         }
-        if gets.answers.iter().all(Option::is_none) && self.is_too_old(self.current, false)? {
+        let is_unanswered = gets.answers.iter().all(Option::is_none);
+        if is_unanswered && self.follows_new_cluster() {
+            return self.answers(keys);
+        }
+        if is_unanswered && self.is_too_old(self.current, false)? {
             gets.answers.fill(Some(Answer::Refused(Refusal::NoLevels)));
         }
         Ok(gets.answers)
@@ -112,6 +116,7 @@ impl Client {
     /// Asks `node` for the keys that have no result yet.
     fn ask(&mut self, node: SocketAddr, gets: &mut Gets<'_>) -> io::Result<Watch> {
         self.current = node;
+        self.poll_members(node)?;
         let mut sent = Vec::new();
         for (place, key) in gets.keys.iter().enumerate() {
             if !is_result(&gets.answers[place]) {

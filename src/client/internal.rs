@@ -1,12 +1,37 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
-use crate::{Client, distinct};
+pub use crate::book::{Answers, Book, Identity, ask};
+
+use crate::{Bulk, Client, Secrets, distinct};
+use dynamo_protocol::membership::LayoutHash;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 /// Replaces the nodes that the client was given, and prefers the first. With none, all requests fail.
 pub fn set_nodes(client: &mut Client, nodes: &[SocketAddr]) {
     client.nodes = distinct(nodes);
     client.preferred = nodes.first().copied().unwrap_or(client.preferred);
+}
+
+/// The cluster that the client talks to; `None` until it has met one.
+pub fn cluster(client: &Client) -> Option<LayoutHash> {
+    client.caller.cluster()
+}
+
+/// Sets the client's cluster. The client then follows no other one by itself.
+pub fn set_cluster(client: &mut Client, cluster: Option<LayoutHash>) {
+    client.members = None;
+    client.caller.keep_to(cluster);
+}
+
+/// Like [`Bulk::connect`], but skips the nodes that are not of `cluster`.
+pub fn bulk(
+    cluster: Option<LayoutHash>,
+    nodes: &[SocketAddr],
+    secrets: Option<&Secrets>,
+    timeout: Duration,
+) -> anyhow::Result<Bulk> {
+    Bulk::connect_to(cluster, nodes, secrets, timeout)
 }
 
 /// Chooses one of the addresses that a host name resolves to. Prefers the `known` address if it is

@@ -15,8 +15,11 @@
 // This is the public API for other people's programs.
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+mod book;
 mod bulk;
 mod cart;
+mod clusters;
 mod compat;
 mod gets;
 #[doc(hidden)]
@@ -74,10 +77,15 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 /// By default the client sends every request to one of the nodes that it was given, and that node
 /// finds the key's owners (server-driven coordination, paper §6.4). A
 /// [partition-aware](Client::partition_aware) client finds them itself.
+///
+/// The client keeps the cluster that it first meets. It follows a new one only if all its nodes
+/// belong to the new one, and no known member of the old one answers.
 #[derive(Debug)]
 pub struct Client {
     caller: Caller,
     nodes: Vec<SocketAddr>,
+    /// `None` if a gateway chooses the cluster.
+    members: Option<clusters::Members>,
     /// The node that was asked last, or that [`Client::next_node`] has chosen.
     current: SocketAddr,
     /// The node that the client tries first, unless the client suspects that node to be down.
@@ -119,8 +127,11 @@ impl Client {
         let session = Session::new();
         // This machine may support only IPv4 or only IPv6, so try the other addresses if one fails.
         let other = |error| nodes.iter().find_map(|node| Caller::towards(*node).ok()).ok_or(error);
+        let mut caller = Caller::towards(*first).or_else(other).map_err(ClientError::Io)?;
+        caller.keep_to(None);
         Ok(Client {
-            caller: Caller::towards(*first).or_else(other).map_err(ClientError::Io)?,
+            caller,
+            members: Some(clusters::Members::default()),
             nodes: distinct(nodes),
             current: *first,
             preferred: *first,
@@ -253,7 +264,10 @@ impl Client {
         let mut nodes = self.suspects_last(nodes)?;
         let asked = self.choose(&mut nodes)?;
         let status = match asked {
-            Some(node) => self.caller.examine(node, Digests::Layout, PING_TIMEOUT)?,
+            Some(node) => self
+                .caller
+                .examine(node, Digests::Layout, PING_TIMEOUT)?
+                .filter(|it| self.learn_members(node, it)),
             None => None,
         };
         if let Some(routing) = &mut self.routing {
@@ -274,7 +288,7 @@ impl Client {
         let pong = self.caller.ping(node, PING_TIMEOUT).map_err(ClientError::Io)?;
         let Some((id, clock_ms)) = pong else {
             self.lost(node);
-            return Ok(None);
+            return if self.follows_new_cluster() { self.ping() } else { Ok(None) };
         };
         suspects().remove(node);
         self.heard(node, Instant::now());

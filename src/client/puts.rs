@@ -145,6 +145,9 @@ impl Client {
             }
             failure.map_or(Ok(()), Err)?;
         }
+        if outcomes.iter().any(can_move) && self.follows_new_cluster() {
+            return self.offer(puts, outcomes, is_wanted);
+        }
         Ok(())
     }
 
@@ -156,6 +159,7 @@ impl Client {
         outcomes: &[Outcome],
         open: &mut BTreeMap<RequestId, usize>,
     ) -> io::Result<Vec<Frame>> {
+        self.poll_members(node)?;
         let mut sent = Vec::new();
         let addressee = self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
         self.caller.address_puts(node, *addressee);

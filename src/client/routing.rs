@@ -64,13 +64,6 @@ impl Known {
         let addresses = of_layouts([membership.current(), next]);
         Known { view, gets: Ring::new(read), puts: Ring::new(next), addresses, membership }
     }
-
-    /// Whether `membership` should replace the membership that the client knows. It should if it
-    /// belongs to a different cluster, or is at least as new.
-    fn gives_way_to(&self, membership: &Membership) -> bool {
-        self.membership.cluster() != membership.cluster()
-            || !membership.view().is_before(&self.view)
-    }
 }
 
 impl Routing {
@@ -120,7 +113,6 @@ impl Routing {
     /// layout, because other nodes may not have it yet.
     pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
-        // If the view differs and is not older, then it is newer or it belongs to another cluster.
         if view != known.view && !view.is_before(&known.view) && self.ahead.is_none() {
             tracing::debug!("{node} acts on {view}, this client on {}", known.view);
             match known.membership.advance() {
@@ -157,9 +149,14 @@ impl Routing {
         self.due = now + if membership.is_some() { POLL_EVERY } else { RETRY_AFTER };
         let Some(membership) = membership else { return };
         self.refreshes += 1;
-        if self.known.as_ref().is_none_or(|known| known.gives_way_to(&membership)) {
+        if self.known.as_ref().is_none_or(|known| !membership.view().is_before(&known.view)) {
             self.known = Some(Known::new(membership));
         }
+    }
+
+    /// Forgets the layout, because the client follows another cluster.
+    pub(super) fn forget(&mut self, now: Instant) {
+        *self = Routing { refreshes: self.refreshes, ..Routing::new(now) };
     }
 
     /// Records the new addresses of members whose address differs from the one in the layout.
@@ -288,7 +285,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_cluster_at_the_same_addresses_is_noticed() {
+    fn another_layout_of_the_same_version_is_noticed() {
         let now = Instant::now();
         let mut routing = routing(&Membership::founding(layout(&[0, 1, 2]), &()), now);
         let other = Membership::founding(layout(&[4, 5, 6]), &());

@@ -134,6 +134,10 @@ impl Client {
             }
             return Ok(if wake == until { Event::Deadline } else { Event::Other });
         };
+        if let Frame::Examined { status, .. } = &frame {
+            self.learn_members(from, status);
+            return Ok(Event::Other);
+        }
         suspects().remove(from);
         let Some(watch) = watches.iter_mut().find(|watch| watch.node == from) else {
             return Ok(Event::Other);
@@ -172,8 +176,11 @@ impl Client {
 
     /// Returns when to stop waiting for the watched node. Normally the request timeout applies. The
     /// shorter ping timeout applies if the node has never answered, or has not answered since a
-    /// request to it timed out.
+    /// request to it timed out. A suspect of another cluster gets no more time.
     pub(super) fn deadline(&self, watch: &Watch) -> Instant {
+        if watch.is_suspected && self.caller.is_foreign(watch.node) {
+            return watch.began;
+        }
         let round_trips = if self.is_sealed { 2 } else { 1 };
         match self.heard.contains_key(&watch.node) {
             true => watch.began + self.timeout,

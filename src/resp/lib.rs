@@ -19,7 +19,6 @@
 //! | `scan` | cursors and patterns |
 #![warn(missing_docs)]
 
-mod book;
 mod commands;
 #[doc(hidden)]
 pub mod internal;

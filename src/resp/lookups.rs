@@ -1,16 +1,14 @@
 //! Keeps the gateway's book up to date: resolves the host names, and asks each address for its cluster.
 
 use crate::Settings;
-use crate::book::{Answers, Book, Identity};
 use anyhow::{Result, bail};
-use dynamo_client::internal::choose_address;
-use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_client::wire::codec::Frame;
-use dynamo_client::wire::status::{Digests, Status};
+use dynamo_client::internal::{Book, ask, choose_address};
+use dynamo_client::wire::caller::Caller;
+use dynamo_protocol::membership::LayoutHash;
 use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const EVERY: Duration = Duration::from_secs(3);
 
@@ -55,6 +53,11 @@ impl Lookups {
         self.book.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Records a cluster that a connection has met before any lookup.
+    pub(crate) fn meet(&self, cluster: LayoutHash) {
+        self.book.write().unwrap_or_else(PoisonError::into_inner).meet(cluster);
+    }
+
     /// A name keeps its address if the lookup fails, or still has that address.
     fn resolve(&self) -> Vec<SocketAddr> {
         let mut addresses = self.book().given();
@@ -75,32 +78,4 @@ impl Lookups {
         }
         self.book.write().unwrap_or_else(PoisonError::into_inner).update(resolved, &answers)
     }
-}
-
-fn ask(caller: &mut Caller, nodes: &[SocketAddr]) -> Answers {
-    let (asked, deadline) = (rand::random(), Instant::now() + PING_TIMEOUT);
-    for node in nodes {
-        // A node that cannot be asked counts as silent.
-        _ = caller.queue(*node, &Frame::Examine { nonce: asked, digests: Digests::Layout });
-    }
-    let mut answers = Answers::new();
-    while nodes.iter().any(|it| !answers.contains_key(it))
-        && let Ok(Some((from, frame))) = caller.receive(deadline)
-    {
-        if let Frame::Examined { nonce, status } = frame
-            && nonce == asked
-            && let Some(identity) = identity(from, *status)
-        {
-            answers.insert(from, identity);
-        }
-    }
-    answers
-}
-
-fn identity(node: SocketAddr, status: Status) -> Option<Identity> {
-    let moved = status.moved(node);
-    let known = status.members?.membership;
-    let members =
-        known.members().filter_map(|it| moved.get(&it.id).copied().or(it.address.parse().ok()));
-    Some(Identity { cluster: known.cluster(), members: members.collect() })
 }

@@ -7,6 +7,7 @@ use crate::wire::{Outcome, Reply};
 use crate::{Gateway, Settings};
 use dynamo_client::{Bulk, Key, Span};
 use dynamo_protocol::limits::MAX_KEY_BYTES;
+use dynamo_protocol::membership::LayoutHash;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -22,6 +23,7 @@ pub(crate) type Cursors = VecDeque<(u64, Key)>;
 #[derive(Default)]
 pub(crate) struct Scanner {
     bulk: Option<Bulk>,
+    cluster: Option<LayoutHash>,
     /// The nodes from which `bulk` has learned the members.
     nodes: Vec<SocketAddr>,
 }
@@ -47,14 +49,15 @@ impl Scanner {
         }
         let Settings { secrets, timeout, .. } = &gateway.settings;
         let nodes = gateway.lookups.book().nodes(0);
-        if nodes != self.nodes {
-            *self = Scanner { bulk: None, nodes };
+        let cluster = gateway.lookups.book().cluster();
+        if nodes != self.nodes || cluster != self.cluster {
+            *self = Scanner { bulk: None, nodes, cluster };
         }
         let down = |error| format!("CLUSTERDOWN {error}");
-        let bulk = self
-            .bulk
-            .take()
-            .map_or_else(|| Bulk::connect(&self.nodes, secrets.as_ref(), *timeout), Ok);
+        let bulk = self.bulk.take().map_or_else(
+            || dynamo_client::internal::bulk(cluster, &self.nodes, secrets.as_ref(), *timeout),
+            Ok,
+        );
         let copies = self.bulk.insert(bulk.map_err(down)?).scan(&span).map_err(down)?;
         let next = copies.next.map_or(0, |key| {
             // Keep cursors below 2^53, so that JavaScript clients can represent them exactly.

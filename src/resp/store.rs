@@ -21,7 +21,7 @@ use crate::width::Width;
 use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value};
+use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value, internal};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
@@ -131,16 +131,24 @@ impl Store<'_> {
         })
     }
 
-    fn follow_book(&mut self) {
+    /// Returns whether the client has talked to another cluster than the book's.
+    fn follow_book(&mut self) -> bool {
+        let met = internal::cluster(&self.client);
+        if let (None, Some(met)) = (self.cluster, met) {
+            self.lookups.meet(met);
+        }
         let book = self.lookups.book();
         let nodes = book.nodes(self.connection);
         if nodes != self.nodes {
-            dynamo_client::internal::set_nodes(&mut self.client, &nodes);
+            internal::set_nodes(&mut self.client, &nodes);
             self.nodes = nodes;
         }
-        if book.is_foreign(std::mem::replace(&mut self.cluster, book.cluster())) {
+        self.cluster = book.cluster();
+        internal::set_cluster(&mut self.client, self.cluster);
+        if book.is_foreign(met) {
             self.forget_contexts();
         }
+        book.is_foreign(met)
     }
 
     pub(crate) fn forget_contexts(&mut self) {
@@ -308,6 +316,10 @@ impl Store<'_> {
             return Err("ERR this is no context of DYNAMO.GET".into());
         }
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
+        if self.lookups.book().cluster().is_none() {
+            // A read settles the gateway's cluster, even if it finds no quorum.
+            _ = self.read(&key);
+        }
         let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
         self.line.poll();
@@ -343,6 +355,9 @@ impl Store<'_> {
                 refused.map(|(key, it)| (key.clone(), it)).unzip();
             places.into_iter().zip(get_all(&keys)).for_each(|(place, read)| *place = read);
         }
+        if self.cluster.is_none() && self.follow_book() {
+            return self.read_all(keys);
+        }
         let all = Vec::from_iter(reads.into_iter().map(versions));
         let bytes = |(siblings, _): &Versions| {
             siblings.iter().filter_map(|it| it.value.as_ref()).map(|it| it.0.len()).sum()
@@ -353,7 +368,10 @@ impl Store<'_> {
 
     /// Sends the puts while the client waits for the reply `expected`.
     fn put_all(&mut self, puts: &[&Put], expected: &Outcome) -> Vec<Result<(), PutError>> {
-        self.follow_book();
+        if self.follow_book() {
+            // Their contexts are of the old cluster, which may also have applied them.
+            return puts.iter().map(|_| Err(PutError::NobodyThere)).collect();
+        }
         let note = |((id, result), put): ((_, Result<_, _>), &&Put)| {
             if let Err(PutError::MaybeApplied(_)) = result {
                 self.writes.doubt(&put.key, id);

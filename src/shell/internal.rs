@@ -1,3 +1,40 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
 pub use crate::node::hosts::listen;
+
+use crate::wire::codec::{self, Frame, Header, Refused};
+use crate::wire::endpoint::Endpoint;
+use crate::wire::status::Status;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::LayoutHash;
+use std::net::SocketAddr;
+
+/// Makes the endpoint talk only to `cluster`. `None` means the first that answers.
+pub fn bind(endpoint: &mut Endpoint, cluster: Option<LayoutHash>) {
+    endpoint.bind(cluster);
+}
+
+pub fn cluster(endpoint: &Endpoint) -> Option<LayoutHash> {
+    endpoint.cluster()
+}
+
+/// Whether another cluster was the last to answer at `address`.
+pub fn is_foreign(endpoint: &Endpoint, address: SocketAddr) -> bool {
+    endpoint.is_foreign(address)
+}
+
+/// The whole frames in a datagram, with or without a stamp.
+pub fn frames(datagram: &[u8]) -> Result<Vec<Frame>, Refused> {
+    let (format, _, piece) = Header::parse_any(datagram)?;
+    codec::decode_all(format.split(piece)?.1)
+}
+
+/// Where a client finds each member. `status` answers `Digests::Layout`, and comes from `asked`.
+pub fn addresses(status: &Status, asked: SocketAddr) -> Vec<(NodeId, SocketAddr)> {
+    let (moved, mut all) = (status.moved(asked), Vec::new());
+    for member in status.members.iter().flat_map(|it| it.membership.members()) {
+        let address = moved.get(&member.id).copied().or(member.address.parse().ok());
+        all.extend(address.map(|it| (member.id, it)));
+    }
+    all
+}

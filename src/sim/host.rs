@@ -24,7 +24,7 @@ use dynamo_shell::driver::Driver as _;
 use dynamo_shell::gossip::Pace;
 use dynamo_shell::node::{About, Now};
 use dynamo_shell::trees::WithTrees;
-use dynamo_shell::wire::codec::{Frame, Header, decode_all};
+use dynamo_shell::wire::codec::Frame;
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use dynamo_shell::wire::seal::Role;
 use dynamo_shell::wire::status::{Digests, Status};
@@ -363,8 +363,7 @@ impl World {
     /// If the datagram asks this node to read a key, records whether the node already has a value
     /// for that key. The measurement of stale reads uses this record.
     fn record_freshness(&mut self, node: u32, datagram: &[u8]) {
-        let frames = Header::parse(datagram).and_then(|(_, piece)| decode_all(piece));
-        for frame in frames.unwrap_or_default() {
+        for frame in dynamo_shell::internal::frames(datagram).unwrap_or_default() {
             let (id, key) = match frame {
                 Frame::Request(Request { id, key, .. })
                 | Frame::Peer {

@@ -124,6 +124,13 @@ impl Copy {
         run(&mut Command::new(self.0.join("target/release/examples/seeds")), mistake)
     }
 
+    /// Simulates two clusters on one network, first with a few seeds. Returns the first failure.
+    pub(crate) fn simulate_copies(&self, mistake: usize) -> Option<String> {
+        [("10", "copies::"), ("500", "a_copy_never")].into_iter().find_map(|(runs, tests)| {
+            run(self.cargo().args(SIMULATOR_TESTS).arg(tests).env("RUNS", runs), mistake)
+        })
+    }
+
     /// Runs the protocol core's tests with the planted bug `mistake` enabled. The slow tests with
     /// random inputs run last. Returns the first failure, if any.
     pub(crate) fn test(&self, mistake: usize) -> Option<String> {
@@ -177,6 +184,8 @@ pub(crate) const CORE_TESTS: [&[&str]; 2] = [
 
 /// Cargo arguments that run the tests of the state-space reductions.
 pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "models"];
+
+pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "sim"];
 
 /// The time limit for one run of the suite or of the core's tests. A planted mistake may cause an
 /// endless loop.

@@ -43,6 +43,7 @@ impl Mistake {
         match self.caught_by {
             Catcher::Reductions => REDUCTIONS,
             Catcher::Simulator => const { &[CORE[0], SHELL[0]] },
+            Catcher::Copies => SHELL,
             _ => CORE,
         }
     }
@@ -64,6 +65,8 @@ pub(crate) enum Catcher {
     CoreTests,
     Reductions,
     Simulator,
+    /// The simulation of two clusters on one network.
+    Copies,
 }
 
 #[derive(Deserialize)]

@@ -17,7 +17,7 @@ mod list;
 mod refinement;
 mod weave;
 
-use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, sources};
+use copy::{CORE_TESTS, Copy, REDUCTION_TESTS, SIMULATOR_TESTS, sources};
 use list::{Catcher, Mistake, mistakes};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -75,7 +75,9 @@ fn every_mistake_is_noticed() {
         );
     }
     let mut found = by_check(&copy, &asked);
-    simulate(&copy, &asked, &mut found);
+    for catcher in [Catcher::Simulator, Catcher::Copies] {
+        simulate(&copy, catcher, &asked, &mut found);
+    }
     let is_reduction = |mistake: &Mistake| mistake.caught_by == Catcher::Reductions;
     let left = || found.iter().zip(&asked).filter(|(found, _)| found.is_none());
     if left().any(|(_, (_, mistake))| is_reduction(mistake)) {
@@ -88,7 +90,7 @@ fn every_mistake_is_noticed() {
         assert_eq!(copy.test(0), None, "without a mistake the core passes its tests");
     }
     for (found, (number, mistake)) in found.iter_mut().zip(&asked) {
-        if found.is_none() && mistake.caught_by != Catcher::Simulator {
+        if found.is_none() && mistake.caught_by < Catcher::Simulator {
             *found = match is_reduction(mistake) {
                 true => copy.reductions(*number).map(|said| (Catcher::Reductions, said)),
                 false => copy.test(*number).map(|said| (Catcher::CoreTests, said)),
@@ -163,16 +165,22 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
 
 /// Runs the simulator with many seeds for each bug that is planted in the shell (the part of a node
 /// around the protocol core).
-fn simulate(copy: &Copy, asked: &[(usize, &Mistake)], found: &mut [Found]) {
-    let of_shell = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == Catcher::Simulator;
+fn simulate(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &mut [Found]) {
+    let of_shell = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == catcher;
     if !asked.iter().any(of_shell) {
         return;
     }
-    copy.build(&["build", "--release", "-p", "dynamo-sim", "--example", "seeds"]);
-    assert_eq!(copy.simulate(0), None, "without a mistake no promise is broken");
+    let run = if catcher == Catcher::Copies {
+        copy.build(&[&SIMULATOR_TESTS[..], &["--no-run"]].concat());
+        Copy::simulate_copies
+    } else {
+        copy.build(&["build", "--release", "-p", "dynamo-sim", "--example", "seeds"]);
+        Copy::simulate
+    };
+    assert_eq!(run(copy, 0), None, "without a mistake no promise is broken");
     let of_shell = found.iter_mut().zip(asked).filter(|(_, asked)| of_shell(asked));
     for (found, (number, mistake)) in of_shell {
-        *found = copy.simulate(*number).map(|said| (Catcher::Simulator, said));
+        *found = run(copy, *number).map(|said| (catcher, said));
         tell(mistake, found);
     }
 }

@@ -181,11 +181,8 @@ fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
         if let Some(status) = sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
             && let Some(its) = &status.members
         {
-            let moved = status.moved(node);
-            let addresses = its.membership.members().map(|member| {
-                moved.get(&member.id).map_or_else(|| member.address.parse(), |new| Ok(*new))
-            });
-            let mut members: Vec<SocketAddr> = addresses.collect::<Result<_, _>>()?;
+            let addresses = dynamo_shell::internal::addresses(&status, node);
+            let mut members = Vec::from_iter(addresses.into_iter().map(|(_, at)| at));
             let others = known[place + 1..].iter().filter(|it| are_named && !members.contains(it));
             for (other, status) in
                 ask(sealing, &Vec::from_iter(others.copied()), Digests::Layout, PING_TIMEOUT)?

@@ -5,8 +5,9 @@ use super::seal::{Seal, Secrets};
 use super::socket::{Received, Socket};
 use super::status::{Digests, Status};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::membership::{Command, View};
+use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
+use dynamo_shell::internal;
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use mio::{Events, Interest, Poll, Token};
 use std::collections::VecDeque;
@@ -173,6 +174,19 @@ impl Caller {
     /// Lets only `node` coordinate the puts that are queued for `address` from now on.
     pub(crate) fn address_puts(&mut self, address: SocketAddr, node: NodeId) {
         self.endpoint.address_puts(address, node);
+    }
+
+    /// Calls only `cluster` from now on. `None` means the first that answers.
+    pub(crate) fn keep_to(&mut self, cluster: Option<LayoutHash>) {
+        internal::bind(&mut self.endpoint, cluster);
+    }
+
+    pub(crate) fn cluster(&self) -> Option<LayoutHash> {
+        internal::cluster(&self.endpoint)
+    }
+
+    pub(crate) fn is_foreign(&self, node: SocketAddr) -> bool {
+        internal::is_foreign(&self.endpoint, node)
     }
 
     pub(crate) fn has_transfer_with(&self, node: SocketAddr) -> bool {

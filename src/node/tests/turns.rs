@@ -17,7 +17,7 @@ use dynamo_protocol::versions::{Incarnation, Versioning};
 use dynamo_shell::Shell;
 use dynamo_shell::node::Now;
 use dynamo_shell::trees::WithTrees;
-use dynamo_shell::wire::codec::{self, Frame, HEADER_BYTES};
+use dynamo_shell::wire::codec::{self, Frame};
 use dynamo_shell::wire::status::Digests;
 use rand_xoshiro::rand_core::SeedableRng;
 use std::path::Path;
@@ -29,7 +29,7 @@ fn end_turn(shell: &mut Shell<Disk>) -> (usize, Vec<Frame>) {
     let records = shell.node_mut().store_mut().commit().unwrap();
     shell.release(Duration::ZERO);
     let sent = std::iter::from_fn(|| shell.next_datagram());
-    (records, sent.flat_map(|it| codec::decode_all(&it.bytes[HEADER_BYTES..]).unwrap()).collect())
+    (records, sent.flat_map(|it| dynamo_shell::internal::frames(&it.bytes).unwrap()).collect())
 }
 
 /// Starts node n0 of a new three-node cluster, and returns its shell.

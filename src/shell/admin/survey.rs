@@ -97,7 +97,13 @@ impl Survey {
         let has_rival =
             |its: &&Members| layouts.values().any(|it| it.membership.is_rival_of(&its.membership));
         let heard = self.members().find_map(|it| it.members.as_deref().zip(it.rivals().next()));
-        if layouts.values().any(has_rival) {
+        let clusters = BTreeMap::from_iter(
+            self.views().map(|its| (its.membership.cluster(), &*its.me.address)),
+        );
+        if clusters.len() > 1 {
+            let nodes = Vec::from_iter(clusters.into_values()).join(" and ");
+            faults.push(format!("{nodes} are of different clusters"));
+        } else if layouts.values().any(has_rival) {
             faults.push(format!("the cluster is split: {all}"));
         } else if let Some((its, (node, layout))) = heard {
             faults.push(format!(

@@ -26,8 +26,9 @@ pub(super) struct Observed {
     pub(super) imported: u64,
     /// Whether an operator has confirmed this node's layout.
     pub(super) vouched: bool,
-    /// Whether a message from a different cluster has arrived.
+    /// Whether the core has got the layout of a different cluster.
     pub(super) other_cluster: bool,
+    has_warned_of_other_cluster: bool,
     /// Whether a message has claimed to be from a member but came from the wrong address.
     pub(super) wrong_address: bool,
 }
@@ -125,14 +126,18 @@ impl Shell {
             Note::Reaped => self.observed.reaped += 1,
             Note::Imported => self.observed.imported += 1,
             Note::Suspects(node) => self.confirmations.take_back(node),
-            Note::Ignored(Ignored::OtherCluster) if !self.observed.other_cluster => {
-                self.observed.other_cluster = true;
-                tracing::warn!(
-                    "a node of another cluster sends messages: make [cluster] and [[nodes]] the same in the files of \
-                     all nodes"
-                );
-            }
+            Note::Ignored(Ignored::OtherCluster) => self.observed.other_cluster = true,
             _ => {}
+        }
+    }
+
+    pub(super) fn warn_of_other_cluster(&mut self) {
+        let has_met = self.observed.other_cluster || self.endpoint.has_met_other_cluster();
+        if has_met && !std::mem::replace(&mut self.observed.has_warned_of_other_cluster, true) {
+            tracing::warn!(
+                "a node of another cluster sends messages, or a client of one: make [cluster] and [[nodes]] the same \
+                 in the files of all nodes, and check the addresses"
+            );
         }
     }
 }

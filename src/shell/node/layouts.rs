@@ -20,6 +20,7 @@ impl Shell {
         let Some(membership) = self.node.membership() else { return };
         let was_inside = self.book.is_inside();
         if self.book.learn(membership) {
+            self.endpoint.bind(Some(membership.cluster()));
             tracing::info!(
                 "{} knows of {}",
                 self.me.name,

@@ -344,6 +344,7 @@ impl Shell {
         self.gossip();
         self.end_founders_round();
         self.examine_on();
+        self.warn_of_other_cluster();
         self.mark();
     }
 

@@ -108,7 +108,8 @@ impl Shell {
     /// could begin another transfer is not repeated then: a large one, or one that asks for a copy.
     /// With reaping, one transfer may use up all the delay that is allowed.
     fn may_repeat(&self, sent: &Sent) -> bool {
-        let is_small = codec::pack(&sent.frame).is_ok_and(|packed| packed.count() == 1);
+        let is_small = codec::pack_stamped(self.endpoint.cluster(), &sent.frame)
+            .is_ok_and(|packed| packed.count() == 1);
         let asks_for_copy = matches!(
             sent.frame,
             Frame::Peer {

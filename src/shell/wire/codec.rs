@@ -11,6 +11,9 @@
 //! |       |         | the rest   | (little-endian)|       |       |
 //! ```
 //!
+//! In version 9, a *stamp* of 16 bytes comes before the frame, and names the sender's cluster
+//! (`endpoint/stamps`). The checksum is inverted, because it does not cover the version.
+//!
 //! Small frames for the same receiver can share one datagram, which [`decode_all`] reads. Shared
 //! datagrams go only to receivers that support them. A sender announces its support by setting bit
 //! 63 of its message ids ([`SHARES`]).
@@ -20,12 +23,15 @@
 //!
 //! The checksum detects damage only. [`super::seal`] protects against forgery.
 
+pub use super::header::Header;
+
+use super::header::Format;
 use super::scan::{Page, Scan};
 use super::status::{Digests, Status};
 use crate::leg::Leg;
 use dynamo_protocol::encoding::{self, USUAL_BYTES};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::membership::{Command, View};
+use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, RefillId, Request};
 use dynamo_protocol::named;
@@ -33,9 +39,9 @@ use dynamo_protocol::versions::{Incarnation, Object};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// The version of the wire format. Datagrams of any other version are refused. Raise it whenever
-/// something inside [`Frame`] changes. A new variant at the end of an enum needs no new version,
-/// because nodes of earlier releases drop frames that they cannot read.
+/// The version of the wire format without stamps. A change inside [`Frame`] needs a new version. A
+/// new variant at the end of an enum does not, because nodes of earlier releases drop frames that
+/// they cannot read.
 pub const FORMAT_VERSION: u8 = 8;
 
 /// The maximum size of a datagram, in bytes. QUIC requires network paths to carry 1200 bytes, so
@@ -74,8 +80,6 @@ const MAX_SHARED: usize = 16;
 const REFUSAL: u16 = u16::MAX;
 
 const _: () = assert!(MAX_PEER_FRAME_BYTES.div_ceil(MAX_PIECE_BYTES) < REFUSAL as usize);
-
-const MAGIC: [u8; 3] = *b"dyn";
 
 /// A message between nodes, clients and operators.
 ///
@@ -237,71 +241,6 @@ named! {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Header {
-    /// The id of the frame. The sender never reuses an id.
-    pub message: u64,
-    /// The position of this datagram within its frame, counted from 0.
-    pub index: u16,
-    /// The number of datagrams of the frame; 0 in an acknowledgement.
-    pub count: u16,
-}
-
-impl Header {
-    pub fn is_acknowledgement(self) -> bool {
-        self.count == 0
-    }
-
-    /// Checks a datagram and splits it into its header and its piece of a frame.
-    pub fn parse(datagram: &[u8]) -> Result<(Header, &[u8]), Refused> {
-        if datagram.len() > MAX_DATAGRAM_BYTES {
-            return Err(Refused::Oversized);
-        }
-        let magic = datagram.get(..MAGIC.len()).ok_or(Refused::Truncated)?;
-        if magic != MAGIC {
-            return Err(Refused::Foreign);
-        }
-        let (head, piece) = datagram.split_at_checked(HEADER_BYTES).ok_or(Refused::Truncated)?;
-        if head[3] != FORMAT_VERSION {
-            return Err(Refused::Version);
-        }
-        if head[4..8] != crc32fast::hash(&datagram[8..]).to_le_bytes() {
-            return Err(Refused::Damaged);
-        }
-        let u16_at = |at: usize| u16::from_le_bytes([head[at], head[at + 1]]);
-        let mut message = [0; 8];
-        message.copy_from_slice(&head[8..16]);
-        let header =
-            Header { message: u64::from_le_bytes(message), index: u16_at(16), count: u16_at(18) };
-        header.check(piece.len())?;
-        Ok((header, piece))
-    }
-
-    /// Checks the length of a frame's piece. All pieces except the last must be full. The last
-    /// piece may be empty only if the frame has no other piece.
-    fn check(self, piece_bytes: usize) -> Result<(), Refused> {
-        if self.is_acknowledgement() {
-            let fits = piece_bytes <= usize::from(ACKNOWLEDGED_AHEAD / 8);
-            return if fits { Ok(()) } else { Err(Refused::BadFragment) };
-        }
-        let is_last = self.index.checked_add(1) == Some(self.count);
-        let fits = self.index < self.count
-            && (is_last || piece_bytes == MAX_PIECE_BYTES)
-            && (piece_bytes > 0 || self.count == 1);
-        if fits { Ok(()) } else { Err(Refused::BadFragment) }
-    }
-
-    fn write(self, datagram: &mut [u8]) {
-        datagram[8..16].copy_from_slice(&self.message.to_le_bytes());
-        datagram[16..18].copy_from_slice(&self.index.to_le_bytes());
-        datagram[18..20].copy_from_slice(&self.count.to_le_bytes());
-        let checksum = crc32fast::hash(&datagram[8..]);
-        datagram[..3].copy_from_slice(&MAGIC);
-        datagram[3] = FORMAT_VERSION;
-        datagram[4..8].copy_from_slice(&checksum.to_le_bytes());
-    }
-}
-
 /// An encoded frame, preceded by free space for the first datagram's header.
 #[derive(Clone, Debug)]
 pub struct Packed {
@@ -309,16 +248,26 @@ pub struct Packed {
     leg: Leg,
     /// The number of frames in `bytes`. Small frames can share one datagram.
     frames: usize,
+    format: Format,
 }
 
 pub fn pack(frame: &Frame) -> Result<Packed, Refused> {
+    pack_stamped(None, frame)
+}
+
+pub(crate) fn pack_stamped(stamp: Option<LayoutHash>, frame: &Frame) -> Result<Packed, Refused> {
     let mut bytes = Vec::with_capacity(USUAL_BYTES);
     bytes.extend_from_slice(&[0; HEADER_BYTES]);
+    let mut format = Format::Unstamped;
+    if let Some(cluster) = stamp {
+        bytes.extend_from_slice(&cluster.0);
+        format = Format::Stamped;
+    }
     encoding::append(frame, &mut bytes);
     if bytes.len() > MAX_DATAGRAM_BYTES {
         bytes.shrink_to_fit();
     }
-    let packed = Packed { bytes, leg: frame.leg(), frames: 1 };
+    let packed = Packed { bytes, leg: frame.leg(), frames: 1, format };
     if packed.bytes() > MAX_PEER_FRAME_BYTES { Err(Refused::Oversized) } else { Ok(packed) }
 }
 
@@ -329,11 +278,14 @@ impl Packed {
 
     /// Adds the frame `other` to this datagram. Returns false if it does not fit.
     pub fn share(&mut self, other: &Packed) -> bool {
-        let fits =
-            self.frames < MAX_SHARED && self.bytes.len() + other.bytes() <= MAX_DATAGRAM_BYTES;
+        let (head, frame) = other.bytes.split_at(HEADER_BYTES + other.format.stamp_bytes());
+        let fits = self.frames < MAX_SHARED
+            && self.bytes.len() + frame.len() <= MAX_DATAGRAM_BYTES
+            && self.format == other.format
+            && self.bytes.starts_with(head);
         if fits {
             self.bytes.reserve_exact(MAX_DATAGRAM_BYTES - self.bytes.len());
-            self.bytes.extend_from_slice(&other.bytes[HEADER_BYTES..]);
+            self.bytes.extend_from_slice(frame);
             self.frames += 1;
         }
         fits
@@ -354,13 +306,13 @@ impl Packed {
         let start = usize::from(index) * MAX_PIECE_BYTES;
         let end = (start + MAX_DATAGRAM_BYTES).min(self.bytes.len());
         let mut datagram = self.bytes[start.min(end)..end].to_vec();
-        Header { message, index, count: self.count() }.write(&mut datagram);
+        Header { message, index, count: self.count() }.write(self.format, &mut datagram);
         datagram
     }
 
     /// Returns the datagram for this frame. The frame must fit into one datagram.
     pub fn into_datagram(mut self, message: u64) -> Vec<u8> {
-        Header { message, index: 0, count: self.count() }.write(&mut self.bytes);
+        Header { message, index: 0, count: self.count() }.write(self.format, &mut self.bytes);
         self.bytes
     }
 }
@@ -405,7 +357,8 @@ impl Acknowledgement<'_> {
         let room = max_bytes.saturating_sub(HEADER_BYTES).min(self.ahead.len());
         let mut datagram = vec![0; HEADER_BYTES];
         datagram.extend_from_slice(&self.ahead[..room]);
-        Header { message: self.message, index: self.before, count: 0 }.write(&mut datagram);
+        Header { message: self.message, index: self.before, count: 0 }
+            .write(Format::Unstamped, &mut datagram);
         datagram
     }
 }

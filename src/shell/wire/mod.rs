@@ -2,7 +2,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`codec`] | frames and datagrams |
+//! | [`codec`], `header` | frames and datagrams |
 //! | [`endpoint`] | turns frames into datagrams and back, with limits for what waits |
 //! | [`transfers`], `receiver` | sends frames that are larger than a datagram, and repeats lost pieces |
 //! | [`fragments`] | receives such frames |
@@ -15,6 +15,7 @@
 pub mod codec;
 pub mod endpoint;
 pub mod fragments;
+mod header;
 mod receiver;
 pub mod scan;
 pub mod seal;

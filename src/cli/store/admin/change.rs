@@ -90,15 +90,12 @@ impl Admin {
     pub(super) fn down(&self, name: &str, force: bool) -> Result<ExitCode> {
         let members = self.members()?;
         let member = member_called(&members, name)?;
-        let there = match members.membership.change() {
-            Some(_) if !force => self.examine_member(member)?.and_then(|status| status.members),
-            _ => None,
-        };
-        if there.is_some_and(|there| there.me.id == member.id) {
-            let address = &member.address;
-            bail!("{name} answers at {address}; to declare it down anyway, add --force");
-        }
         if !force && members.membership.change().is_some() {
+            if self.examine_member(member)?.is_some()
+                && let (_, Some(address)) = self.locate(member)?
+            {
+                bail!("{name} answers at {address}; to declare it down anyway, add --force");
+            }
             self.check_no_refill(&members, member)?;
         }
         self.tell(&Command::Down(member.id))?;

@@ -11,7 +11,8 @@ use super::{fail, is_closed_output, say};
 use anyhow::{Context, Result, anyhow};
 use clap::Subcommand;
 use dynamo_node::wire::status::{Digests, Members, Status};
-use dynamo_protocol::membership::{Command, Step};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, LayoutHash, Step};
 use dynamo_protocol::ring::Member;
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -202,28 +203,27 @@ impl Admin {
     }
 
     fn everybody(&self, members: &Members) -> Result<Vec<(Member, Option<Status>)>> {
-        let ask = |member: &Member| {
-            let status = self.examine_member(member)?;
-            // A different node may listen at the member's address by now. Ignore the answer unless
-            // it carries the member's id.
-            let is_it =
-                |status: &Status| status.members.as_ref().is_some_and(|m| m.me.id == member.id);
-            Ok((member.clone(), status.filter(is_it)))
-        };
+        let ask = |member: &Member| Ok((member.clone(), self.examine_member(member)?));
         members.membership.members().map(ask).collect()
     }
 
-    /// Fetches the status of the node at `member`'s address. A different node may be listening
-    /// there, so the caller must check the id in the answer.
+    /// Returns `None` if the member is silent, or another node has its address.
     fn examine_member(&self, member: &Member) -> Result<Option<Status>> {
         self.examine_member_for(member, Digests::Nothing)
     }
 
     fn examine_member_for(&self, member: &Member, digests: Digests) -> Result<Option<Status>> {
-        let layout = self.sealing.examine(self.node, Digests::Layout, self.timeout)?;
-        let moved = layout.and_then(|status| status.moved(self.node).remove(&member.id));
-        let Some(address) = moved.or(member.address.parse().ok()) else { return Ok(None) };
-        self.sealing.examine(address, digests, self.timeout)
+        let (cluster, address) = self.locate(member)?;
+        let Some(address) = address else { return Ok(None) };
+        let status = self.sealing.examine(address, digests, self.timeout)?;
+        Ok(status.filter(|it| is_of(it, cluster, member.id)))
+    }
+
+    /// Returns the cluster of the contacted node, and where that node finds `member`.
+    fn locate(&self, member: &Member) -> Result<(LayoutHash, Option<SocketAddr>)> {
+        let (status, members) = self.asked(Digests::Layout)?;
+        let moved = status.moved(self.node).remove(&member.id);
+        Ok((members.membership.cluster(), moved.or(member.address.parse().ok())))
     }
 
     fn print(&self, json: &Value, text: &str) -> Result<ExitCode> {
@@ -260,4 +260,8 @@ fn find<'a>(members: impl Iterator<Item = &'a Member>, name: &str) -> Result<&'a
         let names: Vec<&str> = all.iter().map(|member| member.name.as_str()).collect();
         format!("no member is called {name:?}; the members are {}", names.join(" "))
     })
+}
+
+fn is_of(status: &Status, cluster: LayoutHash, node: NodeId) -> bool {
+    status.members.as_ref().is_some_and(|it| (it.membership.cluster(), it.me.id) == (cluster, node))
 }

@@ -70,7 +70,8 @@ impl Admin {
     fn statuses(&self, layouts: [&Layout; 2], patience: Duration) -> Result<Statuses> {
         let members = layouts.into_iter().flat_map(Layout::members);
         let members = BTreeMap::from_iter(members.map(|it| (it.id, it)));
-        let moved = self.asked(Digests::Layout)?.0.moved(self.node);
+        let (status, known) = self.asked(Digests::Layout)?;
+        let moved = status.moved(self.node);
         let mut all = Statuses::new();
         for (id, member) in &members {
             // The old address of a member that has moved may lead to the original of this cluster.
@@ -80,7 +81,7 @@ impl Admin {
                 .any(|it| (it.id, &it.address) == (*id, &member.address));
             let listed = crate::store::connect::address(&member.address).ok();
             let listed = listed.filter(|_| !is_old || !moved.contains_key(id));
-            let is_it = |it: &Status| it.members.as_ref().is_some_and(|it| it.me.id == *id);
+            let is_it = |it: &Status| super::is_of(it, known.membership.cluster(), *id);
             for address in moved.get(id).copied().into_iter().chain(listed) {
                 if let Some(status) =
                     self.sealing.examine(address, Digests::Nothing, patience)?.filter(is_it)

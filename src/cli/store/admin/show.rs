@@ -66,8 +66,9 @@ impl Admin {
         let mut rows = table(["node", "address", "answers", "layout"]);
         let mut list = Vec::new();
         for member in members.membership.members() {
-            let its = self.examine_member(member)?.and_then(|status| status.members);
-            let cluster = members.membership.cluster();
+            let (cluster, address) = self.locate(member)?;
+            let ask = |address| self.sealing.examine(address, Digests::Nothing, self.timeout);
+            let its = address.map_or(Ok(None), ask)?.and_then(|status| status.members);
             let answers = match &its {
                 None => "no",
                 Some(its) if its.me.id != member.id => "as another node",
@@ -80,7 +81,10 @@ impl Admin {
             all &= answers == "yes";
             let version = its.map(|its| its.membership.version());
             let layout = version.map_or("-".into(), |version| version.to_string());
-            let (name, address) = (&member.name, &member.address);
+            let (name, address) = (
+                &member.name,
+                &address.map_or_else(|| member.address.clone(), |it| it.to_string()),
+            );
             rows.add_row([name, address, answers, &layout]);
             let is_there = answers == "yes";
             list.push(json!({ "node": name, "address": address, "answers": is_there, "version": version }));

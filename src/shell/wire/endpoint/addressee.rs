@@ -57,7 +57,7 @@ impl Endpoint {
         id & ADDRESSED == ADDRESSED && frame_id(self.node.as_ref(), id) != id
     }
 
-    /// Removes the puts and the messages of peers from `frames`, and answers the puts. A refusal
+    /// Removes the puts, imports and messages of peers from `frames`, and answers the puts. A refusal
     /// would be wrong, because the addressee may have applied them.
     pub(super) fn turn_away(&mut self, from: SocketAddr, frames: &mut Vec<Frame>, now: Duration) {
         frames.retain(|frame| match frame {
@@ -76,6 +76,8 @@ impl Endpoint {
                 self.counters.count("messages-for-other-nodes");
                 false
             }
+            // Its answer names no node, and would count as that of the addressee.
+            Frame::Import { .. } => false,
             _ => true,
         });
     }

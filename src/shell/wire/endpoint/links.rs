@@ -43,7 +43,7 @@ impl Endpoint {
     }
 
     pub(crate) fn reads_outlines(&self, member: SocketAddr) -> bool {
-        self.sharing.get(&member) == Some(&true)
+        self.contacts.get(&member).is_some_and(|it| it.reads_outlines)
     }
 
     pub(crate) fn resume_upload(&mut self, from: SocketAddr, message: u64) {

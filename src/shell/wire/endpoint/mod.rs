@@ -7,12 +7,15 @@
 //! clients cannot crowd out the traffic between members.
 
 mod addressee;
+mod contacts;
 mod links;
+mod stamps;
 
 use super::codec::{
     self, Acknowledgement, Datagram, Frame, Header, OUTLINES, Packed, Refused, SHARES,
 };
 use super::fragments::{Fragments, Limits};
+use super::header::Format;
 use super::seal::{Role, Seal};
 use super::traffic::Traffic;
 use super::transfers::{self, Room, Transfers};
@@ -20,7 +23,9 @@ use super::uploads::Upload;
 use crate::counters::Counters;
 use crate::leg::Leg;
 use addressee::{Destination, frame_id};
+use contacts::Contact;
 use dynamo_protocol::ids::NodeId;
+use stamps::Stamps;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -73,10 +78,6 @@ impl Rooms {
     }
 }
 
-/// The endpoint remembers which addresses can read datagrams with several frames. This is the
-/// maximum number of such addresses. At the limit, all are forgotten and then learned again.
-const MAX_SHARING: usize = 4096;
-
 /// The maximum number of non-members that may send large frames. The oldest is dropped first.
 const MAX_GUESTS: usize = 16;
 
@@ -111,9 +112,8 @@ pub struct Endpoint {
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
     /// frames can be added. Only receivers that support several frames per datagram have an entry.
     open: BTreeMap<(SocketAddr, Leg), usize>,
-    /// The receivers that can read datagrams with several frames. The value says whether the
-    /// receiver can also read `Frame::Outline`.
-    sharing: BTreeMap<SocketAddr, bool>,
+    contacts: BTreeMap<SocketAddr, Contact>,
+    stamps: Stamps,
     /// Datagrams that may be sent now.
     ready: VecDeque<Datagram>,
     next_expiry: Duration,
@@ -129,7 +129,7 @@ impl Endpoint {
     /// [`QUEUE_BYTES`], or fewer in a simulation.
     pub fn new(first: u64, queue: usize) -> Endpoint {
         let rooms = Rooms::of(queue);
-        let (queued, open, sharing, ready) = Default::default();
+        let (queued, open, contacts, ready) = Default::default();
         Endpoint {
             trusted: None,
             node: None,
@@ -145,7 +145,8 @@ impl Endpoint {
             next_message: first >> 3 | SHARES | OUTLINES,
             queued,
             open,
-            sharing,
+            contacts,
+            stamps: Stamps::NONE,
             ready,
             next_expiry: Duration::ZERO,
             rooms,
@@ -213,7 +214,7 @@ impl Endpoint {
         role: Option<Role>,
         now: Duration,
     ) -> Result<Vec<Frame>, Refused> {
-        let (header, piece) = Header::parse(datagram)?;
+        let (format, header, piece) = Header::parse_any(datagram)?;
         if header.is_acknowledgement() {
             // Look for the acknowledged frame in the queues for members and for clients, because
             // its receiver may have become a member since the frame was queued.
@@ -223,25 +224,31 @@ impl Endpoint {
             let heard = heard.or_else(|_| self.to_clients.acknowledged(from, &told, now));
             return heard.map(|()| Vec::new());
         }
-        self.learn(from, header.message);
-        let mut frames = self.assemble(from, (header, piece), role, now)?;
+        self.contact(from).learn(header.message);
+        let (stamp, mut frames) = if header.count == 1 {
+            let (stamp, frames) = format.split(piece)?;
+            (stamp, codec::decode_all(frames)?)
+        } else if let Some(whole) = self.assemble(from, (format, header, piece), role, now)? {
+            let (stamp, frame) = format.split(&whole)?;
+            (stamp, vec![codec::decode(frame)?])
+        } else {
+            return Ok(Vec::new());
+        };
+        self.check_stamp(from, stamp, &mut frames, now);
         if self.is_for_other_node(header.message) {
             self.turn_away(from, &mut frames, now);
         }
         Ok(frames)
     }
 
-    /// Returns the frames that `piece` completes.
+    /// Returns the content of the transfer that `piece` completes.
     fn assemble(
         &mut self,
         from: SocketAddr,
-        (header, piece): (Header, &[u8]),
+        (format, header, piece): (Format, Header, &[u8]),
         role: Option<Role>,
         now: Duration,
-    ) -> Result<Vec<Frame>, Refused> {
-        if header.count == 1 {
-            return codec::decode_all(piece);
-        }
+    ) -> Result<Option<Vec<u8>>, Refused> {
         let is_peer = self.trusts(from) || self.guests.contains(&from);
         // With encryption, the sender's authenticated role decides which reassembly buffer gets the
         // piece. Otherwise a client could inject a piece into a member's frame.
@@ -249,26 +256,15 @@ impl Endpoint {
         let pool = if is_peer { &mut self.from_peers } else { &mut self.from_clients };
         let whole = pool.accept(from, header, piece, now)?;
         if !self.is_for_other_node(header.message)
+            && let Ok((stamp, piece)) = format.split(piece)
+            && !self.is_other_cluster(stamp)
             && let Some(uploads) = &mut self.uploads
             && let Some(upload) = Upload::of(from, header, piece)
             && self.from_clients.pause((from, header.message))
         {
             uploads.push(upload);
         }
-        whole.map_or(Ok(Vec::new()), |bytes| Ok(vec![codec::decode(&bytes)?]))
-    }
-
-    /// Records which optional formats `address` can read. The flags are in `message`, the id of a
-    /// frame that it sent.
-    fn learn(&mut self, address: SocketAddr, message: u64) {
-        if message & SHARES == 0 {
-            self.sharing.remove(&address);
-            return;
-        }
-        if self.sharing.len() >= MAX_SHARING && !self.sharing.contains_key(&address) {
-            self.sharing.clear();
-        }
-        self.sharing.insert(address, message & OUTLINES != 0);
+        Ok(whole)
     }
 
     /// Like [`Endpoint::queue`], with an addressee.
@@ -278,7 +274,7 @@ impl Endpoint {
         frame: &Frame,
         now: Duration,
     ) -> Option<Refused> {
-        let packed = match codec::pack(frame) {
+        let (packed, shares) = match self.pack(to, frame, now) {
             Ok(packed) => packed,
             Err(why) => {
                 self.counters.count("unsendable");
@@ -287,7 +283,7 @@ impl Endpoint {
             }
         };
         if packed.count() == 1 {
-            self.queue_small(to, packed);
+            self.queue_small(to, packed, shares);
             return None;
         }
         self.queue_large(to, packed, Traffic::of(frame), now)
@@ -325,7 +321,7 @@ impl Endpoint {
         Some(Refused::QueueFull)
     }
 
-    fn queue_small(&mut self, (to, node): Destination, packed: Packed) {
+    fn queue_small(&mut self, (to, node): Destination, packed: Packed, shares: bool) {
         let way = (to, packed.leg());
         if let Some(place) = self.open.get(&way)
             && let ((_, addressee), datagram) = &mut self.queued[*place]
@@ -339,7 +335,7 @@ impl Endpoint {
         // encryption, assume that it can, because every release that encrypts also reads them.
         // Without sharing, a first burst of frames could overflow the queue of datagrams that wait
         // for the encryption handshake.
-        if self.seal.is_some() || self.sharing.contains_key(&to) {
+        if self.seal.is_some() || shares {
             self.open.insert(way, self.queued.len());
         }
         self.queued.push(((to, node), packed));

@@ -1,23 +1,26 @@
 //! A cluster and its restored copy on one network, and nodes that move. The nodes are the production
 //! shell. `RUNS` sets the number of seeds of each test, and `SEED` the first.
 
+mod neighbours;
 mod network;
 mod operator;
 
 use dynamo_fixtures::Disk;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step};
-use network::{Flag, Network};
+use network::{Flag, Network, Side};
 use operator::FOUNDERS;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 fn for_seeds(quick: u64, story: fn(&mut Network)) {
     let number = |name| std::env::var(name).map(|it| it.parse::<u64>().unwrap());
     let first = number("SEED").unwrap_or(0);
-    for seed in first..first + number("RUNS").unwrap_or(crate::sample(quick, 10 * quick)) {
+    let runs = number("RUNS").unwrap_or(crate::sample(quick, 10 * quick));
+    assert!(runs > 0, "RUNS must be at least 1");
+    for seed in first..first + runs {
         let mut network = Network::new(seed);
         let run = catch_unwind(AssertUnwindSafe(|| {
-            network.found();
+            network.found(Side::Original);
             story(&mut network);
         }));
         assert!(run.is_ok(), "seed {seed}\n{}", network.describe());
@@ -33,14 +36,20 @@ fn grow(network: &mut Network, contact: usize) {
     network.change(contact, join);
 }
 
-/// Up to two joins and a move. A plan may be left staged, or a change under way.
+/// Up to two joins, a move, and a join at the vacated address.
+/// A plan may be left staged, or a change under way.
 fn history(network: &mut Network) {
     for _ in 0..network.draw(3) {
         grow(network, 0);
     }
     if network.draw(3) == 0 {
+        let vacated = network.machines[1].address;
         let step = network.relocate(1);
         network.change(0, step);
+        if network.draw(2) == 0 {
+            network.vacated = Some(vacated);
+            grow(network, 0);
+        }
     }
     if network.draw(3) == 0 {
         network.tell(0, Command::Stage(network.address_step(2)));

@@ -8,7 +8,6 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{Layout, Member, Strategy};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::versions::Incarnation;
-use dynamo_shell::Shell;
 use dynamo_shell::delays::Lengths;
 use dynamo_shell::driver::{Commit, Driver as _, InMemory};
 use dynamo_shell::gossip::Pace;
@@ -16,6 +15,7 @@ use dynamo_shell::node::{About, Now};
 use dynamo_shell::wire::codec::{Datagram, Frame};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use dynamo_shell::wire::seal::{Role, Seal, Secret, Secrets};
+use dynamo_shell::{Shell, internal};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng as _};
 use std::collections::BTreeMap;
@@ -25,12 +25,36 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const TICK_MS: usize = 10;
-const OPERATOR: u16 = 1;
+/// The index of the operator among the clients.
+const OPERATOR: usize = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Original,
     Copy,
+    /// A cluster with another name, but the same node ids and ring.
+    Neighbour,
+}
+
+impl Side {
+    /// Whether these are two clusters with one identity.
+    pub(super) fn is_twin_of(self, other: Side) -> bool {
+        self != other && ![self, other].contains(&Side::Neighbour)
+    }
+}
+
+pub(super) struct Client {
+    /// `None` for the operator, who serves all clusters.
+    side: Option<Side>,
+    address: SocketAddr,
+    pub(super) endpoint: Endpoint,
+}
+
+/// A datagram with its true origin.
+struct Flight {
+    side: Option<Side>,
+    from: SocketAddr,
+    datagram: Datagram,
 }
 
 #[derive(Clone, Default)]
@@ -58,13 +82,15 @@ pub(super) enum Flag {
 
 pub(super) struct Network {
     pub(super) machines: Vec<Machine>,
-    /// Whether a datagram from one cluster may reach the other.
+    /// Whether a datagram may pass between the original and its copy.
     pub(super) may_cross: bool,
     pub(super) now: Now,
     random: Xoshiro256PlusPlus,
     secrets: Option<Secrets>,
-    in_flight: Vec<(SocketAddr, Datagram)>,
-    operator: Endpoint,
+    in_flight: Vec<Flight>,
+    pub(super) clients: Vec<Client>,
+    /// A former address, which the next machine gets.
+    pub(super) vacated: Option<SocketAddr>,
     last_port: u16,
 }
 
@@ -81,17 +107,41 @@ impl Network {
     pub(super) fn new(seed: u64) -> Network {
         let secrets = Secrets::new(vec![Secret::new(Role::Member, [1; 32])]).unwrap();
         let secrets = seed.is_multiple_of(4).then_some(secrets);
-        let mut operator = Endpoint::new(0, QUEUE_BYTES);
-        operator.seal = secrets.clone().map(|it| Box::new(Seal::new(it, u64::MAX, [0; 32])));
-        Network {
+        let mut network = Network {
             machines: Vec::new(),
             may_cross: false,
             now: Now::default(),
             random: Xoshiro256PlusPlus::seed_from_u64(seed),
             secrets,
             in_flight: Vec::new(),
-            operator,
-            last_port: OPERATOR,
+            clients: Vec::new(),
+            vacated: None,
+            last_port: 0,
+        };
+        network.add_client(None);
+        network
+    }
+
+    fn add_client(&mut self, side: Option<Side>) -> usize {
+        let (client, address) = (self.clients.len(), self.new_address());
+        let mut endpoint = Endpoint::new(0, QUEUE_BYTES);
+        let seal = |it| Box::new(Seal::new(it, u64::MAX - client as u64, [client as u8; 32]));
+        endpoint.seal = self.secrets.clone().map(seal);
+        self.clients.push(Client { side, address, endpoint });
+        client
+    }
+
+    /// Adds a client that first meets `machine`.
+    pub(super) fn connect(&mut self, machine: usize) {
+        let client = self.add_client(Some(self.machines[machine].side));
+        internal::bind(&mut self.clients[client].endpoint, None);
+        for nonce in 0..8 {
+            self.clients[client].endpoint.queue(
+                self.machines[machine].address,
+                &Frame::Ping { nonce },
+                self.now.at,
+            );
+            self.wait(300);
         }
     }
 
@@ -101,7 +151,7 @@ impl Network {
 
     pub(super) fn new_address(&mut self) -> SocketAddr {
         self.last_port += 1;
-        at(self.last_port)
+        self.vacated.take().unwrap_or(at(self.last_port))
     }
 
     pub(super) fn stop(&mut self, machine: usize) {
@@ -114,12 +164,13 @@ impl Network {
     /// Starts or restarts a node.
     pub(super) fn start(&mut self, machine: usize, flag: Flag) {
         self.stop(machine);
-        let Machine { id, address, file, disk, shell, .. } = &mut self.machines[machine];
+        let Machine { side, id, address, file, disk, shell } = &mut self.machines[machine];
         let founders = file.founders.iter().map(|(id, at)| member(*id, *at)).collect();
         let strategy = Strategy::EqualPartitions { partitions: 16 };
         let layout = Layout::new(strategy, 3, founders).unwrap();
         let settings = Settings { strategy, ..Settings::new(3, 2, 2) };
-        let config = Arc::new(Config::founded_on(settings, layout).unwrap());
+        let name = (*side == Side::Neighbour).then_some("neighbour");
+        let config = Arc::new(Config::founded_as(name, settings, layout).unwrap());
         let (incarnation, latest) = (Incarnation(self.random.next_u64()), ClientId(0));
         let start = match flag {
             Flag::Bootstrap => Start::Bootstrap { incarnation },
@@ -160,7 +211,11 @@ impl Network {
     pub(super) fn ask(&mut self, machine: usize, frame: &Frame) -> Option<Frame> {
         for tick in 0..500 {
             if tick % 50 == 0 {
-                self.operator.queue(self.machines[machine].address, frame, self.now.at);
+                self.clients[OPERATOR].endpoint.queue(
+                    self.machines[machine].address,
+                    frame,
+                    self.now.at,
+                );
             }
             if let Some(answer) = self.tick().pop() {
                 return Some(answer);
@@ -178,40 +233,67 @@ impl Network {
         self.now.at += Duration::from_millis(TICK_MS as u64);
         self.now.clock_us = self.now.at.as_micros() as u64;
         let mut arriving = std::mem::take(&mut self.in_flight);
-        for (from, Datagram { to, .. }) in &arriving {
-            if let (Some(sender), Some(receiver)) = (self.side_at(*from), self.side_at(*to)) {
-                assert!(sender == receiver || self.may_cross, "{sender:?} calls {to} from {from}");
+        for Flight { side, from, datagram: Datagram { to, .. } } in &arriving {
+            if let (Some(sender), Some(receiver)) = (side, self.side_at(*to)) {
+                assert!(
+                    !sender.is_twin_of(receiver) || self.may_cross,
+                    "{sender:?} calls {to} from {from}"
+                );
             }
         }
         arriving.retain(|_| self.draw(100) > 0);
         for machine in &mut self.machines {
-            let sent = machine.work(&arriving, self.now);
-            self.in_flight.extend(sent.into_iter().map(|it| (machine.address, it)));
+            for datagram in machine.work(&arriving, self.now) {
+                self.in_flight.push(Flight {
+                    side: Some(machine.side),
+                    from: machine.address,
+                    datagram,
+                });
+            }
         }
         let mut answers = Vec::new();
-        for (from, datagram) in arriving.iter().filter(|(_, it)| it.to == at(OPERATOR)) {
-            answers.extend(self.operator.receive(*from, &datagram.bytes, self.now.at));
-        }
-        self.operator.release(self.now.at);
-        while let Some(datagram) = self.operator.next(self.now.at) {
-            self.in_flight.push((at(OPERATOR), datagram));
+        for Client { side, address, endpoint } in &mut self.clients {
+            for flight in arriving.iter().filter(|it| it.datagram.to == *address) {
+                let frames = endpoint.receive(flight.from, &flight.datagram.bytes, self.now.at);
+                match side {
+                    None => answers.extend(frames),
+                    Some(_) => assert!(
+                        frames.is_empty() || flight.side == *side,
+                        "another cluster answers"
+                    ),
+                }
+            }
+            endpoint.release(self.now.at);
+            while let Some(datagram) = endpoint.next(self.now.at) {
+                self.in_flight.push(Flight { side: *side, from: *address, datagram });
+            }
         }
         answers
     }
 }
 
 impl Machine {
-    fn work(&mut self, arriving: &[(SocketAddr, Datagram)], now: Now) -> Vec<Datagram> {
+    fn work(&mut self, arriving: &[Flight], now: Now) -> Vec<Datagram> {
         let mut sent = Vec::new();
         let Some(shell) = &mut self.shell else { return sent };
-        let mine = Vec::from_iter(arriving.iter().filter(|(_, it)| it.to == self.address));
+        let mine = Vec::from_iter(arriving.iter().filter(|it| it.datagram.to == self.address));
         if mine.is_empty() && shell.next_deadline().is_none_or(|due| now.at < due) {
             return sent;
         }
         let commit = |_: &mut Disk| Ok::<_, Infallible>(Commit::Done);
         let Ok(()) = InMemory { shell, now, commit, sent: &mut sent }.iterate(|driver| {
-            for (from, datagram) in mine {
-                driver.shell().receive(*from, &datagram.bytes);
+            for Flight { side, from, datagram } in mine {
+                let shell = driver.shell();
+                let inputs = shell.inputs();
+                shell.receive(*from, &datagram.bytes);
+                while shell.handle_next() {}
+                let is_foreign =
+                    side.is_some_and(|it| it != self.side && !it.is_twin_of(self.side));
+                assert!(
+                    !is_foreign || shell.inputs() == inputs,
+                    "{:?} acts for {side:?}",
+                    self.side
+                );
             }
             Ok(())
         });

@@ -16,16 +16,16 @@ pub(super) const FOUNDERS: usize = 3;
 const KEYS: u8 = 8;
 
 impl Network {
-    pub(super) fn found(&mut self) {
+    pub(super) fn found(&mut self, side: Side) {
         let mut file = File::default();
         for id in 0..FOUNDERS as u64 {
             file.founders.insert(NodeId(id), self.new_address());
         }
         for (id, address) in &file.founders {
-            let machine = self.add(Side::Original, *id, *address, file.clone());
+            let machine = self.add(side, *id, *address, file.clone());
             self.start(machine, Flag::Bootstrap);
         }
-        self.await_whole(0);
+        self.await_whole(self.machines.len() - FOUNDERS);
     }
 
     fn add(&mut self, side: Side, id: NodeId, address: SocketAddr, file: File) -> usize {
@@ -37,7 +37,8 @@ impl Network {
     pub(super) fn joiner(&mut self, like: usize) -> Step {
         let (id, address) = (NodeId(self.machines.len() as u64), self.new_address());
         let Machine { side, file, .. } = &self.machines[like];
-        let file = File { founders: file.founders.clone(), ..File::default() };
+        let mut file = file.clone();
+        file.hosts.retain(|node, _| file.founders.contains_key(node));
         let machine = self.add(*side, id, address, file);
         self.start(machine, Flag::Bootstrap);
         Step::Join(member(id, address))
@@ -116,6 +117,17 @@ impl Network {
         }
     }
 
+    /// Each client sends a put to a machine of any cluster, and does not wait.
+    pub(super) fn put_anywhere(&mut self) {
+        for client in 1..self.clients.len() {
+            let (machine, bytes) = (self.draw(self.machines.len()), [1, 3_000][self.draw(2)]);
+            let id = RequestId { client: ClientId(self.now.clock_us), sequence: 1 };
+            let operation = Operation::Put { context: None, value: Some(Value(vec![0; bytes])) };
+            let put = Frame::Request(Request { id, key: Key(vec![KEYS]), operation, quorum: None });
+            self.clients[client].endpoint.queue(self.machines[machine].address, &put, self.now.at);
+        }
+    }
+
     pub(super) fn check_keys(&mut self, machine: usize) {
         for key in 0..KEYS {
             let is_result =
@@ -145,12 +157,13 @@ impl Network {
     pub(super) fn check_addresses(&self, machine: usize) -> Vec<SocketAddr> {
         let Some(status) = self.status(machine, Digests::Layout) else { return Vec::new() };
         let Machine { side, address, .. } = &self.machines[machine];
-        let moved = status.moved(*address);
         let (mut all, mut seen) = (Vec::new(), BTreeSet::new());
-        for member in status.members.unwrap().membership.members() {
-            let at = moved.get(&member.id).copied().unwrap_or(member.address.parse().unwrap());
+        for (_, at) in dynamo_shell::internal::addresses(&status, *address) {
             if let Some(there) = self.side_at(at) {
-                assert!(there == *side || self.may_cross, "{side:?} sends its clients to {at}");
+                assert!(
+                    !there.is_twin_of(*side) || self.may_cross,
+                    "{side:?} sends its clients to {at}"
+                );
                 assert!(seen.insert(at), "{at} counts twice");
             }
             all.push(at);

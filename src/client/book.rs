@@ -1,18 +1,26 @@
-//! The addresses that all connections of a gateway use, and the cluster that they must lead to.
+//! The addresses that a client was given, and the cluster that they must lead to. All connections of
+//! a gateway share one book.
+//!
+//! The book follows a new cluster only if all its addresses answer as the new one, and no known
+//! member answers as the old one.
 
+use crate::wire::caller::{Caller, PING_TIMEOUT};
+use crate::wire::codec::Frame;
+use crate::wire::status::{Digests, Status};
 use dynamo_protocol::membership::LayoutHash;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::time::Instant;
 
 /// What a node says about its cluster.
-pub(crate) struct Identity {
-    pub(crate) cluster: LayoutHash,
-    pub(crate) members: Vec<SocketAddr>,
+pub struct Identity {
+    pub cluster: LayoutHash,
+    pub members: Vec<SocketAddr>,
 }
 
-pub(crate) type Answers = BTreeMap<SocketAddr, Identity>;
+pub type Answers = BTreeMap<SocketAddr, Identity>;
 
-/// One of the nodes that the gateway was given.
+/// One of the nodes that the client was given.
 struct Entry {
     address: SocketAddr,
     /// The cluster that last answered there.
@@ -20,32 +28,37 @@ struct Entry {
     is_silent: bool,
 }
 
-pub(crate) struct Book {
+pub struct Book {
     entries: Vec<Entry>,
     cluster: Option<LayoutHash>,
     members: BTreeSet<SocketAddr>,
 }
 
 impl Book {
-    pub(crate) fn new(nodes: &[SocketAddr]) -> Book {
+    pub fn new(nodes: &[SocketAddr]) -> Book {
         let entry = |&address| Entry { address, cluster: None, is_silent: false };
         Book { entries: nodes.iter().map(entry).collect(), cluster: None, members: BTreeSet::new() }
     }
 
-    pub(crate) fn cluster(&self) -> Option<LayoutHash> {
+    pub fn cluster(&self) -> Option<LayoutHash> {
         self.cluster
     }
 
-    pub(crate) fn given(&self) -> Vec<SocketAddr> {
+    /// Keeps `cluster`, if it is the first.
+    pub fn meet(&mut self, cluster: LayoutHash) {
+        self.cluster.get_or_insert(cluster);
+    }
+
+    pub fn given(&self) -> Vec<SocketAddr> {
         self.entries.iter().map(|it| it.address).collect()
     }
 
-    pub(crate) fn members(&self) -> Vec<SocketAddr> {
+    pub fn members(&self) -> Vec<SocketAddr> {
         self.members.iter().copied().collect()
     }
 
     /// The addresses for a connection. To spread the load, each begins at another node that answers.
-    pub(crate) fn nodes(&self, connection: usize) -> Vec<SocketAddr> {
+    pub fn nodes(&self, connection: usize) -> Vec<SocketAddr> {
         let ours = self.entries.iter().filter(|it| !self.is_foreign(it.cluster));
         let (silent, mut answering): (Vec<_>, Vec<_>) = ours.partition(|it| it.is_silent);
         let first = connection.checked_rem(answering.len()).unwrap_or(0);
@@ -53,13 +66,13 @@ impl Book {
         answering.into_iter().chain(silent).map(|it| it.address).collect()
     }
 
-    pub(crate) fn is_foreign(&self, cluster: Option<LayoutHash>) -> bool {
+    pub fn is_foreign(&self, cluster: Option<LayoutHash>) -> bool {
         cluster.is_some() && cluster != self.cluster
     }
 
     /// Takes the addresses to which the given names lead now, and the answers from there and from
     /// known members. Returns the lines for the log.
-    pub(crate) fn update(&mut self, resolved: &[SocketAddr], answers: &Answers) -> Vec<String> {
+    pub fn update(&mut self, resolved: &[SocketAddr], answers: &Answers) -> Vec<String> {
         let mut log = Vec::new();
         let cluster_at = |address: &SocketAddr| answers.get(address).map(|it| it.cluster);
         let first = resolved.iter().find_map(cluster_at);
@@ -91,6 +104,33 @@ impl Book {
         }
         log
     }
+}
+
+/// Asks all `nodes` at once.
+pub fn ask(caller: &mut Caller, nodes: &[SocketAddr]) -> Answers {
+    let (asked, deadline) = (rand::random(), Instant::now() + PING_TIMEOUT);
+    for node in nodes {
+        // A node that cannot be asked counts as silent.
+        _ = caller.queue(*node, &Frame::Examine { nonce: asked, digests: Digests::Layout });
+    }
+    let mut answers = Answers::new();
+    while nodes.iter().any(|it| !answers.contains_key(it))
+        && let Ok(Some((from, frame))) = caller.receive(deadline)
+    {
+        if let Frame::Examined { nonce, status } = frame
+            && nonce == asked
+            && let Some(identity) = identity(from, &status)
+        {
+            answers.insert(from, identity);
+        }
+    }
+    answers
+}
+
+pub(super) fn identity(node: SocketAddr, status: &Status) -> Option<Identity> {
+    let members =
+        dynamo_shell::internal::addresses(status, node).into_iter().map(|(_, at)| at).collect();
+    Some(Identity { cluster: status.members.as_ref()?.membership.cluster(), members })
 }
 
 #[cfg(test)]

@@ -1,0 +1,68 @@
+//! Keeps a client with the cluster that it first meets. It follows another one only as `book.rs` allows.
+
+use super::book::{self, Book};
+use super::{Client, POLL_EVERY};
+use crate::wire::codec::Frame;
+use crate::wire::status::{Digests, Status};
+use std::io::Result;
+use std::net::SocketAddr;
+use std::time::Instant;
+
+/// The members that the client knows. While one of them answers, its cluster is not gone.
+#[derive(Debug, Default)]
+pub(super) struct Members {
+    addresses: Vec<SocketAddr>,
+    asked: Option<Instant>,
+}
+
+impl Client {
+    /// Asks `node` for the members if it is time. The answer is read during a request.
+    pub(super) fn poll_members(&mut self, node: SocketAddr) -> Result<()> {
+        let Some(members) = self.members.as_mut().filter(|_| self.routing.is_none()) else {
+            return Ok(());
+        };
+        if members.asked.is_some_and(|at| at.elapsed() < POLL_EVERY) {
+            return Ok(());
+        }
+        members.asked = Some(Instant::now());
+        self.caller.queue(node, &Frame::Examine { nonce: rand::random(), digests: Digests::Layout })
+    }
+
+    /// Takes the members from a node's `status`. Returns false if the node is of another cluster.
+    pub(super) fn learn_members(&mut self, node: SocketAddr, status: &Status) -> bool {
+        let Some(identity) = book::identity(node, status) else { return true };
+        if self.caller.cluster().is_some_and(|ours| ours != identity.cluster) {
+            return false;
+        }
+        self.caller.keep_to(Some(identity.cluster));
+        if let Some(members) = &mut self.members {
+            members.addresses = identity.members;
+        }
+        true
+    }
+
+    /// Call it when no node has answered. Returns whether the client now serves a new cluster.
+    pub(super) fn follows_new_cluster(&mut self) -> bool {
+        let (Some(members), Some(old)) = (&mut self.members, self.caller.cluster()) else {
+            return false;
+        };
+        if !self.nodes.iter().all(|node| self.caller.is_foreign(*node)) {
+            return false;
+        }
+        let mut book = Book::new(&self.nodes);
+        book.meet(old);
+        let asked = [&self.nodes[..], &members.addresses].concat();
+        book.update(&self.nodes, &book::ask(&mut self.caller, &asked));
+        if book.cluster() == Some(old) {
+            return false;
+        }
+        tracing::warn!("all nodes belong to another cluster now, and the client follows it");
+        members.addresses = book.members();
+        self.caller.keep_to(book.cluster());
+        self.identities.clear();
+        if let Some(routing) = &mut self.routing {
+            routing.forget(Instant::now());
+        }
+        true
+    }
+}

@@ -1,0 +1,35 @@
+//! What an endpoint knows of the process at each address.
+
+use super::Endpoint;
+use super::stamps::Identity;
+use crate::wire::codec::{OUTLINES, SHARES};
+use std::net::SocketAddr;
+
+/// At this many contacts, the endpoint forgets all except the members, and learns them again.
+pub(super) const MAX_CONTACTS: usize = 4096;
+
+#[derive(Debug, Default)]
+pub(super) struct Contact {
+    /// Whether it can read datagrams with several frames.
+    pub(super) shares: bool,
+    /// Whether it can read `Frame::Outline`.
+    pub(super) reads_outlines: bool,
+    pub(super) identity: Identity,
+}
+
+impl Contact {
+    /// Reads the flags in `message`, the id of a frame from this contact.
+    pub(super) fn learn(&mut self, message: u64) {
+        self.shares = message & SHARES != 0;
+        self.reads_outlines = self.shares && message & OUTLINES != 0;
+    }
+}
+
+impl Endpoint {
+    pub(super) fn contact(&mut self, address: SocketAddr) -> &mut Contact {
+        if self.contacts.len() >= MAX_CONTACTS && !self.contacts.contains_key(&address) {
+            self.contacts.retain(|at, _| self.trusted.as_ref().is_some_and(|it| it.contains(at)));
+        }
+        self.contacts.entry(address).or_default()
+    }
+}

@@ -1,0 +1,299 @@
+//! Keeps two clusters apart when an address passes from one to the other.
+//!
+//! Each *call* (a request, a ping or a member's message) carries a stamp that names its cluster. The
+//! receiver checks the stamp before it acts, because a check of the answer is too late for a delete.
+//! So an answer needs no stamp. `Examine` has none either: it changes nothing, and its answer names
+//! the cluster. `addressee.rs` checks the node.
+//!
+//! Versions up to 0.1.2 cannot read stamps, and silence does not prove a version. So the sender
+//! *probes* a new or silent address with an `Examine` that has the nonce [`PROBE`]:
+//!
+//! | answer | from | calls then go |
+//! |---|---|---|
+//! | none | anybody | with a stamp |
+//! | a stamped `Pong` | this version | with a stamp |
+//! | `Examined`, of this cluster | an earlier version | without a stamp; the unread ones are sent again |
+//! | `Examined`, of another cluster | an earlier version | with a stamp, so that it cannot read them |
+//!
+//! A starting node of those versions answers no probe until it has checked its disk. The two messages
+//! of that check carry no data, and go without a stamp to a member that calls without one.
+
+#[cfg(test)]
+mod tests;
+
+use super::Endpoint;
+use super::addressee::Destination;
+use crate::wire::codec::{self, Frame};
+use crate::wire::status::Digests;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::LayoutHash;
+use dynamo_protocol::message::{AnyLayout, Message};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+const PROBE: u64 = u64::from_le_bytes(*b"stamps?\0");
+
+/// An address is probed once its calls have had no answer for this time.
+const PATIENCE: Duration = Duration::from_millis(250);
+
+/// The interval between probes of an earlier version. It may be upgraded, or lose its address.
+const PROBE_UNSTAMPED_EVERY: Duration = Duration::from_secs(3);
+
+/// Limits on the calls that are sent again without a stamp. The age is below that of any transfer,
+/// so the bound on delays for `reap-ms` holds.
+const MAX_UNREAD: usize = 64;
+const MAX_UNREAD_AGE: Duration = Duration::from_secs(1);
+
+/// The cluster that an endpoint talks to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Binding {
+    /// It neither stamps nor probes.
+    Any,
+    FirstMet,
+    Only(LayoutHash),
+}
+
+#[derive(Debug)]
+pub(super) struct Stamps {
+    binding: Binding,
+    has_met_other_cluster: bool,
+}
+
+impl Stamps {
+    pub(super) const NONE: Stamps = Stamps { binding: Binding::Any, has_met_other_cluster: false };
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Kind {
+    #[default]
+    Unknown,
+    Stamped,
+    /// An earlier version, of this cluster.
+    Unstamped,
+    Foreign,
+}
+
+/// Who is at an address.
+#[derive(Debug, Default)]
+pub(super) struct Identity {
+    kind: Kind,
+    /// Whether a member has called from there without a stamp, since the last probe was answered.
+    calls_unstamped: bool,
+    /// `None` if no call has been made since the last answer.
+    next_probe: Option<Duration>,
+    /// The small calls since the address became `Unknown`, with their times and addressees.
+    unread: Vec<(Duration, Option<NodeId>, Frame)>,
+}
+
+impl Identity {
+    fn needs_stamp(&self, call: &Frame) -> bool {
+        match self.kind {
+            Kind::Stamped | Kind::Foreign => true,
+            Kind::Unknown => !(self.calls_unstamped && is_check_of_disk(call)),
+            Kind::Unstamped => false,
+        }
+    }
+
+    /// Returns whether a probe must go now.
+    fn starts_probe(&mut self, now: Duration) -> bool {
+        let first = if self.kind == Kind::Stamped { now + PATIENCE } else { now };
+        if now < *self.next_probe.get_or_insert(first) {
+            return false;
+        }
+        self.next_probe = Some(now + PATIENCE);
+        self.unread.retain(|(at, ..)| now < *at + MAX_UNREAD_AGE);
+        if self.kind == Kind::Stamped {
+            self.kind = Kind::Unknown;
+        }
+        true
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    MembersCall,
+    OtherCall,
+    Answer,
+    Status,
+}
+
+fn purpose(frame: &Frame) -> Purpose {
+    match frame {
+        Frame::Peer { .. } | Frame::Outline(_) | Frame::AskWhole { .. } => Purpose::MembersCall,
+        Frame::Request(_)
+        | Frame::Ping { .. }
+        | Frame::Command { .. }
+        | Frame::Scan { .. }
+        | Frame::Import { .. } => Purpose::OtherCall,
+        Frame::Reply { .. } | Frame::Pong { .. } | Frame::Obeyed { .. } | Frame::Scanned { .. } => {
+            Purpose::Answer
+        }
+        Frame::Examine { .. } | Frame::Examined { .. } => Purpose::Status,
+    }
+}
+
+fn is_call(frame: &Frame) -> bool {
+    matches!(purpose(frame), Purpose::MembersCall | Purpose::OtherCall)
+}
+
+fn is_check_of_disk(frame: &Frame) -> bool {
+    let Frame::Peer { message: Message::AnyLayout(message), .. } = frame else { return false };
+    matches!(message, AnyLayout::AskMark { .. } | AnyLayout::KnownMark { .. })
+}
+
+impl Endpoint {
+    /// Talks only to `cluster` from now on. `None` means the first that answers.
+    pub(crate) fn bind(&mut self, cluster: Option<LayoutHash>) {
+        let binding = cluster.map_or(Binding::FirstMet, Binding::Only);
+        if self.stamps.binding != binding {
+            self.stamps.binding = binding;
+            for contact in self.contacts.values_mut() {
+                contact.identity = Identity::default();
+            }
+        }
+    }
+
+    pub(crate) fn cluster(&self) -> Option<LayoutHash> {
+        match self.stamps.binding {
+            Binding::Only(cluster) => Some(cluster),
+            Binding::Any | Binding::FirstMet => None,
+        }
+    }
+
+    /// Whether another cluster was the last to answer at `address`.
+    pub(crate) fn is_foreign(&self, address: SocketAddr) -> bool {
+        self.has_met_other_cluster()
+            && self.contacts.get(&address).is_some_and(|it| it.identity.kind == Kind::Foreign)
+    }
+
+    pub(crate) fn has_met_other_cluster(&self) -> bool {
+        self.stamps.has_met_other_cluster
+    }
+
+    pub(super) fn is_other_cluster(&self, stamp: Option<LayoutHash>) -> bool {
+        stamp.zip(self.cluster()).is_some_and(|(theirs, ours)| theirs != ours)
+    }
+
+    /// Encodes `frame`, with a stamp if it needs one. Also returns whether the receiver can read
+    /// datagrams with several frames.
+    pub(super) fn pack(
+        &mut self,
+        (to, node): Destination,
+        frame: &Frame,
+        now: Duration,
+    ) -> Result<(codec::Packed, bool), codec::Refused> {
+        if self.stamps.binding == Binding::Any || !is_call(frame) {
+            return Ok((codec::pack(frame)?, self.contacts.get(&to).is_some_and(|it| it.shares)));
+        }
+        let cluster = self.cluster();
+        let contact = self.contact(to);
+        let (identity, shares) = (&mut contact.identity, contact.shares);
+        let stamp = cluster.filter(|_| identity.needs_stamp(frame));
+        let packed = codec::pack_stamped(stamp, frame)?;
+        let must_probe = identity.starts_probe(now);
+        let may_be_unread = identity.kind == Kind::Unknown && stamp.is_some();
+        if may_be_unread && packed.count() == 1 && identity.unread.len() < MAX_UNREAD {
+            identity.unread.push((now, node, frame.clone()));
+        }
+        if must_probe {
+            self.probe(to);
+        }
+        Ok((packed, shares))
+    }
+
+    fn probe(&mut self, to: SocketAddr) {
+        self.queue_alone(to, None, &Frame::Examine { nonce: PROBE, digests: Digests::Layout });
+    }
+
+    fn introduce_myself(&mut self, to: SocketAddr) {
+        if let Some((node, cluster)) = self.node.zip(self.cluster()) {
+            self.queue_alone(to, Some(cluster), &Frame::Pong { nonce: PROBE, node, clock_ms: 0 });
+        }
+    }
+
+    fn queue_alone(&mut self, to: SocketAddr, stamp: Option<LayoutHash>, frame: &Frame) {
+        self.queued.extend(codec::pack_stamped(stamp, frame).map(|packed| ((to, None), packed)));
+    }
+
+    /// Learns who is at `from`, and removes the probes and the frames of other clusters.
+    pub(super) fn check_stamp(
+        &mut self,
+        from: SocketAddr,
+        stamp: Option<LayoutHash>,
+        frames: &mut Vec<Frame>,
+        now: Duration,
+    ) {
+        if stamp.is_some() {
+            self.identify(from, stamp, Kind::Stamped, now);
+        }
+        match &frames[..] {
+            [Frame::Examine { nonce: PROBE, .. }] => self.introduce_myself(from),
+            [Frame::Pong { nonce: PROBE, .. }] => {}
+            _ if stamp.is_none() => return self.check_unstamped(from, frames, now),
+            _ if !self.is_other_cluster(stamp) => return,
+            // A put gets no refusal, because a duplicate may have reached the right node.
+            _ => {
+                self.counters.add("ignored-other-cluster", frames.len());
+                self.introduce_myself(from);
+            }
+        }
+        frames.clear();
+    }
+
+    fn check_unstamped(&mut self, from: SocketAddr, frames: &mut Vec<Frame>, now: Duration) {
+        let is_probed = |it: &Frame| matches!(it, Frame::Examined { nonce: PROBE, .. });
+        while let Some(place) = frames.iter().position(is_probed) {
+            if let Frame::Examined { status, .. } = frames.remove(place) {
+                let cluster = status.members.map(|it| it.membership.cluster());
+                self.identify(from, cluster, Kind::Unstamped, now);
+            }
+        }
+        let has = |wanted| frames.iter().any(|it| purpose(it) == wanted);
+        let identity = &mut self.contact(from).identity;
+        match identity.kind {
+            Kind::Stamped if has(Purpose::Answer) => identity.next_probe = None,
+            Kind::Stamped | Kind::Unknown if has(Purpose::MembersCall) => {
+                // The next call probes at once.
+                (identity.kind, identity.calls_unstamped, identity.next_probe) =
+                    (Kind::Unknown, true, None);
+            }
+            Kind::Foreign if has(Purpose::Answer) || has(Purpose::MembersCall) => {
+                if identity.starts_probe(now) {
+                    self.probe(from);
+                }
+                self.counters.count("ignored-other-cluster");
+                frames.retain(|it| matches!(purpose(it), Purpose::OtherCall | Purpose::Status));
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that the process at `address` is of this `kind`, unless its `cluster` is another.
+    fn identify(
+        &mut self,
+        address: SocketAddr,
+        cluster: Option<LayoutHash>,
+        kind: Kind,
+        now: Duration,
+    ) {
+        if let (Binding::FirstMet, Some(first)) = (self.stamps.binding, cluster) {
+            self.stamps.binding = Binding::Only(first);
+        }
+        let kind = if self.is_other_cluster(cluster) { Kind::Foreign } else { kind };
+        self.stamps.has_met_other_cluster |= kind == Kind::Foreign;
+        let identity = &mut self.contact(address).identity;
+        (identity.kind, identity.calls_unstamped) = (kind, false);
+        match kind {
+            Kind::Stamped => identity.next_probe = None,
+            Kind::Unstamped => {
+                identity.next_probe = Some(now + PROBE_UNSTAMPED_EVERY);
+            }
+            _ => {}
+        }
+        for (at, node, frame) in std::mem::take(&mut identity.unread) {
+            if kind == Kind::Unstamped && now < at + MAX_UNREAD_AGE {
+                self.queue_for((address, node), &frame, now);
+            }
+        }
+    }
+}
