@@ -18,6 +18,9 @@ use std::time::{Duration, Instant};
 /// How long to wait for the answer to a ping.
 pub const PING_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// After a deadline, this many datagrams without a frame are still read: a frame may wait behind a probe.
+const MAX_READ_LATE: usize = 16;
+
 #[derive(Debug)]
 pub struct Caller {
     endpoint: Endpoint,
@@ -222,6 +225,7 @@ impl Caller {
     /// Returns the next frame with its sender, or `None` if none arrives before `deadline`. Ignores
     /// everything that is not a valid frame.
     pub fn receive(&mut self, deadline: Instant) -> Result<Option<(SocketAddr, Frame)>> {
+        let mut read_late = 0;
         loop {
             if let Some(found) = self.frames.pop_front() {
                 return Ok(Some(found));
@@ -238,6 +242,10 @@ impl Caller {
                     self.flush();
                 }
                 if !self.frames.is_empty() || Instant::now() < deadline {
+                    continue;
+                }
+                read_late += 1;
+                if read_late < MAX_READ_LATE {
                     continue;
                 }
             }
