@@ -73,7 +73,9 @@ fn a_stored_put_is_answered_before_the_next_one_is_written() {
     let shell = &mut started(folder.path());
     put(shell, 1);
     assert!(shell.handle_next());
-    assert_eq!(end_turn(shell).1.len(), 2, "the object goes to both other owners");
+    let sent = end_turn(shell).1;
+    let messages = sent.iter().filter(|it| matches!(it, Frame::Peer { .. }));
+    assert_eq!(messages.count(), 2, "the object goes to both other owners");
 
     put(shell, 2);
     let (view, message) = (shell.node().view(), AnyLayout::Replicated { id: id(1) }.into());
