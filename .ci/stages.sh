@@ -1,7 +1,9 @@
 # Runs the stages of `.ci/run` and `.ci/thorough`. A stage is a function named `stage_NAME`.
 
-# The tests build this program, with an optimised checker.
-export DYNAMO=target/debug/dynamo
+# The tests build this program.
+export DYNAMO=target/release/dynamo
+# More samples, which are not part of the repository. CONTRIBUTING.md explains them.
+shared=${DYNAMO_SHARED:-../shared}
 
 # run_stages "ALL NAMES" [NAME...]: runs the named stages, or all of them, and prints the time of each. A stage stops at its
 # first failing command. The later stages still run, so that one run names everything that is wrong.
@@ -29,9 +31,9 @@ run_stages() {
   return "$failed"
 }
 
-# Builds the tests and `$DYNAMO`. `cargo build` would select other features, and compile several crates again.
+# Builds the tests and `$DYNAMO`. `cargo build` would compile the command again, without TLS.
 build() {
-  cargo test --quiet --no-run
+  cargo test --release --quiet --no-run
 }
 
 # Runs the tests that are ignored as "slow", with these arguments for Cargo.

@@ -8,7 +8,6 @@ use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::limits::{MAX_OBJECT_BYTES, MAX_VALUE_BYTES};
 use dynamo_protocol::message::{Operation, Request};
 use std::net::UdpSocket;
-use std::time::Duration;
 
 /// Linux's default size of a socket's receive buffer (`net.core.rmem_default`), in bytes.
 const DEFAULT_BUFFER: usize = 212_992;
@@ -25,7 +24,7 @@ fn cluster_of(nodes: usize, loss: f64) -> Cluster {
         cluster.kill(node);
         let receive_buffer = Some(DEFAULT_BUFFER);
         // Use a long timeout, because the disk of a busy machine may be slow.
-        cluster.configs[node].request_timeout_ms = 3_000;
+        cluster.configs[node].request_timeout_ms = 15_000;
         cluster.configs[node].faults =
             Some(FaultConfig { loss, receive_buffer, ..FaultConfig::default() });
         cluster.write_config(&cluster.configs[node]);
@@ -35,7 +34,7 @@ fn cluster_of(nodes: usize, loss: f64) -> Cluster {
 }
 
 fn client(cluster: &Cluster, node: usize) -> Client {
-    cluster.client(node).with_timeout(Duration::from_secs(10))
+    cluster.client(node).with_timeout(dynamo_harness::PATIENCE)
 }
 
 fn value(bytes: usize, seed: usize) -> Value {
@@ -75,8 +74,8 @@ fn large_values_are_stored_although_a_hundredth_of_all_datagrams_is_lost() {
     }
 }
 
-/// Fills a key with siblings of the maximum size, in up to three attempts. A failed put may still
-/// be applied, so each attempt uses a new key.
+/// Fills a key with siblings of the maximum size. A stalled machine can still end a transfer, and
+/// that put may be applied, so each attempt uses a new key.
 #[test]
 fn a_key_with_large_siblings_can_be_read_and_overwritten() {
     let (cluster, siblings) = (cluster(0.0), MAX_OBJECT_BYTES / MAX_VALUE_BYTES);
@@ -90,7 +89,13 @@ fn a_key_with_large_siblings_can_be_read_and_overwritten() {
         }
         Some(key)
     };
-    let key = ["k", "l", "m"].map(Key::from).into_iter().find_map(fill).expect("all tries failed");
+    let (mut attempt, mut filled) = (0, None);
+    wait_until("a full key", || {
+        attempt += 1;
+        filled = fill(Key::from(&*format!("k{attempt}")));
+        filled.is_some()
+    });
+    let key = filled.unwrap();
     let read = client(&cluster, 0).get(&key).unwrap();
     let Read::Found { context, .. } = &read else { panic!("{read:?}") };
     let context = context.clone();

@@ -52,3 +52,20 @@ fn a_client_compiles_no_storage_engine() {
         assert!(!has(&client, name), "{name}");
     }
 }
+
+/// A package with other features in tests is compiled again, and so is all that depends on it.
+#[test]
+fn the_tests_reuse_the_build_of_the_command() {
+    let features = |edges| {
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args("tree --offline --locked --prefix none -f {p}:{f} -e".split(' ')).arg(edges);
+        let output = cargo.output().expect("cargo runs");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).expect("text").replace(" (*)", "")
+    };
+    let (command, tests) = (features("no-dev"), features("normal,build,dev"));
+    let changed = command.lines().filter(|line| !tests.lines().any(|it| it == *line));
+    let changed =
+        std::collections::BTreeSet::from_iter(changed.filter_map(|it| it.split(' ').next()));
+    assert_eq!(changed, ["dynamo-resp"].into(), "only the gateway gets a feature, `tls`");
+}

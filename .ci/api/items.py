@@ -17,7 +17,8 @@ Json = Any
 def document(folder: Path) -> Workspace:
     flags = "-Z unstable-options --output-format json --document-hidden-items --cap-lints allow"
     environment = os.environ | {"RUSTDOC": str(Path(__file__).resolve().with_name("rustdoc")), "RUSTDOCFLAGS": flags}
-    subprocess.run(["cargo", "doc", "--quiet", "--workspace", "--no-deps", "--lib"], cwd=folder, env=environment, check=True)
+    command = ["cargo", "doc", "--release", "--quiet", "--workspace", "--no-deps", "--lib"]
+    subprocess.run(command, cwd=folder, env=environment, check=True)
     return Workspace(json.loads(subprocess.check_output(["cargo", "metadata", "--no-deps", "--format-version=1"], cwd=folder)))
 
 

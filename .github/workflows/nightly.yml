@@ -10,15 +10,26 @@ permissions:
 
 jobs:
   thorough:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The stages of one job share a build.
+        stages:
+          - builds outside macos
+          - mistakes noticed deviates
+          - benchmarks upgrade procedures changes
+          - released programs scenarios
+          - samples
+          - overflows
     runs-on: ubuntu-latest
     # `.ci/thorough` installs Debian's packages.
     container: rust:1.95-bookworm
-    timeout-minutes: 150
+    timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # `.ci/released` builds an earlier commit.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
-      - run: .ci/thorough
+      - run: .ci/thorough ${{ matrix.stages }}

@@ -1,8 +1,10 @@
-use dynamo::model::Disk;
-use dynamo::protocol::door::{Effect, Effects, Input};
-use dynamo::protocol::message::{Answer, AnyLayout, Message, SameLayout};
-use dynamo::protocol::node::Node;
-use dynamo::{Check, Scenario, Snapshot, Status};
+use dynamo_models::check::{Check, Status};
+use dynamo_models::cluster_model::Disk;
+use dynamo_models::scenario::Scenario;
+use dynamo_models::stateright::Snapshot;
+use dynamo_protocol::door::{Effect, Effects, Input};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
+use dynamo_protocol::node::Node;
 
 const SCENARIO: &str = r#"
     format = 1

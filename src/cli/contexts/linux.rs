@@ -9,7 +9,7 @@ impl Stat {
     }
 
     pub(super) fn of(id: u32) -> Option<Stat> {
-        #[cfg(all(target_os = "linux", target_env = "gnu"))]
+        #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
         if fs::metadata("/proc/self").is_err() {
             return Stat::by_pidfd(id);
         }
@@ -17,7 +17,7 @@ impl Stat {
     }
 
     /// Needs Linux 6.13. A zombie counts as running, so it keeps its contexts until it is reaped.
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
     fn by_pidfd(id: u32) -> Option<Stat> {
         use nix::unistd::{Pid, getsid};
         use pidfd_util::{PidFd, PidFdExt};
