@@ -11,8 +11,11 @@
 //! model can be replayed in the other.
 
 use crate::cluster_model::hashed::Hashed;
-use crate::cluster_model::internal::{DelayBound, Delayed, is_dropped};
-use crate::cluster_model::{Action, ClusterModel, Event, ModelError, Packed, State, client_of};
+use crate::cluster_model::internal::{DelayBound, Delayed, is_dropped, model_like};
+use crate::cluster_model::placements::{Placements, has_changes};
+use crate::cluster_model::{
+    Action, ClusterModel, Disk, Event, ModelError, Packed, State, Variant, client_of,
+};
 use crate::properties::Claim;
 use crate::scenario::Scenario;
 use crate::search::{self, Duty, Goal, Known, Marks, Space, Spent};
@@ -20,8 +23,9 @@ use crate::stateright::history::{History, reaped};
 use crate::stateright::steps::{Slot, Steps};
 use ::stateright::{Model, Path};
 use dynamo_engine as engine;
-use dynamo_protocol::door::Effect;
+use dynamo_protocol::door::{Effect, Effects, Input};
 use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::node::Node;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -67,17 +71,29 @@ impl ActorCluster {
     /// Builds the actors of a scenario. To check `linearizable`, use
     /// `ActorCluster::new(cluster.with_history())` instead. If nodes have zones or weights, a key's
     /// position on the ring can change a verdict. This model tries only one position for each key,
-    /// whereas [`Check`](crate::check::Check) tries all positions. It has no bound on delays,
+    /// whereas [`Check`](crate::check::Check) tries all positions. In a change, it is one in which
+    /// a key moves, so the key may be renamed. It has no bound on delays,
     /// even if the scenario has one: see [`ActorCluster::with_delays`].
     pub fn of(scenario: &Scenario) -> Result<ActorCluster, ModelError> {
-        Ok(ActorCluster::new(ClusterModel::new(scenario)?))
+        Ok(ActorCluster::new(one_placement(scenario, Variant::default())?))
     }
 
     /// Like [`ActorCluster::of`], with only the runs that have at most this many delays. Such a
     /// search can follow a layout change to its end. `docs/search.md` says what a delay is.
     pub fn with_delays(scenario: &Scenario, delays: u8) -> Result<ActorCluster, ModelError> {
-        let cluster = ClusterModel::new(scenario)?;
+        let cluster = one_placement(scenario, Variant::default())?;
         Ok(ActorCluster::over(cluster.packed().into(), cluster, Some(delays)))
+    }
+
+    /// Like [`ActorCluster::with_delays`], or like [`ActorCluster::of`] without a bound. Every node calls
+    /// `handle` in place of [`Node::handle`], as in [`Check::variant`](crate::check::Check::variant).
+    pub fn with_variant(
+        scenario: &Scenario,
+        delays: Option<u8>,
+        handle: impl Fn(&mut Node<Disk>, Input) -> Effects + Send + Sync + 'static,
+    ) -> Result<ActorCluster, ModelError> {
+        let cluster = one_placement(scenario, Variant::new(handle))?;
+        Ok(ActorCluster::over(cluster.packed().into(), cluster, delays))
     }
 
     /// The actors of a check. `whole` is `cluster` in packed form, and learns of all their steps.
@@ -164,6 +180,20 @@ impl ActorCluster {
             reached: Marks(reached.0 & self.cluster.wanted().0 | of_goal),
         }
     }
+}
+
+/// The scenario's own placement, unless only another one moves a key.
+fn one_placement(scenario: &Scenario, variant: Variant) -> Result<ClusterModel, ModelError> {
+    let own = ClusterModel::varied(scenario, variant)?;
+    if has_changes(scenario) && !own.moves_a_key() {
+        for Scenario { clients, .. } in Placements::of(scenario)?.scenarios {
+            let other = model_like(&own, &Scenario { clients, ..scenario.clone() })?;
+            if other.moves_a_key() {
+                return Ok(other);
+            }
+        }
+    }
+    Ok(own)
 }
 
 /// Whether the client received the answer to request `id` in this step.

@@ -29,7 +29,7 @@ fn with_a_bound_the_check_of_a_join_ends() {
     assert!(output.contains("holds with up to 1 delay"), "{output}");
     assert!(errors.contains("no violation in any run with up to 1 delay, for k"), "{errors}");
     let (code, _, errors) = ask("trace", "--delays 1");
-    assert!(code == 1 && errors.contains("regular holds with up to 1 delay"), "{errors}");
+    assert!(code == 1 && errors.contains("regular: holds with up to 1 delay"), "{errors}");
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn refusal(file: &Path, arguments: &str) -> String {
 }
 
 /// A running `dynamo explore` process. It is killed if the test fails.
-struct Page {
+pub(crate) struct Page {
     child: Running,
     sentence: String,
     /// Host and port.
@@ -58,7 +58,7 @@ struct Page {
 }
 
 impl Page {
-    fn open(file: &Path, arguments: &str) -> Page {
+    pub(crate) fn open(file: &Path, arguments: &str) -> Page {
         let mut command = explore(file, &format!("{arguments} --port 0"));
         let mut child = command.stdout(Stdio::piped()).spawn().expect("dynamo runs");
         let mut lines = BufReader::new(child.stdout.as_mut().expect("a pipe")).lines();
@@ -85,7 +85,7 @@ impl Page {
         body.to_string()
     }
 
-    fn json(&self, path: &str) -> Value {
+    pub(crate) fn json(&self, path: &str) -> Value {
         serde_json::from_str(&self.get(path)).expect("JSON")
     }
 
@@ -97,7 +97,7 @@ impl Page {
 
     /// Returns the verdict that the page lists for a property, and the JSON of the state that the
     /// verdict links to.
-    fn verdict(&self, name: &str) -> (String, Option<Value>) {
+    pub(crate) fn verdict(&self, name: &str) -> (String, Option<Value>) {
         let status = self.json("/.status");
         let mut lines = status["properties"].as_array().expect("a list").iter();
         let line = lines.find(|line| line[1] == name).unwrap_or_else(|| panic!("{name}: {status}"));
@@ -149,7 +149,10 @@ fn the_page_opens_at_the_bad_step() {
 /// text says that the property is false.
 #[test]
 fn the_icons_are_true_at_every_state() {
-    let page = Page::open(&file("stale-icons.toml", STALE), "");
+    let page = Page::open(
+        &file("stale-icons.toml", STALE),
+        "--property no-lost-write --property monotonic-reads",
+    );
     let (mut waiting, mut seen, mut warnings) = (vec![String::new()], 0, 0);
     while let Some(path) = waiting.pop() {
         for view in page.json(&format!("/.states{path}")).as_array().expect("a list") {
@@ -234,7 +237,7 @@ fn a_mechanism_links_to_its_example_or_is_never_reached() {
     let reaches =
         STALE.replace("[cluster]", "reaches = [\"siblings\", \"fresh-epoch\"]\n[cluster]");
     let page = Page::open(&file("reaches.toml", &reaches), "");
-    assert_eq!(page.verdict("siblings"), ("⚠ Never reached".into(), None));
+    assert_eq!(page.verdict("siblings"), ("⚠ Unreachable".into(), None));
     let (verdict, view) = page.verdict("fresh-epoch");
     assert_eq!(verdict, "✓ Reached after 1 action");
     assert!(text(&view.expect("a link")["svg"]).contains("reached: fresh-epoch"));
@@ -347,4 +350,39 @@ fn bad_input_is_refused_in_one_sentence() {
         let message = refusal(Path::new(file), "--port 0");
         assert!(message.contains(sentence), "{message}");
     }
+}
+
+#[test]
+fn a_run_of_ones_own_is_judged_against_every_goal_and_the_bound() {
+    let wrong =
+        format!("{STALE}[search]\ndelays = 1\n[outcomes]\n'c1.1 = v1, c1.2 = none' = 'never'");
+    let page = Page::open(&file("branch.toml", &wrong), "");
+    let (mut path, mut view, mut actions) = ("/0".to_string(), Value::Null, String::new());
+    for action in ["c0 asks", "c1 asks n0", "c1 asks n1"] {
+        assert!(!view.to_string().contains('⚠'), "{view}");
+        let next = page.json(&format!("/.successors{path}"));
+        view = next
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|it| text(&it["action"]).starts_with(action))
+            .unwrap()
+            .clone();
+        path += &format!("/{}", view["actionIndex"]);
+        actions += text(&view["action"]);
+    }
+    let warned = view["properties"].as_array().unwrap().iter().filter(|it| it[3]["icon"] == "⚠");
+    assert_eq!(
+        Vec::from_iter(warned.map(|it| text(&it[1]))),
+        ["monotonic-reads", "linearizable", "c1.1 = v1, c1.2 = none"]
+    );
+    assert!(!actions.contains("leaves the bound"), "one message is late: {actions}");
+    assert!(view["svg"].is_null());
+    let wider = wrong.replace("nodes = 2", "nodes = 3").replace("n = 2", "n = 3");
+    let next = Page::open(&file("wider.toml", &wider), "").json("/.successors/0/0");
+    let is_beyond = |start: &str| {
+        let mut actions = next.as_array().unwrap().iter().map(|it| text(&it["action"]));
+        actions.find(|it| it.starts_with(start)).expect(start).contains("leaves the bound")
+    };
+    assert!(is_beyond("c1 asks") && !is_beyond("n0 "), "{next}");
 }

@@ -17,6 +17,7 @@ mod expiry;
 mod explore_cli;
 mod export;
 mod failover;
+mod front_ends;
 mod health;
 mod help_cli;
 mod histories_cli;

@@ -65,8 +65,8 @@ fn without_a_property_the_first_refuted_one_is_shown() {
 fn what_holds_has_no_counterexample() {
     let output = trace("holds.toml", &["--property", "unique-dots"]);
     assert_eq!(output.status.code(), Some(1));
-    let said = "unique-dots holds within these bounds: no counterexample\n\
-             `dynamo check` says what the bounds leave out, and whether a verdict is empty.\n";
+    let said = "unique-dots: holds, but no key is written twice\n\
+                This is within the scenario's bounds, which `dynamo check` lists.\n";
     assert_eq!((text(&output.stdout), text(&output.stderr)), ("", said));
 }
 
@@ -131,7 +131,7 @@ fn dynamo(words: &str) -> (Option<i32>, String, String) {
 fn if_nothing_is_refuted_a_run_that_succeeds_is_shown_saved_and_replayed() {
     let (code, shown, said) = dynamo("trace hint --save life-of-a-hint.json");
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.starts_with("every property of the scenario holds within"), "{said}");
+    assert!(said.starts_with("no-lost-write: holds\nunique-dots: holds"), "{said}");
     let place = |name: &str| shown.find(&format!("reached: hint-{name}\n")).expect(name);
     assert!(["kept", "delivered", "released"].map(place).is_sorted(), "{shown}");
     assert_eq!(dynamo("trace life-of-a-hint.json").1, shown);
@@ -152,17 +152,17 @@ fn if_no_run_reaches_all_mechanisms_one_of_them_is_shown() {
     file("apart.toml", &scenario.to_toml());
     let (code, shown, said) = dynamo("trace apart.toml");
     assert_eq!(code, Some(0), "{said}");
-    assert!(said.contains("no run within these bounds reaches duplicate-refused and hint-kept"));
+    assert!(said.contains("duplicate-refused: unreachable") && said.contains(" and "), "{said}");
     assert!(shown.contains("has reached hint-kept."), "{shown}");
 }
 
 #[test]
 fn the_exit_code_says_why_no_run_is_shown() {
     for (words, code, reason) in [
-        ("hint --property no-lost-write", 1, "no-lost-write holds"),
-        ("hint --reaches duplicate-refused", 1, "no run within these bounds reaches"),
+        ("hint --property no-lost-write", 1, "no-lost-write: holds"),
+        ("hint --reaches duplicate-refused", 1, "duplicate-refused: unreachable"),
         ("hint --reaches hint-released --max-states 1", 2, "hint-released: inconclusive"),
-        ("hint --max-states 1", 2, "of the scenario: inconclusive"),
+        ("hint --max-states 1", 2, "no-lost-write: inconclusive"),
         ("hint --reaches reaped", 64, "reap is `off`"),
         ("hint --reaches hint-eaten", 64, "hint-eaten"),
         ("hint --reaches hint-kept --property regular", 64, "cannot be used with"),

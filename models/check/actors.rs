@@ -18,14 +18,14 @@ impl Question<'_> {
         own: Vec<UserProperty>,
         mut placed: Placed,
     ) -> Result<Placed, ModelError> {
-        self.own = own;
-        if self.own.is_empty() {
+        self.own.0 = own;
+        if self.own.0.is_empty() {
             return Ok(placed);
         }
         let own = placed.telling_zones_apart()?;
         placed.missed = placed.missed.max(own.missed);
         for model in own.in_order().into_iter().cloned() {
-            let goals = self.own.iter().map(goal_of).collect();
+            let goals = self.own.0.iter().map(goal_of).collect();
             self.tasks.push(Task { pass: Pass::Own, model, goals, records: Vec::new() });
         }
         Ok(placed)
@@ -54,9 +54,13 @@ impl Searcher<'_> {
     /// answer matters.
     pub(super) fn actors(&mut self, extras: Extras) {
         let is_asked = |it: &&UserProperty| self.record.asked.contains(&goal_of(it));
-        let own = Vec::from_iter(self.question.own.iter().filter(is_asked).cloned());
+        let own = Vec::from_iter(self.question.own.0.iter().filter(is_asked).cloned());
         let unpruned = extras.unpruned || own.iter().any(UserProperty::reads_messages);
-        let space = self.caches.space(self.task, Extras { unpruned, ..extras });
+        let space = self.caches.space(
+            self.task,
+            self.question.past.as_deref(),
+            Extras { unpruned, ..extras },
+        );
         let model = &space.model;
         let search = self.record.plan.search;
         let searched =
@@ -93,11 +97,7 @@ impl Searcher<'_> {
     ) {
         for (goal, run) in runs {
             match run {
-                Some(actions) => {
-                    let faults =
-                        actions.iter().fold(model.initial(), |at, it| model.step(&at, it)).spent;
-                    self.record.runs.push(Run { goal, model: model.clone(), actions, faults });
-                }
+                Some(actions) => self.record.runs.push(Run::new(goal, model, actions)),
                 None => self.record.cleared.extend(is_whole.then_some(goal)),
             }
         }

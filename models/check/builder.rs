@@ -2,9 +2,11 @@
 
 use super::budgets::first_states;
 use super::early::Early;
+use super::finder::Focus;
 use super::internal::Interim;
 use super::placed::Placed;
-use super::question::Question;
+use super::question::{Aim, Question};
+use super::reach::each_example;
 use super::rounds::{Callbacks, Event};
 use super::storage::Storage;
 use super::{
@@ -13,7 +15,7 @@ use super::{
 };
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::{Property, Scenario, Sought, Switch};
-use crate::search::{Exploration, Limits, Progress, Spill, Team};
+use crate::search::{Exploration, Limits, Marks, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
 use crate::stateright::{self, Snapshot, UserProperty};
 use dynamo_protocol::door::{Effects, Input};
@@ -83,7 +85,10 @@ impl Engine {
 pub struct Check<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) options: Options,
-    is_quick: bool,
+    pub(super) is_quick: bool,
+    pub(super) focus: Option<Focus>,
+    /// Each set of mechanisms that gets a run.
+    pub(super) examples: Vec<Marks>,
     pub(super) is_test: bool,
     encoding: Encoding,
     engine: Option<Engine>,
@@ -105,6 +110,8 @@ impl<'a> Check<'a> {
             options: Options::default(),
             encoding: Encoding::default(),
             is_quick: false,
+            focus: None,
+            examples: Vec::new(),
             is_test: false,
             engine: None,
             variant: Variant::default(),
@@ -257,16 +264,9 @@ impl<'a> Check<'a> {
             (None, Some(folder)) => Storage::Kept(folder),
             (None, None) => Storage::Memory(self.overflow),
         };
-        let placed = Placed::of(scenario, &self.variant, self.options.reductions)?;
-        let lines = (0..scenario.outcomes().len()).map(|line| placed.seeking(Sought::Line(line)));
-        let lines = lines.collect::<Result<Vec<_>, _>>()?;
         let actors = (encoding != Encoding::Cluster).then_some(engine);
-        let mut question =
-            Question { storage, actors, reports_premises: true, ..self.question(deadline) };
-        let can_judge = |it| scenario.delays().is_some() || engine.can_judge(encoding, it);
-        question.ask(lines.iter().chain([&placed]), can_judge);
-        #[cfg(feature = "stateright")]
-        let placed = question.ask_own(self.own, placed)?;
+        let mut question = Question { storage, actors, ..self.question(deadline) };
+        let (placed, lines) = self.ask(&mut question)?;
         let report = |question: &Question<'_>| {
             let outcomes =
                 lines.iter().zip(scenario.outcomes()).enumerate().map(|(line, (placed, claim))| {
@@ -296,7 +296,44 @@ impl<'a> Check<'a> {
                 (Event::PastQuick, None) => {}
             },
         })?;
+        question.judge_other_runs();
         report(&question)
+    }
+
+    /// Adds the goals. Returns the placements of the properties, and of each line of `[outcomes]`.
+    fn ask(&mut self, question: &mut Question<'_>) -> Result<(Placed, Vec<Placed>), CheckError> {
+        let (scenario, engine) = (self.scenario, self.chosen_engine());
+        question.reports_premises = self.focus.is_none();
+        let focus = self.focus.take().unwrap_or_else(|| {
+            let mut properties = Vec::from_iter(scenario.expect.iter().map(|it| it.0));
+            properties
+                .retain(|it| scenario.delays().is_some() || engine.can_judge(self.encoding, *it));
+            if scenario.expect.is_empty() {
+                // The search for an outcome drops the runs with other answers.
+                self.examples = each_example(scenario);
+            }
+            Focus { properties, has_outcomes: true, ..Focus::default() }
+        });
+        let placed = match focus.past {
+            Some(_) => Placed { models: vec![ClusterModel::new(scenario)?], missed: 0 },
+            None => Placed::of(scenario, &self.variant, self.options.reductions)?,
+        };
+        let lines = (0..scenario.outcomes().len()).filter(|_| focus.has_outcomes);
+        let lines =
+            lines.map(|line| placed.seeking(Sought::Line(line))).collect::<Result<Vec<_>, _>>()?;
+        question.ask(lines.iter().chain([&placed]), &focus.properties);
+        for wanted in &self.examples {
+            question.ask_example(*wanted, &placed);
+        }
+        #[cfg(feature = "stateright")]
+        let placed = question.ask_own(std::mem::take(&mut self.own), placed)?;
+        if focus.ends_at_first_run {
+            question.aim = Aim::FirstRun;
+        }
+        if let Some(past) = focus.past {
+            question.continue_after(past);
+        }
+        Ok((placed, lines))
     }
 
     pub(super) fn question(&self, deadline: Deadline) -> Question<'a> {

@@ -1,7 +1,9 @@
 //! The cached steps of one placement. Those of all placements together would fill the memory.
 
 use super::question::{Pass, Task};
-use crate::cluster_model::{Abstraction, ClusterModel, Packed};
+use super::shorten::states_of;
+use crate::cluster_model::internal::from_the_start;
+use crate::cluster_model::{Abstraction, Action, ClusterModel, Kind, Packed};
 use std::sync::Arc;
 
 /// How a searched model differs from the task's.
@@ -28,12 +30,12 @@ pub(super) struct Caches {
 }
 
 impl Caches {
-    pub(super) fn space(&mut self, task: &Task, extras: Extras) -> Space {
+    pub(super) fn space(&mut self, task: &Task, past: Option<&[Action]>, extras: Extras) -> Space {
         if let Some((_, known)) = self.spaces.iter().find(|it| it.0 == (task.pass, extras)) {
             return known.clone();
         }
-        let model = match extras.disk_check.then(|| task.model.checking_disks()) {
-            Some(None) => return self.space(task, Extras { disk_check: false, ..extras }),
+        let model = match extras.disk_check.then(|| checking_disks(&task.model, past)) {
+            Some(None) => return self.space(task, past, Extras { disk_check: false, ..extras }),
             checking => checking.flatten().unwrap_or_else(|| task.model.clone()),
         };
         let model = if extras.unpruned { model.without_pruning() } else { model };
@@ -43,6 +45,19 @@ impl Caches {
         self.spaces.push(((task.pass, extras), space.clone()));
         space
     }
+}
+
+/// `None` also if the steps of `past` are impossible with the check of the disk.
+fn checking_disks(model: &ClusterModel, past: Option<&[Action]>) -> Option<ClusterModel> {
+    let Some(past) = past else { return model.checking_disks() };
+    // After a restart, the same actions would lead to other states.
+    if model.setup().iter().chain(past).any(|it| Kind::of(it) == Kind::Recover) && !past.is_empty()
+    {
+        return None;
+    }
+    let checking = from_the_start(model).checking_disks()?;
+    let state = states_of(&checking, past)?.pop()?;
+    Some(checking.continued(&state))
 }
 
 impl Drop for Caches {

@@ -32,15 +32,26 @@ impl Report {
     pub fn missing_premise(&self, property: Property) -> Option<String> {
         let model = self.holds(property).then_some(&self.model)?;
         // Convergence also demands one layout, so it can fail even if no key moves.
-        let stays = has_changes(model.scenario())
-            && !self.placed.models.iter().any(ClusterModel::moves_a_key);
-        let is_refused = |it| matches!(it, Demand::Order(..)) && self.unmet(it).is_some();
-        if stays && !property.is_about_convergence() && !Demand::of_scenario(model).any(is_refused)
-        {
-            return Some("no key moves in the change".into());
+        if let Some(why) = self.idle_change().filter(|_| !property.is_about_convergence()) {
+            return Some(why);
         }
         let unmet = || self.unmet(Demand::of_property(model, property)?).map(Unmet::to_string);
         decided_by_setup(&self.placed.models, property).map(String::from).or_else(unmet)
+    }
+
+    /// Why a user's property says nothing.
+    pub(super) fn why_own_is_empty(&self) -> Option<String> {
+        let mut reasons = self.never_happens();
+        reasons.extend(self.idle_change());
+        (!reasons.is_empty()).then(|| reasons.join("; "))
+    }
+
+    fn idle_change(&self) -> Option<String> {
+        let stays = has_changes(self.model.scenario())
+            && !self.placed.models.iter().any(ClusterModel::moves_a_key);
+        let is_refused = |it| matches!(it, Demand::Order(..)) && self.unmet(it).is_some();
+        (stays && !Demand::of_scenario(&self.model).any(is_refused))
+            .then(|| "no key moves in the change".into())
     }
 
     fn unmet(&self, demand: Demand) -> Option<&Unmet> {

@@ -1,14 +1,12 @@
 //! Finds a run that violates a property, or a run that exercises a protocol mechanism. The run is a
 //! shortest one, unless [`Trace::may_be_longer`] is set.
 
-use super::placed::Placed;
-use super::question::{Aim, Goal, Question};
-use super::{Deadline, Encoding, Method, reach, ways};
-use crate::cluster_model::internal::{check_comparable, model_like};
-use crate::cluster_model::{Action, ModelError, Variant};
-use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario, Switch};
+use super::Encoding;
+use super::finder::Finder;
+use crate::cluster_model::ModelError;
+use crate::scenario::{Mechanism, Property, Scenario};
 use crate::search::{Limits, Progress};
-use crate::trace::{Trace, model_for};
+use crate::trace::Trace;
 
 /// The result of a search for a counterexample or an example.
 #[derive(Clone)]
@@ -45,17 +43,9 @@ pub fn counterexample_in(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let refuted = |&&(_, expected): &&(_, _)| expected == Some(Expectation::Refuted);
-    let expected = scenario.expect.iter().find(refuted).map(|&(property, _)| property);
-    let (asked_for, deadline) = (property.is_some(), Deadline::start(limits));
-    if let Some(property) = property.or(expected) {
-        let found = look(encoding, scenario, &[property], deadline, report)?;
-        if asked_for || !matches!(found, Found::Holds) {
-            return Ok(found);
-        }
-    }
-    let all = Vec::from_iter(scenario.expect.iter().map(|it| it.0));
-    look(encoding, scenario, &all, deadline, report)
+    let mut finder = Finder::new(limits, report);
+    finder.encoding = encoding;
+    finder.counterexample(scenario, property)
 }
 
 /// Searches for a shortest run that uses all of `mechanisms`, in any order. [`Trace::reaches`]
@@ -79,20 +69,9 @@ pub fn example_in(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let deadline = Deadline::start(limits);
-    for placed in Placed::of(scenario, &Variant::default(), Switch::On)?.in_order() {
-        let model = model_like(placed, placed.scenario())?;
-        match reach::search(encoding, &model, mechanisms, deadline.left(), report) {
-            (Some(run), _) => {
-                return Ok(Found::Trace(
-                    Trace::new(&model, None, &run).reaching(mechanisms).into(),
-                ));
-            }
-            (None, done) if done.hit_limit() => return Ok(Found::Inconclusive),
-            (None, _) => {}
-        }
-    }
-    Ok(Found::Holds)
+    let mut finder = Finder::new(limits, report);
+    finder.encoding = encoding;
+    finder.example(scenario, mechanisms)
 }
 
 /// Searches for the shortest continuation of `run` from `step` that violates `property`. Returns
@@ -110,67 +89,5 @@ pub fn continuation(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let setup = run.model.setup().len();
-    let step = step.clamp(setup, run.steps.len());
-    let state = run.before(step);
-    let mut scenario = run.model.scenario().clone();
-    if let Some(more) = faults {
-        let named = scenario.faults.budgets.iter().map(|(fault, _)| fault);
-        for fault in named.chain(Fault::USUAL.iter().copied()) {
-            scenario.faults.budgets[fault] = state.spent[fault] + more;
-        }
-        scenario.faults.total = Some(state.spent.total() + more);
-    }
-    let model = model_for(&scenario, property)?;
-    check_comparable(model.scenario())?;
-    let is_open = |property: &Property| !state.violated.has(*property);
-    let asked: Vec<Property> = match property {
-        Some(property) => vec![property],
-        None => model.asked().filter(is_open).collect(),
-    };
-    let taken: Vec<Action> =
-        run.steps[setup..step].iter().map(|step| step.action.clone()).collect();
-    let begun = Trace::new(&model, property, &taken);
-    let rest = model.clone().continued(begun.last());
-    let (done, _) = ways(&rest, &asked, (limits.into(), Switch::Off), report);
-    let ways = asked.iter().filter_map(|&property| Some((property, done.trace(property)?)));
-    Ok(match ways.min_by_key(|(_, way)| way.len()) {
-        Some((property, way)) => {
-            Found::Trace(Trace::new(&model, Some(property), &[&taken, way].concat()).into())
-        }
-        None if done.hit_limit() => Found::Inconclusive,
-        None => Found::Holds,
-    })
-}
-
-/// Runs the loop of a check until one of `properties` is refuted.
-fn look(
-    encoding: Encoding,
-    scenario: &Scenario,
-    properties: &[Property],
-    deadline: Deadline,
-    progress: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Found, ModelError> {
-    let mut asked = scenario.clone();
-    let is_new = |property: &&Property| scenario.expect.iter().all(|(it, _)| it != *property);
-    asked.expect.extend(properties.iter().filter(is_new).map(|&property| (property, None)));
-    let actors = (encoding != Encoding::Cluster).then(|| encoding.usual_engine());
-    let mut question = Question { aim: Aim::FirstRun, actors, ..Question::new(&asked, deadline) };
-    question.ask([&Placed::of(&asked, &Variant::default(), Switch::On)?], |it| {
-        properties.contains(&it)
-    });
-    question.answer(progress);
-    let Some((run, method)) =
-        properties.iter().find_map(|it| question.runs(Goal::Violation(*it)).next())
-    else {
-        return Ok(if question.tasks.iter().all(|it| question.is_done(it)) {
-            Found::Holds
-        } else {
-            Found::Inconclusive
-        });
-    };
-    let property = Some(run.goal.flag());
-    let mut trace = Trace::new(&model_for(run.model.scenario(), property)?, property, &run.actions);
-    trace.may_be_longer = method == Method::Narrowed;
-    Ok(Found::Trace(trace.into()))
+    Finder::new(limits, report).continuation((run, step), property, faults)
 }

@@ -24,13 +24,6 @@ impl Finding {
     pub fn cleared(&self) -> &[Cleared] {
         &self.cleared
     }
-
-    /// The words that a verdict within a bound on delays ends with.
-    fn bound(&self) -> String {
-        let first = self.cleared.first().filter(|_| self.status != Status::Inconclusive);
-        let delays = first.and_then(|it| it.runs.delays());
-        delays.map_or(String::new(), |it| format!(" {}", super::with_delays(it)))
-    }
 }
 
 /// The verdict on a property, or on a goal.
@@ -59,7 +52,7 @@ impl Report {
     }
 
     fn others(&self) -> impl Iterator<Item = &Finding> {
-        self.own.findings.iter().chain(self.outcomes.iter().map(|it| &it.finding))
+        self.own.of_user().map(|it| &it.finding).chain(self.outcomes.iter().map(|it| &it.finding))
     }
 
     /// The result for the property or goal of this name, such as `no-lost-write`; `None` if it was
@@ -70,20 +63,38 @@ impl Report {
         judged.map(|one| self.finding_of(one)).or_else(own)
     }
 
-    fn finding_of(&self, &Judgement { property, ref verdict, .. }: &Judgement) -> Finding {
+    pub(super) fn finding_of(
+        &self,
+        &Judgement { property, ref verdict, .. }: &Judgement,
+    ) -> Finding {
         let (status, trace) = match verdict {
             Verdict::Holds => (Status::Holds, None),
             Verdict::Inconclusive => (Status::Inconclusive, None),
-            Verdict::Refuted(actions) => (
-                Status::Refuted,
-                Some(Trace::new(&self.model_of(property), Some(property), actions)),
-            ),
+            Verdict::Refuted(actions) => {
+                let mut trace = Trace::new(&self.model_of(property), Some(property), actions);
+                trace.may_be_longer = self.method(property) == Some(super::Method::Narrowed);
+                (Status::Refuted, Some(trace))
+            }
         };
         Finding { name: property.name(), status, trace, cleared: self.cleared(property) }
     }
 }
 
 impl Status {
+    pub(super) fn has_no_run(self) -> bool {
+        matches!(self, Status::Holds | Status::Unreachable)
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Status::Holds => "holds",
+            Status::Refuted => "refuted",
+            Status::Reached => "reached",
+            Status::Unreachable => "unreachable",
+            Status::Inconclusive => "inconclusive",
+        }
+    }
+
     pub(super) fn outcome(self) -> super::Outcome {
         match self {
             Status::Holds | Status::Reached => super::Outcome::AsExpected,
@@ -96,14 +107,7 @@ impl Status {
 /// Prints one line, without the trace.
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let status = match self.status {
-            Status::Holds => "holds",
-            Status::Refuted => "refuted",
-            Status::Reached => "reached",
-            Status::Unreachable => "unreachable",
-            Status::Inconclusive => "inconclusive",
-        };
-        write!(f, "{}: {status}", self.name)?;
+        write!(f, "{}: {}", self.name, self.status.name())?;
         let length = self.trace.as_ref().map(|trace| counted(trace.steps.len(), "action"));
         length.into_iter().try_for_each(|length| write!(f, " after {length}"))
     }
@@ -118,14 +122,11 @@ impl fmt::Debug for Finding {
 /// Prints one line for each result, and then one line that says what was checked.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for finding in self.findings() {
-            let empty = finding.name.parse().ok().and_then(|property| self.why_empty(property));
-            let bound = finding.bound();
-            writeln!(
-                f,
-                "{finding}{bound}{}",
-                empty.map_or(String::new(), |why| format!(", but {why}"))
-            )?;
+        for conclusion in self.conclusions() {
+            writeln!(f, "{conclusion}")?;
+        }
+        if let Some(placements) = self.placement_caveat() {
+            writeln!(f, "{placements}")?;
         }
         self.unreached().try_for_each(|mechanism| writeln!(f, "{mechanism}: not reached"))?;
         self.not_covered().iter().try_for_each(|gap| writeln!(f, "not covered: {gap}"))?;

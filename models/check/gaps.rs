@@ -134,7 +134,7 @@ impl Report {
         let scenario = self.model.scenario();
         let named = move |gap: Gap| {
             let searched = self.holding().filter(|(_, it)| Class::of(*it) != Class::Availability);
-            let own = self.own.heartbeats.iter().map(|it| it.filter(|_| self.searches_gap(gap)));
+            let own = self.own.holding().map(|it| it.heartbeats.filter(|_| self.searches_gap(gap)));
             let delays = searched.map(|(report, it)| report.delays_in(gap, it)).chain(own);
             let bound = match delays.min().flatten() {
                 None => String::new(),
@@ -143,7 +143,7 @@ impl Report {
             };
             Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
         };
-        let claims = self.holding().next().is_some() || !self.own.heartbeats.is_empty();
+        let claims = self.holding().next().is_some() || self.own.holding().next().is_some();
         Gap::of(scenario).filter(move |_| claims).filter_map(named)
     }
 
@@ -155,6 +155,9 @@ impl Report {
     }
 
     fn searches_gap(&self, gap: Gap) -> bool {
-        gap == Gap::Heartbeats || (gap == Gap::DiskCheck && self.model.checking_disks().is_some())
+        gap == Gap::Heartbeats
+            || (gap == Gap::DiskCheck
+                && !self.details.has_past
+                && self.model.checking_disks().is_some())
     }
 }

@@ -6,6 +6,26 @@ use super::record::{End, Record};
 use super::{Check, Method, Report};
 use std::time::Duration;
 
+pub use super::conclusion::{Conclusion, caveats, of_outcome};
+pub use super::finder::Finder;
+pub use super::monitor::broken_in;
+pub use super::monitor::outcomes_of;
+
+pub fn conclusions(report: &Report) -> Vec<Conclusion> {
+    report.conclusions()
+}
+
+/// Makes `check` also find a run for each mechanism of `reaches`.
+pub fn with_examples(mut check: Check<'_>) -> Check<'_> {
+    check.examples = super::reach::each_example(check.scenario);
+    check
+}
+
+/// Says which placements the verdicts without a run cover, unless they cover all.
+pub fn placement_caveat(report: &Report) -> Option<String> {
+    report.placement_caveat()
+}
+
 /// The value of [`Report::limited_by`] at the end of a quick check.
 pub const QUICK_EFFORT: &str = "the effort of a quick check";
 

@@ -9,30 +9,36 @@
 //! | `budgets.rs`, `tries.rs` | what a search may spend, and what it has spent |
 //! | `searches.rs`, `actors.rs`, `record.rs` | one search, and what it leaves |
 //! | `verdicts.rs`, `summary.rs` | from records to verdicts, and from those to a report |
+//! | `conclusion.rs` | a verdict in the words that every front end shows |
+//! | `finder.rs` | the questions of front ends that show one run |
 
 #[cfg(feature = "stateright")]
 mod actors;
 mod budgets;
 mod builder;
 mod caches;
+pub(crate) mod conclusion;
 mod deadline;
 mod decide;
 mod delays;
 mod early;
 mod empty;
 pub mod find;
+mod finder;
 mod findings;
 mod gaps;
 mod header;
 #[doc(hidden)]
 pub mod internal;
+pub(crate) mod monitor;
+mod other_runs;
 mod outcomes;
 mod owed;
 mod own;
 mod placed;
 mod premise;
-mod question;
-mod reach;
+pub(crate) mod question;
+pub(crate) mod reach;
 mod record;
 mod rounds;
 mod rows;
@@ -283,7 +289,7 @@ impl Report {
             Some(_) if self.limited_by().is_some() => Outcome::Inconclusive,
             Some(_) => Outcome::Different,
         };
-        let own = self.own.findings.iter().map(|finding| finding.status.outcome());
+        let own = self.own.of_user().map(|it| it.finding.status.outcome());
         let own = own.chain(self.outcomes.iter().map(OutcomeVerdict::outcome));
         self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
@@ -328,7 +334,7 @@ impl Report {
     /// and for your own properties.
     pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
         let outcomes = self.outcomes.iter().flat_map(|it| &it.search.report.history);
-        self.main.iter().chain(&self.history).chain(outcomes).chain(&self.own.search)
+        self.main.iter().chain(&self.history).chain(outcomes).chain(&self.own.searches)
     }
 
     /// The number of unique states, summed over the main search and the search for `linearizable`.

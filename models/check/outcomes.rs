@@ -119,7 +119,7 @@ impl Check<'_> {
         loop {
             listing.set_outcomes(outcomes.iter().map(|it| (it.clone(), true)));
             let (placed, mut question) = (unlisted(&listing)?, self.question(deadline));
-            question.ask([&placed], |_| true);
+            question.ask([&placed], &[]);
             question.answer(&mut self.progress);
             let (finding, search) = question.outcome(&placed, Sought::Unlisted)?;
             let Some(run) = finding.trace else {

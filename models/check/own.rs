@@ -1,43 +1,76 @@
-//! The results for a user's properties and goals.
+//! The results for a user's properties and goals, and for the examples of mechanisms.
 
+use super::monitor::OwnProperties;
 use super::question::{Goal, Pass, Question};
 use super::{Finding, Method, Status, Verdict};
-use crate::cluster_model::Action;
+use crate::cluster_model::{Action, internal::refuting};
 use crate::search::Exploration;
 use crate::trace::Trace;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct OwnResults {
-    pub(super) findings: Vec<Finding>,
-    pub(super) search: Option<Exploration<Action>>,
-    /// For each finding that says "no run", the delays that were searched with heartbeats.
-    pub(super) heartbeats: Vec<Option<u8>>,
+    pub(super) results: Vec<GoalResult>,
+    pub(super) searches: Vec<Exploration<Action>>,
+    #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
+    pub(super) properties: OwnProperties,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct GoalResult {
+    pub(super) goal: Goal,
+    pub(super) finding: Finding,
+    /// The delays that were searched with heartbeats.
+    pub(super) heartbeats: Option<u8>,
+}
+
+impl OwnResults {
+    pub(super) fn of_user(&self) -> impl Iterator<Item = &GoalResult> {
+        self.results.iter().filter(|it| matches!(it.goal, Goal::Own { .. }))
+    }
+
+    /// The user's results that say "no run".
+    pub(super) fn holding(&self) -> impl Iterator<Item = &GoalResult> {
+        self.of_user().filter(|it| it.finding.status.has_no_run())
+    }
 }
 
 impl Question<'_> {
     pub(super) fn own_results(&self) -> OwnResults {
-        let Some(task) = self.tasks_in(Pass::Own).next() else { return OwnResults::default() };
-        let holding = task.goals.iter().filter(|it| self.verdict(**it).0 == Verdict::Holds);
-        OwnResults {
-            findings: task.goals.iter().map(|it| self.own_finding(*it)).collect(),
-            search: Some(self.counts(task)),
-            heartbeats: holding.map(|it| self.heartbeats(*it)).collect(),
+        let mut all = OwnResults { properties: self.own.clone(), ..OwnResults::default() };
+        for task in self.tasks.iter().filter(|it| matches!(it.pass, Pass::Own | Pass::Example(_))) {
+            if all.results.iter().any(|it| task.goals.contains(&it.goal)) {
+                continue;
+            }
+            all.searches.push(self.counts(task));
+            for &goal in &task.goals {
+                all.results.push(GoalResult {
+                    goal,
+                    finding: self.own_finding(goal),
+                    heartbeats: self.heartbeats(goal),
+                });
+            }
         }
+        all
     }
 
     pub(super) fn own_finding(&self, goal: Goal) -> Finding {
         let (verdict, method) = self.verdict(goal);
-        let status = match (verdict, matches!(goal, Goal::Own { is_wanted: true, .. })) {
-            (Verdict::Refuted(_), false) => Status::Refuted,
-            (Verdict::Refuted(_), true) => Status::Reached,
-            (Verdict::Holds, false) => Status::Holds,
-            (Verdict::Holds, true) => Status::Unreachable,
-            (Verdict::Inconclusive, _) => Status::Inconclusive,
-        };
+        let status =
+            match (verdict, matches!(goal, Goal::Own { is_wanted: true, .. } | Goal::Example(_))) {
+                (Verdict::Refuted(_), false) => Status::Refuted,
+                (Verdict::Refuted(_), true) => Status::Reached,
+                (Verdict::Holds, false) => Status::Holds,
+                (Verdict::Holds, true) => Status::Unreachable,
+                (Verdict::Inconclusive, _) => Status::Inconclusive,
+            };
         let trace = self.runs(goal).next().map(|(run, method)| {
             let mut trace = Trace::new(&run.model, None, &run.actions);
             trace.may_be_longer = method != Method::Exhaustive;
-            trace
+            match goal {
+                Goal::Example(marks) => trace.reaching(&super::reach::mechanisms(marks)),
+                Goal::Own { name, is_wanted: false } => refuting(trace, name),
+                _ => trace,
+            }
         });
         let is_bounded = method.is_none_or(|it| it == Method::Bounded);
         let cleared = self.cleared_in_each(goal).filter(|_| is_bounded).collect();

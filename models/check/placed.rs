@@ -1,7 +1,7 @@
 //! The models of a scenario, one for each distinct position of its keys on the ring (*placement*).
 
 use super::Report;
-use crate::cluster_model::internal::model_like;
+use crate::cluster_model::internal::{model_like, only_placement, placement_of_run};
 use crate::cluster_model::numbers::counted;
 use crate::cluster_model::placements::{Placements, has_changes};
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
@@ -68,6 +68,19 @@ impl Placed {
 }
 
 impl Report {
+    /// Says which placements the verdicts without a run cover, unless they cover all.
+    pub(super) fn placement_caveat(&self) -> Option<String> {
+        let claims = self.holding().next().is_some()
+            || self.own.results.iter().any(|it| it.finding.status.has_no_run());
+        if !claims {
+            return None;
+        }
+        if self.details.has_past {
+            return placement_of_run(&self.model);
+        }
+        super::internal::some_placements(self).or_else(|| only_placement(&self.model))
+    }
+
     /// The part of [`Report::bounds`] that says how many placements were checked.
     pub(super) fn placements(&self) -> String {
         let scenario = self.model.scenario();

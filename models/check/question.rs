@@ -2,17 +2,22 @@
 
 use super::budgets::first_states;
 use super::deadline::Deadline;
+use super::monitor::OwnProperties;
 use super::placed::Placed;
+use super::reach::mechanisms;
 use super::record::Record;
 use super::storage::Storage;
-use crate::cluster_model::{Class, ClusterModel, internal::dropping_hopeless};
-use crate::scenario::{Property, Scenario, Sought, Subject};
+use crate::cluster_model::{Action, Class, ClusterModel, internal::dropping_hopeless};
+use crate::scenario::{Property, Scenario, Sought};
+use crate::search::Marks;
 
 /// The loop finds a run for each goal, or shows that there is none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Goal {
+pub(crate) enum Goal {
     Violation(Property),
     Outcome(Sought),
+    /// One run that uses all these mechanisms.
+    Example(Marks),
     /// A state that violates a user's invariant, or that meets a user's wanted condition.
     #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
     Own {
@@ -28,6 +33,7 @@ pub(super) enum Pass {
     /// `linearizable`. Its states record the order of all operations, so there are many more.
     History,
     Outcome(Sought),
+    Example(Marks),
     /// A property that the scenario does not list, but that some step has violated (`premise.rs`).
     Premise(Property),
     /// A user's properties. Their states record the answers.
@@ -59,8 +65,9 @@ pub(super) struct Question<'a> {
     pub(super) storage: Storage<'a>,
     /// The engine, if the nodes run as actors.
     pub(super) actors: Option<super::Engine>,
-    #[cfg(feature = "stateright")]
-    pub(super) own: Vec<crate::stateright::UserProperty>,
+    pub(super) own: OwnProperties,
+    /// The actions after the setup with which all runs begin.
+    pub(super) past: Option<Vec<Action>>,
     pub(super) first_states: u64,
     /// Whether the abstraction and parts of the model may be searched before the full model.
     pub(super) takes_shortcuts: bool,
@@ -77,7 +84,7 @@ impl Goal {
         match self {
             Goal::Violation(property) => property,
             Goal::Outcome(_) => Property::Linearizable,
-            Goal::Own { .. } => unreachable!("only the actors judge a user's property"),
+            Goal::Own { .. } | Goal::Example(_) => unreachable!("the model has no flag for it"),
         }
     }
 
@@ -85,8 +92,8 @@ impl Goal {
         if let Goal::Violation(property) = self { Class::of(property) } else { Class::Safety }
     }
 
-    pub(super) fn reads_answers(self) -> bool {
-        !matches!(self, Goal::Violation(it) if it.subject() != Subject::Answer)
+    pub(super) fn has_flag(self) -> bool {
+        matches!(self, Goal::Violation(_) | Goal::Outcome(_))
     }
 
     pub(super) fn name(self, scenario: &Scenario) -> &'static str {
@@ -94,6 +101,7 @@ impl Goal {
             Goal::Violation(property) => property.name(),
             Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
             Goal::Outcome(_) => "another outcome",
+            Goal::Example(marks) => mechanisms(marks).first().map_or("a run", |it| it.name()),
             Goal::Own { name, .. } => name,
         }
     }
@@ -120,8 +128,8 @@ impl<'a> Question<'a> {
             deadline,
             storage: Storage::Memory(None),
             actors: None,
-            #[cfg(feature = "stateright")]
-            own: Vec::new(),
+            own: OwnProperties::default(),
+            past: None,
             first_states: first_states(scenario, false),
             takes_shortcuts: true,
             is_quick: false,
@@ -134,18 +142,29 @@ impl<'a> Question<'a> {
     pub(super) fn ask<'p>(
         &mut self,
         all: impl IntoIterator<Item = &'p Placed>,
-        is_wanted: impl Fn(Property) -> bool,
+        properties: &[Property],
     ) {
         let mut models =
             Vec::from_iter(all.into_iter().flat_map(|it| it.in_order().into_iter().enumerate()));
         models.sort_by_key(|(place, _)| *place);
         for model in models.into_iter().flat_map(|(_, it)| [it.clone(), it.clone().with_history()])
         {
-            let asked = Vec::from_iter(model.asked().filter(|it| is_wanted(*it)));
+            let is_outcome = model.scenario().sought().is_some();
+            let asked =
+                Vec::from_iter(model.asked().filter(|it| is_outcome || properties.contains(it)));
             if !asked.is_empty() {
                 self.tasks.push(Task::new(model, &asked));
             }
         }
+    }
+
+    /// Lets all runs begin with `past`.
+    pub(super) fn continue_after(&mut self, past: Vec<Action>) {
+        for Task { model, .. } in &mut self.tasks {
+            let state = past.iter().fold(model.initial(), |at, it| model.step(&at, it));
+            *model = model.clone().continued(&state);
+        }
+        self.past = Some(past);
     }
 
     pub(super) fn tasks_in(&self, pass: Pass) -> impl Iterator<Item = &Task> + Clone {

@@ -5,10 +5,13 @@
 //! to each state the mechanisms that the run has used so far. As in `dynamo check`, the steps of a
 //! scenario's `setup` do not count.
 
-use super::Encoding;
-use crate::cluster_model::{Action, Bound, Bounded, ClusterModel, Violated};
-use crate::scenario::{Mechanism, Property};
-use crate::search::{self, Exploration, Limits, Marks, Progress, Space};
+use super::placed::Placed;
+use super::question::{Goal, Pass, Question, Task};
+use super::record::Run;
+use super::searches::Searcher;
+use crate::cluster_model::{Bound, Bounded, Violated};
+use crate::scenario::{Mechanism, Property, Scenario};
+use crate::search::{self, Marks, Space};
 use dynamo_engine as engine;
 
 /// A placeholder property; any property would work. The engine can search only for violations. So
@@ -75,32 +78,59 @@ impl<S: Space<State: Default>> Space for Reaching<'_, S> {
     }
 }
 
-/// Searches breadth-first. Returns a shortest run that reaches all `mechanisms`, if the search has
-/// found one.
-pub(super) fn search(
-    encoding: Encoding,
-    model: &ClusterModel,
-    mechanisms: &[Mechanism],
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> (Option<Vec<Action>>, Exploration<Action>) {
-    let mut goal = Marks::default();
-    mechanisms.iter().for_each(|&mechanism| goal.add(mechanism as u32));
-    let model = model.clone().up_to_symmetry();
-    let packed = std::sync::Arc::new(model.packed());
-    let done = packed.unpacked(match (model.scenario().delays(), encoding) {
-        (Some(delays), Encoding::Cluster) => {
-            let space = Reaching { space: &Bounded::new(&packed, Bound::Delays(delays)), goal };
-            search::of(&space, &[GOAL], limits, report).breadth_first().map(|it| it.action)
+pub(crate) fn marks(mechanisms: &[Mechanism]) -> Marks {
+    Marks(mechanisms.iter().fold(0, |all, it| all | 1 << *it as u32))
+}
+
+pub(crate) fn mechanisms(marks: Marks) -> Vec<Mechanism> {
+    Mechanism::ALL.iter().copied().filter(|it| marks.has(*it as u32)).collect()
+}
+
+/// One goal for each mechanism of `reaches`.
+pub(super) fn each_example(scenario: &Scenario) -> Vec<Marks> {
+    let distinct = std::collections::BTreeSet::from_iter(&scenario.reaches);
+    distinct.into_iter().map(|it| marks(&[*it])).collect()
+}
+
+impl Question<'_> {
+    pub(super) fn ask_example(&mut self, wanted: Marks, placed: &Placed) {
+        for model in placed.in_order().into_iter().cloned() {
+            let (pass, goals) = (Pass::Example(wanted), vec![Goal::Example(wanted)]);
+            self.tasks.push(Task { pass, model, goals, records: Vec::new() });
         }
-        (None, Encoding::Cluster) => {
-            search::of(&Reaching { space: &*packed, goal }, &[GOAL], limits, report).breadth_first()
+    }
+}
+
+impl Searcher<'_> {
+    /// Searches breadth-first for a run that uses all mechanisms of `goal`.
+    pub(super) fn example(&mut self, goal: Marks) {
+        let (model, limits) = (&self.task.model, self.limits());
+        let packed = std::sync::Arc::new(model.packed());
+        let mut done = match (self.record.plan.search.delays(), self.question.actors) {
+            #[cfg(feature = "stateright")]
+            (delays, Some(_)) => {
+                let actors = crate::stateright::ActorCluster::over(packed, model.clone(), delays);
+                let (run, mut done) =
+                    crate::stateright::example_on_actors(actors, goal, limits, self.progress);
+                done.refuted.extend(run.map(|run| (GOAL, run)));
+                done
+            }
+            (Some(delays), _) => {
+                let space = Reaching { space: &Bounded::new(&packed, Bound::Delays(delays)), goal };
+                let done = search::of(&space, &[GOAL], limits, self.progress).breadth_first();
+                packed.unpacked(done.map(|it| it.action))
+            }
+            (None, _) => {
+                let space = Reaching { space: &*packed, goal };
+                packed.unpacked(search::of(&space, &[GOAL], limits, self.progress).breadth_first())
+            }
+        };
+        if let Some((_, run)) = done.refuted.pop() {
+            done.marks = done.marks.with(goal);
+            self.record.runs.push(Run::new(Goal::Example(goal), model, run));
+        } else if !done.hit_limit() {
+            self.record.cleared.push(Goal::Example(goal));
         }
-        #[cfg(feature = "stateright")]
-        (delays, Encoding::Actor) => {
-            let actors = crate::stateright::ActorCluster::over(packed.clone(), model, delays);
-            return crate::stateright::example_on_actors(actors, goal, limits, report);
-        }
-    });
-    (done.trace(GOAL).map(<[Action]>::to_vec), done)
+        self.count(&done);
+    }
 }

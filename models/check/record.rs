@@ -20,6 +20,8 @@ pub(super) enum Search {
     Walks,
     Livelocks,
     Races,
+    /// The runs that were found for other goals.
+    OtherRuns,
 }
 
 /// A search that the schedule asks for.
@@ -53,6 +55,13 @@ pub(super) struct Run {
     pub(super) model: ClusterModel,
     pub(super) actions: Vec<Action>,
     pub(super) faults: FaultCounts,
+}
+
+impl Run {
+    pub(super) fn new(goal: Goal, model: &ClusterModel, actions: Vec<Action>) -> Run {
+        let faults = actions.iter().fold(model.initial(), |at, it| model.step(&at, it)).spent;
+        Run { goal, model: model.clone(), actions, faults }
+    }
 }
 
 /// A counterexample of the abstraction. It may not be a real run.
@@ -94,6 +103,7 @@ impl Search {
             Search::Walks => "walks",
             Search::Livelocks => "livelocks",
             Search::Races => "races",
+            Search::OtherRuns => "other-runs",
         }
     }
 

@@ -9,6 +9,7 @@ use super::record::{End, Plan, Record, Search};
 use super::searches::Searcher;
 use super::storage::{OtherEngine, Storage};
 use crate::clock::Instant;
+use crate::cluster_model::internal::from_the_start;
 use crate::search::{Limits, Progress, Stopped};
 use std::collections::VecDeque;
 
@@ -90,6 +91,12 @@ impl Question<'_> {
         if record.end == End::Limit(Stopped::Time) && self.precedes_saved(task, plan) {
             record.end = End::Budget;
             record.plan.budget = record.states();
+        }
+        if let Some(past) = &self.past {
+            for run in &mut record.runs {
+                run.model = from_the_start(&run.model);
+                run.actions.splice(..0, past.clone());
+            }
         }
         Ok(Record { time: began.elapsed(), ..record })
     }

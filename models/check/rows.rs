@@ -5,7 +5,7 @@ use super::budgets::{
     SHORTEST_STATES, UNLIMITED, estimate,
 };
 use super::owed;
-use super::question::{Goal, Pass, Question, Task};
+use super::question::{Goal, Question, Task};
 use super::record::Plan;
 use super::record::Search::{self, Delays, Heartbeats};
 use crate::cluster_model::Class::{Availability, Convergence, Safety};
@@ -41,7 +41,7 @@ pub(super) fn rest_of_first(turn: &Turn<'_>) -> Option<Plan> {
 
 pub(super) fn abstraction(turn: &Turn<'_>) -> Option<Plan> {
     // The abstraction cannot show that a mechanism of `reaches` is unreachable.
-    if turn.task.pass == Pass::Own || !turn.task.has_reached_all() {
+    if !turn.goal.has_flag() || !turn.task.has_reached_all() {
         return None;
     }
     turn.plan(Search::Abstraction, turn.round)

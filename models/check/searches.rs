@@ -2,7 +2,7 @@
 
 use super::budgets::UNLIMITED;
 use super::caches::{Caches, Extras, Space};
-use super::question::{Aim, Goal, Question, Task};
+use super::question::{Aim, Goal, Pass, Question, Task};
 use super::record::{Candidate, End, Record, Run, Search};
 use super::shorten::{confirmed, shortened};
 use super::storage::{OtherEngine, explore};
@@ -40,6 +40,10 @@ impl<'a> Searcher<'a> {
             *self.caches = Caches::default();
         }
         self.caches.model = Some(model.clone());
+        if let Pass::Example(wanted) = self.task.pass {
+            self.example(wanted);
+            return Ok(());
+        }
         let heartbeats = search.adds_heartbeats() && Gap::Heartbeats.applies(model.scenario());
         let disk_check = matches!(search, Search::Heartbeats(_)) && self.question.checks_disks;
         let extras = Extras { heartbeats, disk_check, unpruned: false };
@@ -66,7 +70,7 @@ impl<'a> Searcher<'a> {
 
     /// Searches real runs. If a pruned answer turns out to matter, searches again without pruning.
     fn concrete(&mut self, extras: Extras) -> Result<(), CheckError> {
-        let space = self.caches.space(self.task, extras);
+        let space = self.caches.space(self.task, self.question.past.as_deref(), extras);
         let search = self.record.plan.search;
         // The full model has many nodes that no other search meets.
         self.caches.spaces.retain(|it| search != Search::Full || it.0 != (self.task.pass, extras));
@@ -76,7 +80,11 @@ impl<'a> Searcher<'a> {
         refuted.retain(|it| found.trace(*it).is_some());
         // A run without the check of the disk is easier to understand.
         if model.scenario() != self.task.model.scenario() && !refuted.is_empty() {
-            let plain = self.caches.space(self.task, Extras { disk_check: false, ..extras });
+            let plain = self.caches.space(
+                self.task,
+                self.question.past.as_deref(),
+                Extras { disk_check: false, ..extras },
+            );
             let space = Bounded::new(&plain.packed, bound(search));
             let found =
                 space.search_for(&refuted, self.is_every_way(), self.limits(), self.progress);

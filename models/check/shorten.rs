@@ -75,15 +75,7 @@ pub(super) fn confirmed<'a>(
 /// violates `property`. A liveness property needs a further search from that state. If that search
 /// hits its state limit, the result is false.
 pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
-    let mut states: Vec<State> = vec![model.initial()];
-    let widest = model.clone().with_heartbeats();
-    for action in trace {
-        let state = &states[states.len() - 1];
-        if !widest.actions(state).contains(action) {
-            return false;
-        }
-        states.push(model.step(state, action));
-    }
+    let Some(states) = states_of(model, trace) else { return false };
     let last = &states[trace.len()];
     match property {
         Property::Converges => {
@@ -101,4 +93,18 @@ pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bo
         }
         _ => last.violated.has(property),
     }
+}
+
+/// The states of `run`, or `None` if one of its actions is impossible.
+pub(super) fn states_of(model: &ClusterModel, run: &[Action]) -> Option<Vec<State>> {
+    let mut states = vec![model.initial()];
+    let widest = model.clone().with_heartbeats();
+    for action in run {
+        let state = states.last()?;
+        if !widest.actions(state).contains(action) {
+            return None;
+        }
+        states.push(model.step(state, action));
+    }
+    Some(states)
 }

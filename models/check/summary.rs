@@ -21,6 +21,8 @@ pub(super) struct Details {
     pub(super) searches: Vec<Searched>,
     /// Whether a longer check would go on.
     pub(super) is_paused: bool,
+    /// Whether only the continuations of one run were searched.
+    pub(super) has_past: bool,
     pub(super) limits_left: Limits,
 }
 
@@ -57,7 +59,13 @@ impl Question<'_> {
     fn details(&self, goals: &[Goal]) -> Details {
         let is_paused = self.tasks.iter().any(|it| self.is_paused(it));
         let (extent, limits_left) = (self.extent(goals), self.deadline.left());
-        let mut details = Details { is_paused, extent, limits_left, ..Details::default() };
+        let mut details = Details {
+            is_paused,
+            has_past: self.past.is_some(),
+            extent,
+            limits_left,
+            ..Details::default()
+        };
         for &goal in goals {
             let flag = goal.flag();
             details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));

@@ -13,11 +13,12 @@ use crate::network::Replies;
 use crate::plan::request_id;
 use crate::properties::cart::cart_read;
 use crate::state::{Client, Memory, State, Waiting};
+use dynamo_judge::internal::Failure;
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
-use dynamo_scenario::{Ending, Fault, Op, Property};
+use dynamo_scenario::{Fault, Op, Property};
 use smallvec::SmallVec;
 
 pub(crate) struct Answered {
@@ -264,11 +265,14 @@ impl ClusterModel {
                 self.note_revived(&mut state.run.ghost, returned, waiting.acknowledged);
                 state.run.ghost.end(operation, Phase::Returned(returned));
             }
-            (Answer::Refused(_), Some(_)) => state.run.ghost.end(operation, Phase::Absent),
-            (Answer::QuorumUnavailable { .. } | Answer::TimedOut, _) => {
-                self.note_failure(state, client, Ending::TimedOut)
+            (Answer::Refused(_), Some(_)) => {
+                state.run.ghost.end(operation, Phase::Absent);
+                self.note_failure(&mut state.run, client, Failure::Refused);
             }
-            _ => self.note_failure(state, client, Ending::Refused),
+            (Answer::QuorumUnavailable { .. } | Answer::TimedOut, _) => {
+                self.note_failure(&mut state.run, client, Failure::TimedOut)
+            }
+            _ => self.note_failure(&mut state.run, client, Failure::Refused),
         }
         script.memory.insert(key, memory);
         self.prepare(client, &mut script, ends_session);
@@ -290,7 +294,7 @@ impl ClusterModel {
 
     /// Abandons a client's pending request. The client continues in a new session.
     pub(crate) fn give_up(&self, state: &mut State, client: usize) {
-        self.note_failure(state, client, Ending::Unanswered);
+        self.note_failure(&mut state.run, client, Failure::Unanswered);
         let script = &mut *state.run.clients[client];
         script.waiting = None;
         script.done += 1;

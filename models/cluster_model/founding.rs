@@ -9,6 +9,7 @@ use crate::plan::request_id;
 use crate::properties::cart::cart_in;
 use crate::state::{Client, Host, Network, Nodes, Process, Run, State, Violated};
 use crate::{ClusterModel, ModelError};
+use dynamo_judge::internal::Failure;
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Ambient, Input, Start, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
@@ -165,7 +166,9 @@ impl ClusterModel {
             let over = write.over.iter().map(|value| Puts::one(usize::from(value - 1)));
             run.ghost.call(put, over.fold(Puts::default(), Puts::with));
             run.ghost.begin(operation, Phase::Maybe);
-            if !write.unanswered {
+            if write.unanswered {
+                self.note_failure(run, client, Failure::Unanswered);
+            } else {
                 run.ghost.acknowledged = run.ghost.acknowledged.with(Puts::one(put));
                 run.ghost.end(operation, Phase::Stored);
             }

@@ -1,6 +1,7 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
 use crate::search::{Exploration, Limits, Marks, Progress};
+use crate::trace::Trace;
 use crate::{Action, Bounded, ClusterModel, DEVIATED, Demand, Handled, ModelError, Packed, Unmet};
 use dynamo_scenario::{Property, Scenario};
 use std::collections::BTreeSet;
@@ -8,7 +9,9 @@ use std::sync::atomic::Ordering;
 
 pub use crate::properties::outcomes::{dropping_hopeless, is_dropped, sample_outcomes};
 pub use crate::reductions::bounded::asked_within_bound;
-pub use crate::reductions::bounded::external::{DelayBound, Delayed};
+pub use crate::reductions::bounded::external::{
+    BEYOND_THE_BOUND, DelayBound, Delayed, WithinBound,
+};
 pub use crate::refinement::{check_comparable, uncompared};
 pub use crate::waits::waits_for_a_change;
 
@@ -16,7 +19,12 @@ pub use crate::waits::waits_for_a_change;
 /// what it asks. The two share their rings, which take long to build. Symmetry and history are off.
 pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterModel, ModelError> {
     let like = ClusterModel::configured(scenario, model.variant().clone(), model.config.clone())?;
-    Ok(ClusterModel { rings: model.rings.clone(), is_unpruned: model.is_unpruned, ..like })
+    Ok(ClusterModel {
+        rings: model.rings.clone(),
+        is_unpruned: model.is_unpruned,
+        has_old_clients: model.has_old_clients,
+        ..like
+    })
 }
 
 /// The steps that searches of `packed` have taken to test availability.
@@ -62,16 +70,34 @@ pub fn search_in_single_steps(space: Bounded<'_>, asked: &[Property]) -> Explora
     space.search_once(asked, false, Limits::default(), &mut |_| true)
 }
 
-/// Whether the scenario fixes the position of some key on the ring.
-pub fn pins_a_key(scenario: &Scenario) -> bool {
-    scenario.pins_keys() || scenario.keys().iter().any(|it| dynamo_scenario::stem(it) != *it)
+/// A sentence that names the owners, if the scenario keeps a key in one of several placements.
+pub fn only_placement(model: &ClusterModel) -> Option<String> {
+    let scenario = model.scenario();
+    if scenario.pins_keys() || scenario.keys().iter().any(|it| dynamo_scenario::stem(it) != *it) {
+        return Some(format!("This is with pinned keys: {}.", model.owners()));
+    }
+    let advice = "`keys = \"anywhere\"` in [search] tries the other placements";
+    crate::placements::has_default_placement(scenario)
+        .then(|| format!("This is only for {}; {advice}.", model.owners()))
 }
 
-/// A clause that says how many placements a search of `scenario` covers; empty if it covers all.
-pub fn in_some_placements(scenario: &Scenario) -> String {
-    let some = crate::placements::Placements::of(scenario).ok().filter(|it| it.missed > 0);
-    let count = some.map(|it| it.scenarios.len() / (1 + scenario.with_other_clocks().count()));
-    count.map_or(String::new(), |it| format!(" (in only {it} of the placements of the keys)"))
+/// A sentence that names what a continued run keeps, if a check would try others.
+pub fn placement_of_run(model: &ClusterModel) -> Option<String> {
+    let clocks = if model.scenario().has_skew() { ", and the clocks of this run" } else { "" };
+    let has_others =
+        model.placement().is_some() || crate::placements::has_default_placement(model.scenario());
+    (has_others || !clocks.is_empty())
+        .then(|| format!("This is only for {}{clocks}.", model.owners()))
+}
+
+/// The reverse of [`ClusterModel::continued`].
+pub fn from_the_start(model: &ClusterModel) -> ClusterModel {
+    ClusterModel { reached: None, ..model.clone() }
+}
+
+/// The rules of an earlier version that the replay of this trace has needed.
+pub fn old_rules(trace: &Trace) -> &[String] {
+    &trace.old_rules
 }
 
 /// Why the setup alone keeps each of `models` from violating `property`, or from the outcome that it seeks.
@@ -86,4 +112,15 @@ pub fn decided_by_setup(models: &[ClusterModel], property: Property) -> Option<&
         .iter()
         .all(is_hopeless)
         .then_some("the one run of the setup has already given another answer")
+}
+
+/// Says that the user's invariant `name` is false at the end of `trace`.
+pub fn refuting(mut trace: Trace, name: &'static str) -> Trace {
+    trace.false_invariant = Some(name);
+    trace
+}
+
+/// Where each step's row begins in the diagram of `trace`, and where the last one ends.
+pub fn row_tops(trace: &Trace) -> Vec<f64> {
+    crate::trace::svg::tops(trace)
 }

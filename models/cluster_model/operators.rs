@@ -8,6 +8,8 @@ use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::network;
 use crate::state::{Envelope, Host, State};
+use crate::waits::waits_for_a_change;
+use dynamo_judge::internal::notes_mut;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
@@ -85,6 +87,11 @@ impl ClusterModel {
         let order = &self.operators()[operator][usize::from(state.run.ordered[operator])];
         state.run.ordered[operator] += 1;
         let contact = NodeId(order.contact.into());
+        if waits_for_a_change(self.scenario()) && order.what.iter().any(Move::is_planned) {
+            // A lost disk can erase a proposal, so the n-th change need not make version n.
+            let version = state.up(contact).map_or(0, |node| node.view().version);
+            notes_mut(&mut state.run.ghost).planned_on.push(version);
+        }
         let commands = self.commands(state.host(contact), order);
         (contact, Event::Commands(commands.and_then(Result::ok).unwrap_or_default()))
     }

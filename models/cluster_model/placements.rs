@@ -2,7 +2,8 @@
 //! can have, depending on its position on the ring. Symmetric lists count once.
 //!
 //! With one key and no zones, weights or changes, the nodes are numbered along its preference list.
-//! Otherwise a verdict can depend on the key's position on the ring, and the scenario is checked
+//! If the scenario names nodes, that is a choice, and `keys = "anywhere"` tries the others.
+//! In all other scenarios a verdict can depend on the key's position on the ring, and the scenario is checked
 //! once for each placement. To move the key `k`, it is renamed to a key such as `k~7` that hashes
 //! to the new position. The result is an ordinary scenario, so its traces can be replayed. A key
 //! whose name already has such a suffix is not moved, nor is any key with `keys = "pinned"`.
@@ -22,6 +23,7 @@ use crate::internal::model_like;
 use crate::{ClusterModel, ModelError};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{Position, PreferenceList, Ring};
+use dynamo_scenario::internal::tries_keys_anywhere;
 use dynamo_scenario::{Durability, Move, Placement, Property, Scenario, SetupStep, stem};
 use std::collections::BTreeSet;
 
@@ -91,7 +93,7 @@ impl Placements {
             return vec![Spot::new(model, key.into(), false)];
         }
         let has_zones = scenario.expect.iter().any(|(property, _)| counts_zones(*property));
-        let has_shapes = is_uneven(scenario) || (rings.len() == 1 && scenario.keys().len() > 1);
+        let has_shapes = is_uneven(scenario) || rings.len() == 1;
         let class = |position, has_zones| {
             let lists = rings.iter().map(|ring| ring.preference_list_at(position));
             let founding = lists.clone().next().filter(|_| has_shapes);
@@ -195,18 +197,32 @@ pub fn has_changes(scenario: &Scenario) -> bool {
 }
 
 fn has_placements(scenario: &Scenario) -> bool {
-    is_uneven(scenario) || has_changes(scenario) || scenario.keys().len() > 1
+    is_uneven(scenario)
+        || has_changes(scenario)
+        || scenario.keys().len() > 1
+        || (tries_keys_anywhere(scenario) && names_matter(scenario))
+}
+
+/// Whether the key has only its default placement, although another one could change a verdict.
+pub(crate) fn has_default_placement(scenario: &Scenario) -> bool {
+    !has_placements(scenario) && names_matter(scenario)
+}
+
+/// Whether a node that the scenario names could have another role for its one key.
+fn names_matter(scenario: &Scenario) -> bool {
+    let has_contact = scenario.clients.iter().flatten().any(|step| step.contact.is_some());
+    if !has_contact && scenario.begins_empty() && scenario.clocks().is_none() {
+        return false;
+    }
+    let nodes = u64::from(scenario.founders());
+    let rotated = |by| shape(scenario, (0..nodes).map(|it| NodeId((it + by) % nodes)), false);
+    (1..nodes).any(|by| rotated(by) != rotated(0))
 }
 
 /// The owners in ascending order, and then the nodes that have a task because of their place in the
 /// list: the first owner, and the first fallback.
 fn owners(scenario: &Scenario, list: PreferenceList<'_>) -> Vec<NodeId> {
-    // A put without a contact is tried at every owner anyway.
-    let puts = scenario.clients.iter().flatten().filter(|it| it.is_put());
-    let mut contacts = puts.filter_map(|it| Some(NodeId(it.contact?.into())));
-    let forwards = contacts.any(|it| !list.contains_primary(it));
-    let cluster = &scenario.cluster;
-    let has_task = forwards || cluster.reap || cluster.durability == Durability::OneDurable;
+    let has_task = first_owner_has_task(scenario, list.primaries());
     let may_stand_in = scenario.asks_sloppily() && !scenario.faults.budgets.is_none();
     let mut nodes = list.primaries().to_vec();
     nodes.sort_unstable();
@@ -261,13 +277,16 @@ fn is_named(scenario: &Scenario, node: NodeId) -> bool {
 /// Whether the order of the owners has an effect, and that of the other nodes. It can decide which owner
 /// gets a forwarded put, writes durably or reaps, and which fallback replaces which owner.
 fn orders(scenario: &Scenario, owners: &[NodeId]) -> (bool, bool) {
+    let has_fallbacks = scenario.cluster.nodes > scenario.cluster.n && scenario.asks_sloppily();
+    (has_fallbacks || first_owner_has_task(scenario, owners), has_fallbacks)
+}
+
+fn first_owner_has_task(scenario: &Scenario, owners: &[NodeId]) -> bool {
     let (cluster, mut steps) = (&scenario.cluster, scenario.clients.iter().flatten());
     let is_owner = |node: u8| owners.contains(&NodeId(node.into()));
-    let has_others = cluster.nodes > cluster.n;
-    let has_fallbacks = has_others && scenario.asks_sloppily();
+    let has_others = usize::from(cluster.nodes) > owners.len();
     let forwards = steps.any(|it| it.is_put() && !it.contact.map_or(!has_others, is_owner));
-    let has_task = forwards || cluster.reap || cluster.durability == Durability::OneDurable;
-    (has_fallbacks || has_task, has_fallbacks)
+    forwards || cluster.reap || cluster.durability == Durability::OneDurable
 }
 
 /// Counts lists that `ring` lacks, but would have if two nodes swapped their numbers. The first key's
@@ -307,6 +326,10 @@ impl ClusterModel {
     /// Zones are in brackets. In a change it gives the old and the new owners, as in
     /// `k on n0 n1 -> n2 n0`. Returns `None` for one key without zones, weights or changes.
     pub fn placement(&self) -> Option<String> {
+        has_placements(self.scenario()).then(|| self.owners())
+    }
+
+    pub(crate) fn owners(&self) -> String {
         let node = |node: NodeId| match self.scenario().placement.zone(node.0) {
             Some(zone) => format!(" {node} ({zone})"),
             None => format!(" {node}"),
@@ -327,7 +350,7 @@ impl ClusterModel {
             format!("{key} on{}{rest}", owners(founding))
         };
         let keys = self.plan().keys().iter().map(of_key);
-        has_placements(self.scenario()).then(|| Vec::from_iter(keys).join("; "))
+        Vec::from_iter(keys).join("; ")
     }
 
     /// Whether a planned change gives some key other owners, or other quorums.

@@ -6,6 +6,7 @@
 
 use crate::state::{Host, Run};
 use crate::{Action, ClusterModel, Kind, State};
+use dynamo_judge::internal::notes;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_scenario::internal::{Task, changes_up_to, waits};
 use dynamo_scenario::{FaultMode, Scenario, Schedule};
@@ -52,8 +53,10 @@ impl ClusterModel {
                 run.clients.get(client).is_some_and(|it| usize::from(it.done) > index)
             }
             Task::Command(operator, index) => {
+                let change = changes_up_to(self.scenario(), awaited).saturating_sub(1) as usize;
+                let planned_on = notes(&run.ghost).and_then(|it| it.planned_on.get(change));
                 run.ordered.get(operator).is_some_and(|given| usize::from(*given) > index)
-                    && ended_changes >= changes_up_to(self.scenario(), awaited)
+                    && planned_on.is_some_and(|version| ended_changes > *version)
             }
         })
     }

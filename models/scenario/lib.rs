@@ -93,7 +93,8 @@ pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
     pub use crate::claims::{MAX_OUTCOMES, sought_line};
     pub use crate::outcome::{contradicts, tells_failures_apart, widened};
-    pub use crate::scope::{Obstacles, obstacles};
+    pub use crate::parse::SCHEMA;
+    pub use crate::scope::{Obstacles, obstacles, tries_keys_anywhere};
 }
 mod kind;
 mod levels;

@@ -46,7 +46,7 @@ const MEMBERSHIP_KEYS: &[&str] = &["founders", "operators", "gossips"];
 
 /// Lists the keys of a scenario file by the place where they belong. The error for a misplaced key
 /// uses this list to name the right place.
-const SCHEMA: &[(&str, &[&str])] = &[
+pub const SCHEMA: &[(&str, &[&str])] = &[
     ("at the top of the file, above the first table", ROOT_KEYS),
     ("in a file of models/museum/, which `dynamo museum` opens", exhibit::KEYS),
     ("in [exhibit]", exhibit::CASES_KEYS),

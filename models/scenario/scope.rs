@@ -17,7 +17,7 @@ pub(super) const KEYS: &[&str] = &["delays", "keys", "clocks", "numbering"];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Scope {
     delays: Option<u8>,
-    pins_keys: bool,
+    keys: Option<Keys>,
     clocks: Option<Clocks>,
     has_old_numbering: bool,
     claims: Claims,
@@ -60,7 +60,7 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
         // A bound has its own searches.
         delays: _,
         // These choose among models, and change no step.
-        pins_keys: _,
+        keys: _,
         clocks: _,
         has_old_numbering: _,
         // An outcome has its own model, without symmetry.
@@ -80,6 +80,11 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
     }
 }
 
+/// Whether the file says `keys = "anywhere"`.
+pub fn tries_keys_anywhere(scenario: &Scenario) -> bool {
+    scenario.faults.zones.scope.keys == Some(Keys::Anywhere)
+}
+
 /// A [`Scope`] must be `Copy`. So each distinct list in it lives as long as the process.
 pub(super) fn interned<T: Ord>(all: &Mutex<BTreeSet<&'static [T]>>, list: Vec<T>) -> &'static [T] {
     let mut all = all.lock().expect("no thread panics here");
@@ -94,7 +99,11 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     table.only(KEYS)?;
     scenario.faults.zones.scope = Scope {
         delays: table.bounded("delays", 1, MAX_BUDGET)?,
-        pins_keys: table.name_or("keys", Keys::Anywhere)? == Keys::Pinned,
+        keys: table
+            .entries()
+            .into_iter()
+            .any(|(key, ..)| key == "keys")
+            .then_some(table.name_or("keys", Keys::Anywhere)?),
         clocks: clocks::read(&table, scenario)?,
         has_old_numbering: table.name_or("numbering", Numbering::Ring)? == Numbering::Old,
         ..scenario.faults.zones.scope
@@ -104,10 +113,13 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
 
 /// The lines of `[search]` that differ from the defaults, each with its comment.
 pub(super) fn lines(scenario: &Scenario) -> impl Iterator<Item = (String, &'static str)> {
-    let Scope { delays, pins_keys, has_old_numbering, .. } = scenario.faults.zones.scope;
+    let Scope { delays, keys, has_old_numbering, .. } = scenario.faults.zones.scope;
     let lines = [
         delays.map(|it| (format!("delays = {it}"), "runs with more delays are not searched")),
-        pins_keys.then(|| ("keys = \"pinned\"".into(), "no other placement is tried")),
+        keys.map(|keys| match keys {
+            Keys::Anywhere => ("keys = \"anywhere\"".into(), "every placement is tried"),
+            Keys::Pinned => ("keys = \"pinned\"".into(), "no other placement is tried"),
+        }),
         scenario.clocks().map(|it| (format!("clocks = {it:?}"), "no other skew is tried")),
         has_old_numbering.then(|| ("numbering = \"old\"".into(), "for a trace of a release")),
     ];
@@ -139,7 +151,7 @@ impl Scenario {
     /// Whether each key is checked only at the ring position that its name hashes to.
     #[doc(hidden)]
     pub fn pins_keys(&self) -> bool {
-        self.faults.zones.scope.pins_keys
+        self.faults.zones.scope.keys == Some(Keys::Pinned)
     }
 
     /// The only skew that is tried, if the scenario names one.

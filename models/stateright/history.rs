@@ -7,7 +7,7 @@
 use crate::cluster_model::{ClusterModel, State, client_of, request_id};
 use crate::scenario::{Property, Versioning};
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
-use dynamo_protocol::ids::{ClientId, Key, RequestId};
+use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,8 +32,8 @@ struct Operations {
     open: BTreeMap<RequestId, Key>,
     /// For each write, the earlier writes that it replaces, directly or transitively.
     replaces: BTreeMap<RequestId, Writes>,
-    /// For each session and key, the writes that the last get returned.
-    read: BTreeMap<(ClientId, Key), Writes>,
+    /// For each client and key, the writes that the last get returned.
+    read: BTreeMap<(usize, Key), Writes>,
 }
 
 /// The sequential specification: each key holds a set of writes.
@@ -184,7 +184,8 @@ impl Operations {
         match operation {
             Operation::Get => _ = self.tester.on_invoke(id, Op::Get(key)).expect("a new request"),
             Operation::Put { context, .. } => {
-                let read = context.and_then(|_| self.read.get(&(id.client, key.clone())));
+                let read =
+                    context.and_then(|_| self.read.get(&(client_of(id.client), key.clone())));
                 self.put(id, key, read.cloned().unwrap_or_default());
             }
         }
@@ -202,7 +203,7 @@ impl Operations {
     fn answer(&mut self, id: RequestId, answer: &Answer, reaped: &Writes) {
         let Some(key) = self.open.remove(&id) else { return };
         let mut found = |writes: Writes| {
-            self.read.insert((id.client, key.clone()), writes.clone());
+            self.read.insert((client_of(id.client), key.clone()), writes.clone());
             Ret::Found { writes, reaped: reaped.clone() }
         };
         let ret = match answer {

@@ -34,7 +34,10 @@ fn status(report: &Report, name: &str) -> Status {
 #[test]
 fn stateright_counts_the_states_of_the_bounded_cluster_model() {
     let scenario = join("faults = { crashes = 1 }");
-    let whole = ClusterModel::new(&scenario).unwrap().packed();
+    let placed =
+        dynamo_models::cluster_model::placements::Placements::of(&scenario).unwrap().scenarios;
+    let mut models = placed.iter().map(|it| ClusterModel::new(it).unwrap());
+    let whole = models.find(ClusterModel::moves_a_key).unwrap().packed();
     let count = |actors| {
         run(actors, &[], Order::BreadthFirst, Limits::default(), &mut |_| true).progress.unique
     };

@@ -107,7 +107,7 @@ fn a_holds_names_what_real_nodes_do_beyond_it() {
     assert_eq!(gaps(""), "");
     assert!(gaps("faults.drops = 1").contains("duplicates = 1"));
     assert!(
-        ["suspicions = 1", "timeouts = 1", "(searched with up to 1 delay): add disk-check"]
+        ["suspicions = 1", "timeouts = 1", " delays): add disk-check"]
             .iter()
             .all(|it| gaps("faults.crashes = 1").contains(it))
     );

@@ -162,7 +162,10 @@ fn any_clock_can_be_the_fastest() {
 fn a_bug_in_the_check_of_the_disk_is_found_without_the_switch() {
     let scenario = scenario(PAIR, "put k@0", "faults.crashes = 1\nexpect.no-lost-write = 'holds'");
     let report = Check::new(&scenario).run().unwrap();
-    assert_eq!(report.delays_in(Gap::DiskCheck, Property::NoLostWrite), Some(1));
+    assert!(
+        report.delays_in(Gap::DiskCheck, Property::NoLostWrite) > Some(1),
+        "the bound rises while that is cheap"
+    );
     let check = Check::new(&scenario).variant(|node, input| {
         if matches!(input, Input::Verify { .. }) {
             node.store_mut().remove(&RecordKey::Object("k".into()), Durability::Durable);

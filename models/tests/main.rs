@@ -18,6 +18,7 @@ mod bounded_actors;
 mod canaries;
 mod checkpoints;
 mod clients;
+mod conclusions;
 mod continuations;
 mod counts;
 mod empty;

@@ -3,7 +3,9 @@
 
 use crate::verdicts::scenario;
 use dynamo_models::analyses::promises::zones::answers;
-use dynamo_models::check::{Check, Engine, Options, Outcome, Report, Verdict, check};
+use dynamo_models::check::{
+    Check, Encoding, Engine, Options, Outcome, Report, Status, Verdict, check,
+};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::scenario::{Property, Scenario};
@@ -148,8 +150,14 @@ fn the_name_of_a_key_decides_no_verdict_of_a_change() {
 fn each_pair_of_old_and_new_owners_is_one_placement() {
     for (founders, order, pairs) in [(3, "join_3", 4), (4, "leave_3", 4), (3, "replace_0_3", 1)] {
         let rest = format!("[membership] founders={founders} operators=[['{order}@0']]");
-        let scenario = scenario("", "nodes=4 n=3 r=2 w=2", "put k", &rest);
-        assert_eq!(Placements::of(&scenario).unwrap().scenarios.len(), pairs, "{order}");
+        let count = |steps| {
+            Placements::of(&scenario("", "nodes=4 n=3 r=2 w=2", steps, &rest))
+                .unwrap()
+                .scenarios
+                .len()
+        };
+        assert_eq!(count("get k"), pairs, "{order}");
+        assert!(count("put k") >= 3 * pairs, "{order}: each owner can get a forwarded put");
     }
 }
 
@@ -274,4 +282,55 @@ fn no_list_is_complete_if_the_ring_lacks_some_owners() {
         let list = Check::new(&scenario("", &cluster, "get a@0,get b@2", "")).outcomes().unwrap();
         assert_eq!(list.is_complete, is_complete);
     }
+}
+
+/// One key anywhere, with a setup, requests at any node, and five steps.
+fn long_story(rng: &mut Rng) -> Scenario {
+    let mut one_of = |choices: &[&'static str]| *choices.choose(rng).unwrap();
+    let cluster = one_of(&[
+        "nodes=1 n=1 r=1 w=1",
+        "nodes=2 n=1 r=1 w=1",
+        "nodes=2 n=2 r=2 w=2",
+        "nodes=3 n=1 r=1 w=1",
+    ]);
+    let mut script = vec!["put k@0".to_string()];
+    for _ in 0..4 {
+        script
+            .push([one_of(&["get k", "get k", "put k", "delete k"]), one_of(&["", "@0"])].concat());
+    }
+    let setup = one_of(&["", "'call_0'", "'crash_0'", "'call_0','crash_0'"]);
+    let faults =
+        if setup.contains("crash") { "crashes=1" } else { one_of(&["lost-answers=1", "drops=1"]) };
+    let rest = format!(
+        "[faults] {faults} [search] keys='anywhere' [outcomes] 'c0.5=timed-out'='possible'"
+    );
+    let mut scenario = scenario(&format!("setup=[{setup}]"), cluster, &script.join(","), &rest);
+    scenario.expect = [Property::Regular, Property::Linearizable].map(|it| (it, None)).into();
+    scenario
+}
+
+#[test]
+fn no_verdict_of_a_long_story_depends_on_its_key_or_on_the_encoding() {
+    let mut seen = Vec::new();
+    for seed in crate::thinned(0..48) {
+        let scenario = long_story(&mut Rng::seed_from_u64(seed));
+        let verdicts =
+            |check: Check<'_>| Vec::from_iter(check.run().unwrap().findings().map(|it| it.status));
+        let (expected, about) = (verdicts(Check::new(&scenario)), scenario.to_toml());
+        assert_eq!(
+            verdicts(Check::new(&with_key(&scenario, &format!("key{seed}")))),
+            expected,
+            "renamed: {about}"
+        );
+        assert_eq!(
+            verdicts(Check::new(&scenario).encoding(Encoding::Actor)),
+            expected,
+            "actors: {about}"
+        );
+        seen.extend(expected);
+    }
+    assert!(
+        [Status::Holds, Status::Reached, Status::Unreachable].iter().all(|it| seen.contains(it)),
+        "{seen:?}"
+    );
 }

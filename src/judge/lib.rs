@@ -30,6 +30,8 @@ pub mod clients;
 #[doc(hidden)]
 mod compat;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod linear;
 #[doc(hidden)]
 pub mod long;

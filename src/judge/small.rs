@@ -3,7 +3,7 @@
 //!
 //! A delete counts as a put here.
 
-use alloc::{vec, vec::Vec};
+use alloc::{boxed::Box, vec, vec::Vec};
 use core::fmt;
 use core::hash::{Hash, Hasher};
 
@@ -94,6 +94,7 @@ pub struct Ghost {
     pub uninformed: Puts,
     /// Every operation with its real-time order. Kept only for `linearizable`.
     pub history: Option<Vec<Operation>>,
+    pub(crate) notes: Option<Box<crate::internal::Notes>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -122,6 +123,9 @@ impl Hash for Ghost {
         (self.revived, self.uninformed).hash(hasher);
         self.called.iter().for_each(|put| self.overwrote[put].hash(hasher));
         self.history.hash(hasher);
+        if let Some(notes) = &self.notes {
+            notes.hash(hasher);
+        }
     }
 }
 

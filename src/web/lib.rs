@@ -20,6 +20,7 @@
 
 #![warn(missing_docs)]
 
+mod check;
 #[doc(hidden)]
 pub mod cluster;
 #[doc(hidden)]
@@ -79,8 +80,8 @@ pub fn answer(question: &str, work: &mut Work<'_>) -> String {
         "watch" => cluster::watch(&query, work.clusters),
         "tick" => cluster::tick(&query, work.clusters),
         "requests" => cluster::requests(&query, work.clusters).map(|text| file(&text)),
-        "check" => scenarios::scenario(&query),
-        "verdicts" => scenarios::verdicts(&query, work),
+        "check" => check::page(&query),
+        "verdicts" => check::verdicts(&query, work),
         "!start" => cluster::start(&query, work.clusters),
         "!act" => cluster::act(&query, work.clusters),
         "!end" => cluster::end(&query, work.clusters),

@@ -1,9 +1,7 @@
-//! Embeds the scenarios of `dynamo check` and of the known bugs (the museum) in the page. Also
-//! renders each scenario with its verdicts.
+//! Embeds the scenarios of `dynamo check` and of the known bugs (the museum) in the page.
 
-use crate::{Query, Refusal, Work};
-use dynamo_models::check::{Judgement, Report, Verdict, check, with_delays};
-use dynamo_models::cluster_model::numbers::grouped;
+use crate::{Query, Refusal};
+use dynamo_models::check::with_delays;
 use dynamo_models::scenario::{Exhibit, Mechanism, Museum, Scenario};
 use include_dir::{Dir, File, include_dir};
 use maud::{Markup, html};
@@ -57,6 +55,11 @@ pub(crate) fn find(name: &str) -> Result<&'static Scenario, Refusal> {
     found.ok_or_else(|| Refusal::new(format!("There is no scenario called {name:?}.")))
 }
 
+/// Whether `name` is also that of a folder of the suite.
+pub(crate) fn is_topic(name: &str) -> bool {
+    SCENARIOS.iter().any(|(topic, ..)| *topic == name)
+}
+
 /// Applies the field `delays` of `query` to a scenario.
 pub(crate) fn bounded(mut scenario: Scenario, query: &Query) -> Result<Scenario, Refusal> {
     query.parsed("delays")?.map_or(Ok(()), |delays| scenario.set_delays(delays))?;
@@ -65,7 +68,8 @@ pub(crate) fn bounded(mut scenario: Scenario, query: &Query) -> Result<Scenario,
 
 /// The link to the runs of the scenario that `query` names, with its bound on delays.
 pub(crate) fn run_link(query: &Query) -> Query {
-    let fields = ["scenario", "delays"].into_iter().filter_map(|it| Some((it, query.get(it)?)));
+    let fields =
+        ["scenario", "text", "delays"].into_iter().filter_map(|it| Some((it, query.get(it)?)));
     fields.fold(Query::new("run"), |link, (field, value)| link.with(field, value))
 }
 
@@ -100,94 +104,6 @@ pub(crate) fn page() -> Markup {
                     }
                 }
             }
-        }
-    }
-}
-
-/// Renders a scenario's page. The verdicts are a placeholder, which the page's script fills in when
-/// the search ends.
-pub(crate) fn scenario(query: &Query) -> Result<Markup, Refusal> {
-    let scenario = bounded(find(query.get("scenario").unwrap_or_default())?.clone(), query)?;
-    Ok(html! {
-        header {
-            p.eyebrow { "A scenario of the suite" }
-            h1 { (scenario.title) }
-            @if let Some(note) = &scenario.note { p { (note) } }
-        }
-        div.waiting data-ask=(query.ask("verdicts")) { "Exploring every order of events." }
-        (delay_links(query))
-        details.small { summary { "The scenario as a file" } pre { (scenario.to_toml()) } }
-    })
-}
-
-/// Checks the scenario in `query`, and renders its verdicts and the number of explored states.
-pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
-    let name = query.get("scenario").unwrap_or_default();
-    let report = check(&bounded(find(name)?.clone(), query)?, &work.limits.into(), work.report)?;
-    let item = |Judgement { property, verdict, .. }: &Judgement| {
-        let run = run_link(query).with("property", property);
-        let (class, word) = match verdict {
-            Verdict::Holds => ("kept", "Holds"),
-            Verdict::Refuted(_) => ("broken", "Refuted"),
-            Verdict::Inconclusive => ("open", "Unknown"),
-        };
-        html! {
-            li class=(class) data-property=(property) data-verdict=(verdict.name()) {
-                @let delays = report.delays(*property).filter(|_| *verdict == Verdict::Holds);
-                p { b { (word) @if let Some(it) = delays { " " (with_delays(it)) } } " " (property.meaning()) }
-                @if *verdict == Verdict::Inconclusive {
-                    @for cleared in report.cleared(*property) { p.small { (cleared) } }
-                }
-                @if let Verdict::Refuted(actions) = verdict {
-                    p.next { a.go href={ "#" (run) } { "Watch the run" } span.effort { (actions.len()) " steps" } }
-                }
-            }
-        }
-    };
-    let is_topic = SCENARIOS.iter().any(|(topic, ..)| *topic == name);
-    Ok(html! {
-        div data-states=(report.unique()) {
-            ul.promises { @for judgement in &report.judgements { (item(judgement)) } }
-            (examples(query, &report))
-            p.small {
-                (grouped(report.unique())) " states explored just now. "
-                @if let Some(limit) = report.limited_by() { "The search was cut short: " (limit) " came first. " }
-                "In a terminal: " code { "dynamo check " @if is_topic { (name) "/" } (name)
-                    @if let Some(delays) = query.get("delays") { " --delays " (delays) }
-                }
-            }
-        }
-    })
-}
-
-/// Renders the protocol mechanisms that must occur in some run of a scenario (its *sometimes*
-/// properties). If a mechanism occurs, its name links to a shortest run with it.
-fn examples(query: &Query, report: &Report) -> Markup {
-    let demanded = &report.model.scenario().reaches;
-    let link = |mechanisms: &[Mechanism]| reaching(run_link(query), mechanisms);
-    let is_reached = |mechanism: &Mechanism| report.reached().any(|it| it == *mechanism);
-    let item = |mechanism: &Mechanism| {
-        let (class, word) = match (is_reached(mechanism), report.limited_by()) {
-            (true, _) => ("kept", "In some run"),
-            (false, Some(_)) => ("open", "Unknown"),
-            (false, None) => ("broken", "In no run"),
-        };
-        html! {
-            li class=(class) data-mechanism=(mechanism) {
-                p { b { (word) } " " (mechanism.meaning()) }
-                @if is_reached(mechanism) {
-                    p.next { a.go href={ "#" (link(&[*mechanism])) } { "Watch it happen" } }
-                }
-            }
-        }
-    };
-    html! {
-        @if !demanded.is_empty() {
-            h2 { "What must happen sometimes" }
-            ul.promises { @for mechanism in demanded { (item(mechanism)) } }
-        }
-        @if demanded.len() > 1 && demanded.iter().all(is_reached) {
-            p { a.go href={ "#" (link(demanded)) } { "Search one run with all of these" } }
         }
     }
 }

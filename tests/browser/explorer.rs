@@ -76,7 +76,11 @@ fn expect_cycle(page: &mut Page, encoding: &str) {
     let explorer = Explorer::start("reap-livelock", encoding);
     explorer.show(page, explorer.link.split('#').next().unwrap());
     expect_violation(page, "converges");
-    page.wait("inSight('svg .cycle') && inSight('svg .box')");
+    page.wait("inSight('svg .cycle') && inSight('svg .box') && inSight('.main-flex-left > ul:last-child')");
+    page.value("location.hash += '?offset=2'");
+    page.wait("document.querySelector('svg .later') && document.querySelector('svg .cycle')");
+    page.value("location.hash = '#/steps/1/0/999'");
+    page.wait("inSight('#note')?.innerText.includes('does not fit')");
 }
 
 fn compare(page: &mut Page, encoding: &str, model: &str) {

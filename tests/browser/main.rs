@@ -42,6 +42,7 @@ fn main() {
         trial("a_reader_breaks_a_promise_and_a_cluster_of_real_nodes", served::tour, has_browser),
         trial("the_explorer_shows_the_verdicts_of_the_cluster", explorer::cluster, has_browser),
         trial("the_explorer_shows_the_verdicts_of_the_actors", explorer::actors, has_browser),
+        trial("an_edited_story_is_checked_again", served::editor, has_browser),
         trial("other_sites_cannot_ask", served::other_sites, true),
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",

@@ -37,6 +37,7 @@ pub(crate) fn everything() {
         tour::promises(&mut page, &address);
         tour::cluster(&mut page, &address, "simulated");
         tour::parts(&mut page, &address);
+        tour::editor(&mut page, &address);
     });
 }
 
@@ -54,7 +55,7 @@ fn verdicts(page: &mut Page, root: &Path) {
             "engine.ask('verdicts?scenario={name}').then((answer) => {{ const found = parsed(answer); \
              return [found.querySelector('[data-states]').dataset.states, \
              ...[...found.querySelectorAll('[data-verdict=refuted]')].map((one) => \
-             `${{one.dataset.property}} ${{parseInt(one.querySelector('.effort').textContent)}}`)].join('; '); }})"
+             `${{one.dataset.property}} ${{one.querySelector('[data-steps]').dataset.steps}}`)].join('; '); }})"
         ));
         let sum = states(expected);
         let refuted = expected.split_once("; ").map_or(String::new(), |(_, it)| format!("; {it}"));

@@ -35,6 +35,12 @@ pub(crate) fn tour() {
     tour::parts(&mut page, &served.address);
 }
 
+pub(crate) fn editor() {
+    let _shared = crate::MACHINE.read();
+    let served = Served::start();
+    tour::editor(&mut Page::open(&served.address, DESKTOP), &served.address);
+}
+
 /// Tests that the page stays responsive with a large cluster: no JavaScript task may run for 100
 /// ms. Other programs on the machine can also cause delays, so it is enough if one of three
 /// attempts passes.

@@ -224,3 +224,29 @@ pub(crate) fn parts(page: &mut Page, address: &str) {
     }
     page.look(DESKTOP);
 }
+
+/// Opens a refuted story, changes R, and reloads.
+pub(crate) fn editor(page: &mut Page, address: &str) {
+    let story = "format = 1\ntitle = '<i>Stale</i> </textarea>'\ncluster = { nodes = 2, n = 2, r = 1, w = 1 }\n\
+                 client = [{ steps = ['put k', 'get k'] }]\noutcomes = { 'c0.2 = none' = 'never' }";
+    let shows = |verdict| {
+        format!(
+            "document.querySelector('[data-verdict={verdict}]')?.getBoundingClientRect().bottom < innerHeight"
+        )
+    };
+    page.look(Look { width: 1366, height: 768, is_dark: false });
+    page.go_to(&format!("{address}#{}", dynamo_web::Query::new("run").with("text", story)));
+    page.click(".player a", "Edit the scenario");
+    page.wait(&shows("possible"));
+    page.fill("text", &story.replace("r = 1", "r = 3"));
+    page.wait("document.querySelector('#checked .refusal')?.textContent.startsWith('Line 3:')");
+    let mended = story.replace("r = 1", "r = 2");
+    page.fill("text", &mended);
+    page.wait(&shows("never"));
+    let link = page.text("location.href");
+    page.leave();
+    page.go_to(&link);
+    page.wait(&shows("never"));
+    assert_eq!(page.text("document.querySelector('#text').value"), mended);
+    assert_eq!(page.text("document.querySelector('h1').textContent"), "<i>Stale</i> </textarea>");
+}

@@ -34,12 +34,14 @@ pub struct Family {
     operations: &'static [&'static str],
     keys: &'static [usize],
     /// Choices for the operators' commands. `J` is a placeholder for a joining node, and `M` for an
-    /// initial member. `Q` stands for a new N, R and W.
+    /// initial member, `O` for another one. `Q` stands for a new N, R and W.
     orders: &'static [&'static str],
     /// Choices of each node's zone.
     zones: &'static [&'static str],
     /// Choices of each request's consistency level. `_` stands for `r` or `w`.
     levels: &'static [&'static str],
+    /// Whether the first client sends all its requests through the member `M`.
+    asks_the_member: bool,
 }
 
 const NETWORK: &[Fault] = &[
@@ -73,6 +75,7 @@ const PLAIN: Family = Family {
     orders: &[],
     zones: &[],
     levels: &[],
+    asks_the_member: false,
 };
 
 pub const FAMILIES: &[Family] = &[
@@ -223,7 +226,45 @@ pub const FAMILIES: &[Family] = &[
         ],
         ..PLAIN
     },
+    Family {
+        name: "layouts-and-roles",
+        settings: &[
+            STRICT,
+            STRICT,
+            SLOPPY,
+            "quorum = 'strict'\nanti-entropy = 'off'",
+            "reap = 'on'",
+        ],
+        faults: &[Fault::Crash, Fault::Crash, Fault::Timeout, Fault::Partition, Fault::Drop],
+        keys: &[1, 2, 3],
+        orders: &[
+            "join J,down J",
+            "join J,down M",
+            "leave M",
+            "leave M,down M",
+            "leave M,down O",
+            "replace M J",
+            "replace M J,down M",
+            "replace M J,down J",
+            "replace M J,down O",
+            "Q,down M",
+        ],
+        asks_the_member: true,
+        ..PLAIN
+    },
 ];
+
+/// The operator's contact is the founder after `M`.
+fn through_the_member(mut scenario: Scenario) -> Scenario {
+    let member = scenario
+        .membership
+        .as_ref()
+        .map(|it| (it.operators[0][0].contact + it.founders - 1) % it.founders);
+    for step in &mut scenario.clients[0] {
+        step.contact = member;
+    }
+    scenario
+}
 
 /// A seeded random generator that gives the same numbers on every machine.
 struct Rng(u64);
@@ -277,6 +318,9 @@ impl Family {
             rng.one_of(self.disks),
         );
         match Scenario::parse(&text, self.name) {
+            Ok(scenario) if self.asks_the_member => {
+                guarantees::expecting(through_the_member(scenario))
+            }
             Ok(scenario) => guarantees::expecting(scenario),
             Err(error) => unreachable!("a family writes valid scenarios: {error}\n{text}"),
         }
@@ -320,6 +364,7 @@ impl Family {
         let contact = (member + 1) % founders;
         let orders = rng.one_of(self.orders).replace('J', &founders.to_string());
         let mut orders = orders.replace('M', &member.to_string());
+        orders = orders.replace('O', &((member + 2) % founders).to_string());
         if orders.contains('Q') {
             // The new quorums intersect, as `guarantees.rs` assumes.
             let n = 1 + rng.below(founders);

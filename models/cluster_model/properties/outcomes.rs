@@ -2,7 +2,9 @@
 
 use crate::hashed::fingerprint;
 use crate::search::{Marks, Space as _};
+use crate::state::Run;
 use crate::{Action, Bound, Bounded, ClusterModel, Phase, Puts, State};
+use dynamo_judge::internal::{Failure, notes, notes_mut};
 use dynamo_scenario::internal::{contradicts, sought_line, tells_failures_apart};
 use dynamo_scenario::{ClientOutcome, Ending, NodeCondition, Op, Property};
 use std::collections::BTreeSet;
@@ -33,14 +35,6 @@ pub fn sample_outcomes(
     (0..WALKS).take_while(|_| goes_on()).map(walk).filter(|it| scenario.is_complete(it)).collect()
 }
 
-/// How a history records each kind of failure. `Phase` is released and cannot grow. An outcome reads
-/// a put's success from the acknowledgements, so these phases are free.
-const FAILURES: [(Ending, Phase); 3] = [
-    (Ending::Refused, Phase::Absent),
-    (Ending::TimedOut, Phase::Maybe),
-    (Ending::Unanswered, Phase::Stored),
-];
-
 /// Ends each searched run at the answer that contradicts the sought line, unless reductions are off.
 pub fn dropping_hopeless(model: ClusterModel) -> ClusterModel {
     ClusterModel { drops_hopeless: model.has_history() && !model.is_unpruned, ..model }
@@ -57,12 +51,10 @@ impl ClusterModel {
     }
 
     /// Records how the client's present request has failed, if the sought line asks for that.
-    pub(crate) fn note_failure(&self, state: &mut State, client: usize, failure: Ending) {
-        if sought_line(self.scenario()).is_some_and(tells_failures_apart)
-            && let Some((_, phase)) = FAILURES.iter().find(|it| it.0 == failure)
-        {
-            let operation = self.plan().operation(client, state.run.clients[client].done.into());
-            state.run.ghost.end(operation, *phase);
+    pub(crate) fn note_failure(&self, run: &mut Run, client: usize, failure: Failure) {
+        if sought_line(self.scenario()).is_some_and(tells_failures_apart) {
+            let operation = self.plan().operation(client, run.clients[client].done.into());
+            notes_mut(&mut run.ghost).failures.insert(operation, failure);
         }
     }
 
@@ -80,7 +72,6 @@ impl ClusterModel {
     pub fn outcome(&self, state: &State) -> ClientOutcome {
         let (plan, ghost) = (self.plan(), &state.run.ghost);
         let history = ghost.history.as_ref().expect("a model with history");
-        let has_kinds = sought_line(self.scenario()).is_some_and(tells_failures_apart);
         let ending = |client, step| match (
             plan.put(client, step),
             history[plan.operation(client, step)].phase,
@@ -93,10 +84,12 @@ impl ClusterModel {
                     values => Ending::Values(values, values != puts),
                 }
             }
-            (_, phase) => FAILURES
-                .iter()
-                .find(|it| has_kinds && it.1 == phase)
-                .map_or(Ending::Failed, |it| it.0),
+            _ => match notes(ghost).and_then(|it| it.failures.get(&plan.operation(client, step))) {
+                Some(Failure::Refused) => Ending::Refused,
+                Some(Failure::TimedOut) => Ending::TimedOut,
+                Some(Failure::Unanswered) => Ending::Unanswered,
+                None => Ending::Failed,
+            },
         };
         let mut outcome = ClientOutcome::default();
         for (client, script) in state.run.clients[..plan.clients()].iter().enumerate() {

@@ -1,8 +1,8 @@
-//! Finds the step in which an injected bug first shows: the same actions run on correct nodes, until
-//! their events differ.
+//! Finds the step in which an injected bug or a user's variant first shows: the same actions run on
+//! correct nodes, until their events differ.
 
 use super::{Event, Trace};
-use crate::ClusterModel;
+use crate::{ClusterModel, Variant};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store::RecordKey;
 use dynamo_scenario::Scenario;
@@ -15,11 +15,21 @@ impl Trace {
 
     fn first_difference(&self) -> Option<(usize, String)> {
         let scenario = self.model.scenario();
-        scenario.cluster.policy.unsafe_choices().next().filter(|_| self.refutes())?;
+        let is_variant = !self.model.variant().is_shipped();
+        let has_bug = scenario.cluster.policy.unsafe_choices().next().is_some();
+        let is_marked = is_variant || (has_bug && self.refutes());
+        if !is_marked {
+            return None;
+        }
+        let cause = if is_variant { "the variant" } else { "the injected bug" };
         let mut correct = Scenario { setup: Vec::new(), ..scenario.clone() };
         correct.cluster.policy = Default::default();
-        let model = ClusterModel::varied(&correct, self.model.variant().clone()).ok()?;
-        let model = ClusterModel { with_history: self.model.with_history, ..model };
+        let model = ClusterModel::varied(&correct, Variant::default()).ok()?;
+        let model = ClusterModel {
+            with_history: self.model.with_history,
+            is_unpruned: self.model.is_unpruned,
+            ..model
+        };
         let mut twin = Trace::founded(&model, None);
         for (place, step) in self.steps.iter().enumerate() {
             // A setup also fires timers that a search would postpone.
@@ -42,7 +52,15 @@ impl Trace {
             if let Some(what) =
                 right.or_else(|| Some(format!("\"{}\" is wrong", only_in(self, &twin)?)))
             {
-                return Some((place, format!("the injected bug acts here: {what}")));
+                return Some((place, format!("{cause} acts here: {what}")));
+            }
+            if is_variant && step.after.nodes != twin.last().nodes {
+                return Some((
+                    place,
+                    format!(
+                        "{cause} acts here: a correct node has other timers, records or memory"
+                    ),
+                ));
             }
         }
         None

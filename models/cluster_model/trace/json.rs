@@ -139,7 +139,13 @@ impl TraceFile {
                 content_hash: scenario.content_hash(),
                 toml: scenario.to_toml(),
             },
-            core_version: env!("CARGO_PKG_VERSION").into(),
+            // The version chooses the rules that no scenario can state.
+            core_version: if trace.model.has_old_clients {
+                "0.1.0"
+            } else {
+                env!("CARGO_PKG_VERSION")
+            }
+            .into(),
             property: property.map(|property| property.to_string()),
             lasso: trace.lasso(),
             reaches: trace.reaches().iter().map(|(mechanism, _)| mechanism.to_string()).collect(),

@@ -32,7 +32,7 @@ fn spaced(nodes: impl IntoIterator<Item = NodeId>) -> String {
 impl ClusterModel {
     /// The owners of the keys. Quorums are named unless they are the founders', and so are the members
     /// if the owners do not show the difference.
-    fn owners(&self, layout: &Layout) -> String {
+    fn owners_in(&self, layout: &Layout) -> String {
         let (ring, founding, keys) = (Ring::new(layout), self.config().ring(), self.plan().keys());
         let of_keys = |ring: &Ring| {
             let of_key = |key: &Key| {
@@ -54,7 +54,7 @@ impl ClusterModel {
     }
 
     fn layouts(&self, known: &Membership) -> String {
-        let now = self.owners(known.current());
+        let now = self.owners_in(known.current());
         let Some(change) = known.change() else { return format!("{now}, settled") };
         let stage = match change.stage {
             _ if known.is_withdrawal() => return format!("{now}, withdrawing a change"),
@@ -63,7 +63,7 @@ impl ClusterModel {
             Stage::Reading => "reading",
         };
         let down = String::from_iter(known.down().iter().map(|node| format!(", {node} is down")));
-        format!("{now} → {}, {stage}{down}", self.owners(&change.layout))
+        format!("{now} → {}, {stage}{down}", self.owners_in(&change.layout))
     }
 
     /// The lines that say what a step has taught `node` about the layout.

@@ -21,9 +21,11 @@ mod clients;
 pub mod event;
 pub mod json;
 mod lasso;
+mod late;
 mod layouts;
 pub mod mermaid;
 mod reach;
+mod releases;
 pub mod replay;
 mod rows;
 pub mod shiviz;
@@ -73,6 +75,10 @@ pub struct Trace {
     deciding_step: OnceLock<Option<usize>>,
     bug_step: OnceLock<Option<(usize, String)>>,
     is_unfolded: bool,
+    /// The rules of an earlier version that the replay of a file has needed.
+    pub(crate) old_rules: Vec<String>,
+    /// A user's invariant that is false in the last state.
+    pub(crate) false_invariant: Option<&'static str>,
 }
 
 /// One step of a [`Trace`].
@@ -194,6 +200,8 @@ impl Trace {
             deciding_step: OnceLock::new(),
             bug_step: OnceLock::new(),
             is_unfolded: false,
+            old_rules: Vec::new(),
+            false_invariant: None,
         }
     }
 
@@ -234,7 +242,7 @@ impl Trace {
         self.flights.extend(sent);
         let digests = after.nodes.iter().map(|host| digest(host)).collect();
         self.steps.push(Step { action, text, flight, events, after, digests });
-        (self.ahead, self.deciding_step, self.bug_step) = Default::default();
+        (self.ahead, self.deciding_step, self.bug_step, self.false_invariant) = Default::default();
     }
 
     /// Records the step that delivers or loses a message, and returns the message's index.

@@ -2,7 +2,8 @@
 //! state must equal the one in the file.
 
 use super::json::{ActionName, FORMAT, StepRecord, named};
-use super::{Trace, TraceFile, model_for};
+use super::releases::Rules;
+use super::{Trace, TraceFile};
 use crate::ClusterModel;
 use dynamo_scenario::{Mechanism, Property, Scenario};
 use std::collections::BTreeMap;
@@ -54,9 +55,9 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     }
     let property = file.property.as_ref().map(|name| name.parse::<Property>()).transpose();
     let property = property.map_err(|problem| Mismatch::File(problem.to_string()))?;
-    let replay = |scenario: &Scenario| replay_in(scenario, property, file);
-    let trace = replay(&scenario).or_else(|mismatch| {
-        as_released(&scenario).iter().find_map(|it| replay(it).ok()).ok_or(mismatch)
+    let replay = |rules| replay_in(rules, &scenario, property, file);
+    let trace = replay(Rules::TODAY).or_else(|mismatch| {
+        Rules::of(&file.core_version).into_iter().find_map(|it| replay(it).ok()).ok_or(mismatch)
     })?;
     match property {
         Some(property) if !trace.refutes() => refused(format!(
@@ -69,52 +70,16 @@ pub fn replay_on_core(file: &TraceFile) -> Result<Trace, Mismatch> {
     }
 }
 
-/// The decisions that the releases up to 426f05fb took in another way.
-const RELEASED_POLICY: [(&str, &str); 6] = [
-    ("earlier-answer", "counts"),
-    ("moving-durability", "one"),
-    ("gained-hint", "kept"),
-    ("stage-opener", "any-node"),
-    ("rival-layouts", "both-stay"),
-    ("refill-source", "any-member"),
-];
-
-/// What `scenario` may have meant to an earlier release. A replayed trace keeps the scenario that
-/// fits, so its output names the old decisions, and real nodes take them too.
-fn as_released(scenario: &Scenario) -> Vec<Scenario> {
-    let mut old = scenario.clone();
-    for (decision, choice) in RELEASED_POLICY {
-        old.cluster.policy.choose(decision, choice);
-    }
-    let mut all = vec![
-        scenario.clone(),
-        scenario.clone().with_old_numbering(),
-        old.clone(),
-        old.with_old_numbering(),
-    ];
-    // The releases up to da92a666 also took these in another way.
-    for (decision, choice) in [
-        ("ask-again", "after-gossip"),
-        ("requests-at-removal", "abandoned"),
-        ("fetched-keys", "all"),
-    ] {
-        for mut it in all.clone() {
-            it.cluster.policy.choose(decision, choice);
-            all.push(it);
-        }
-    }
-    all.split_off(1)
-}
-
 fn replay_in(
+    rules: Rules,
     scenario: &Scenario,
     property: Option<Property>,
     file: &TraceFile,
 ) -> Result<Trace, Mismatch> {
-    let model = model_for(scenario, property);
+    let model = rules.model(scenario, property);
     let model = model.map_err(|error| Mismatch::File(error.to_string()))?;
     let replay = |model: &ClusterModel| {
-        let mut trace = Trace::founded(model, property);
+        let mut trace = Trace { old_rules: rules.names(), ..Trace::founded(model, property) };
         for (step, record) in (1..).zip(&file.steps) {
             replay_step(&mut trace, step, record)?;
             if step == trace.model.setup().len() {
@@ -123,19 +88,8 @@ fn replay_in(
         }
         Ok(trace)
     };
-    // If the replay fails, retry with other rules for removing messages that have no effect. The
-    // file may come from a search that kept all messages, or from an earlier version that removed
-    // more, and whose clients forgot their contexts.
-    let earlier = model.clone().with_old_clients();
-    let others = [
-        model.clone().without_pruning(),
-        earlier.clone(),
-        earlier.clone().without_pruning(),
-        earlier.pruning_unchecked(),
-    ];
-    replay(&model).or_else(|mismatch: Mismatch| {
-        others.iter().find_map(|other| replay(other).ok()).ok_or(mismatch)
-    })
+    // The file may come from a search that kept all messages.
+    replay(&model).or_else(|mismatch: Mismatch| replay(&model.without_pruning()).or(Err(mismatch)))
 }
 
 /// Checks that the replayed run uses each protocol mechanism that the trace file lists (`names`),

@@ -13,11 +13,17 @@ pub fn text(trace: &Trace) -> String {
     let _ = writeln!(text, "{}", scenario.title);
     let nodes = counted(scenario.cluster.nodes.into(), "node");
     let _ = writeln!(text, "cluster   {}", scenario.cluster.line(&nodes));
+    if !trace.old_rules.is_empty() {
+        let _ = writeln!(text, "old rules {}", trace.old_rules.join(", "));
+    }
     if let Some(placement) = trace.model.placement() {
         let _ = writeln!(text, "key       {placement}");
     }
     if let Some(property) = trace.property {
         let _ = writeln!(text, "property  {property}: {}", property.meaning());
+    }
+    if let Some(name) = trace.false_invariant {
+        let _ = writeln!(text, "property  {name}");
     }
     for (place, (mechanism, step)) in trace.reaches().iter().enumerate() {
         let head = if place == 0 { "reaches" } else { "" };
@@ -70,6 +76,9 @@ fn steps(trace: &Trace, has_details: bool) -> String {
 
 pub(super) fn ending(trace: &Trace) -> String {
     let length = counted(trace.steps.len(), "action");
+    if let Some(name) = trace.false_invariant {
+        return format!("After {length} {name} is false.");
+    }
     match (trace.property, trace.reached()) {
         (Some(property), _) if trace.refutes() => format!("After {length} {property} is false."),
         (_, Some(mechanisms)) => format!("After {length} the run has reached {mechanisms}."),

@@ -19,6 +19,7 @@ impl Trace {
             parts.extend(met.map(ToString::to_string));
             lines.push(format!("outcome: {}", parts.join(", ")));
         }
+        lines.extend(self.late_lines());
         let deciding = self.marked_steps().next().map(|(step, _)| step);
         lines
             .extend(deciding.map(|it| {
@@ -179,7 +180,7 @@ impl Trace {
             before.run.clients[client].memory.get(&(key as u8)).cloned().unwrap_or_default();
         let missing =
             |puts: Puts| Some(self.names(puts.without(covered))).filter(|names| !names.is_empty());
-        match property {
+        let reason = match property {
             Property::ReadYourWrites => missing(memory.own)
                 .map(|names| format!("c{client} was told earlier that its {names} is stored")),
             Property::MonotonicReads => {
@@ -200,7 +201,43 @@ impl Trace {
                     .or_else(|| Some(format!("{} had been overwritten before", self.names(old))))
             }
             _ => None,
+        }?;
+        Some(
+            reason
+                + &self
+                    .replacement(
+                        step.after
+                            .run
+                            .ghost
+                            .acknowledged
+                            .shared(self.model.plan().puts_of(key))
+                            .without(covered),
+                        returned,
+                    )
+                    .unwrap_or_default(),
+        )
+    }
+
+    /// A clause that names the `returned` write which has removed a `missing` one from a copy.
+    fn replacement(&self, missing: Puts, returned: Puts) -> Option<String> {
+        let held = |host: &Host| {
+            objects(host.disk())
+                .fold(Puts::default(), |all, (_, it)| all.with(self.model.puts_in(it)))
+        };
+        for (place, step) in self.steps.iter().enumerate() {
+            for (old, new) in self.before(place).nodes.iter().zip(&step.after.nodes) {
+                let lost = held(old).without(held(new)).shared(missing);
+                let by = held(new).without(held(old)).shared(returned);
+                if !lost.is_empty() && !by.is_empty() && new.up().is_some() {
+                    let (lost, by) = (self.names(lost), self.names(by));
+                    return Some(format!(
+                        "; {by} replaced {lost} in step {} without having read it",
+                        place + 1
+                    ));
+                }
+            }
         }
+        None
     }
 
     /// The key that a client has just read, as an index into the plan's keys.

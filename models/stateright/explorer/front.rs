@@ -31,6 +31,11 @@ pub(crate) trait Corrections: Sync {
         String::new()
     }
 
+    /// The JSON for a `url` that Stateright does not serve.
+    fn answer(&self, _url: &str) -> Option<Value> {
+        None
+    }
+
     /// Corrects the response to `/.status`.
     fn status(&self, status: &mut Value);
 
@@ -86,6 +91,13 @@ where
 
 /// Passes a request on to Stateright's server at `explorer`, and corrects the answer.
 fn relay(request: &Request, explorer: SocketAddr, corrections: &dyn Corrections) -> Response {
+    if let Some(answer) = corrections.answer(&request.path) {
+        return Response {
+            status: 200,
+            content_type: Some("application/json".into()),
+            body: answer.to_string().into(),
+        };
+    }
     match ask(request, explorer) {
         Ok((head, body)) => {
             response(&head, corrected(corrections, &request.path, &body).unwrap_or(body))

@@ -5,7 +5,8 @@
 //! | file | what it does |
 //! |---|---|
 //! | `verdicts.rs` | [`Explorer`]: the list of verdicts, and the run behind each link |
-//! | `starts.rs` | the model that Stateright serves, with one initial state for each run; what is true in each state |
+//! | `starts.rs` | the model that Stateright serves, with one initial state for each run |
+//! | `states.rs` | what is true in each state, and its diagram |
 //! | `front.rs` | relays the browser's requests to Stateright's server, and corrects the answers |
 //! | `ports.rs` | keeps the ports of both servers from other processes |
 //! | `page.js` | adapts Stateright's page, so that it shows these answers |
@@ -13,6 +14,7 @@
 pub(crate) mod front;
 mod ports;
 mod starts;
+mod states;
 mod verdicts;
 
 pub use ports::{free_address, listen};

@@ -4,13 +4,17 @@
 //! Stateright's own search is not used here, for two reasons. It cannot decide `converges` or
 //! availability. And whenever it stops, it reports every unrefuted property as holding.
 
-use super::front::{self, Corrections};
-use super::starts::{Purpose, Start, Starts};
+use super::front;
+use super::starts::{Start, Starts};
+use super::states::States;
 use super::{Encodes, ExplorerError, indexes, joined};
-use crate::check::{Finding, Outcome, OutcomeVerdict, Report, Status, with_delays};
+use crate::check::conclusion::{Conclusion, caveats};
+use crate::check::question::Goal;
+use crate::check::reach::marks;
+use crate::check::{Report, Status};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::numbers::{counted, grouped};
-use crate::scenario::Mechanism;
+use crate::scenario::{Mechanism, Property};
 use crate::trace::{Found, Trace};
 use serde_json::{Value, json};
 use std::net::TcpListener;
@@ -31,20 +35,14 @@ use std::net::TcpListener;
 /// # }
 /// ```
 pub struct Explorer<M> {
-    report: Report,
+    pub(super) report: Report,
     encode: fn(ClusterModel) -> M,
-    starts: Starts<M>,
-    lines: Vec<Line>,
+    pub(super) starts: Starts<M>,
+    pub(super) verdicts: Vec<Conclusion>,
+    /// The index in `starts` of the run from a trace file.
+    saved: Option<usize>,
     /// The index in `starts` of the run that the page shows first.
     opening: usize,
-}
-
-/// A line in the page's list of properties.
-struct Line {
-    subject: Purpose,
-    verdict: String,
-    /// The index in `starts` of the run that this line links to.
-    start: Option<usize>,
 }
 
 impl<M: Encodes> Explorer<M> {
@@ -55,33 +53,20 @@ impl<M: Encodes> Explorer<M> {
     /// # Errors
     /// Fails if a counterexample cannot be replayed in the model that `encode` builds.
     pub fn new(report: &Report, encode: fn(ClusterModel) -> M) -> Result<Self, ExplorerError> {
-        let (starts, lines) = (Starts(Vec::new()), Vec::new());
-        let mut explorer = Explorer { report: report.clone(), encode, starts, lines, opening: 0 };
-        explorer.add_start(Purpose::Scenario, &Trace::new(&report.model, None, &[]))?;
-        for (index, Finding { name, status, trace, .. }) in report.findings().enumerate() {
-            let subject = match (report.judgements.get(index), status) {
-                (Some(judgement), _) => Purpose::Refutes(judgement.property),
-                (None, Status::Reached | Status::Unreachable) => Purpose::ReachesOwn(name),
-                _ if report.outcomes().iter().any(|it| it.claim.name == name) => {
-                    Purpose::ReachesOwn(name)
-                }
-                (None, _) => Purpose::RefutesOwn(name),
-            };
-            explorer.add_result(subject, status, trace.as_ref())?;
+        let (starts, verdicts) = (Starts(Vec::new()), Vec::new());
+        let mut explorer =
+            Explorer { report: report.clone(), encode, starts, verdicts, saved: None, opening: 0 };
+        explorer.add_start("start".into(), None, &Trace::new(&report.model, None, &[]))?;
+        for verdict in report.conclusions() {
+            explorer.add(verdict)?;
         }
-        let is_judged = |property| report.judgements.iter().any(|it| it.property == property);
-        for &(property, _) in report.model.scenario().expect.iter().filter(|it| !is_judged(it.0)) {
-            explorer.add_line(Purpose::Refutes(property), "? Not checked".into(), None);
-        }
-        let runs = explorer.starts.0.iter().enumerate().skip(1);
-        let counterexamples = runs.filter(|it| !matches!(it.1.purpose, Purpose::ReachesOwn(_)));
-        let shortest = counterexamples.min_by_key(|(_, start)| start.run.len());
-        let outcome = report.outcomes().iter().filter(|it| it.finding.trace.is_some());
-        let outcome = outcome
-            .min_by_key(|it| it.claim.is_possible)
-            .map(|it| Purpose::ReachesOwn(&it.claim.name));
-        let example = explorer.starts.0.iter().position(|it| Some(it.purpose) == outcome);
-        explorer.opening = shortest.map(|(index, _)| index).or(example).unwrap_or(0);
+        let runs = || explorer.verdicts.iter().filter_map(|it| Some((it, it.run.as_ref()?)));
+        let shortest = runs().filter(|it| is_property(it.0.goal)).min_by_key(|it| it.1.steps.len());
+        let outcome = runs()
+            .filter(|it| matches!(it.0.goal, Goal::Outcome(_)))
+            .min_by_key(|it| it.0.is_good());
+        explorer.opening =
+            shortest.or(outcome).and_then(|it| explorer.start_of(it.0.goal)).unwrap_or(0);
         Ok(explorer)
     }
 
@@ -100,7 +85,7 @@ impl<M: Encodes> Explorer<M> {
             Found::Holds => (Status::Unreachable, None),
             Found::Inconclusive => (Status::Inconclusive, None),
         };
-        self.add_result(Purpose::Reaches(mechanism), status, trace)
+        self.add(self.report.conclude(Goal::Example(marks(&[mechanism])), status, trace.cloned()))
     }
 
     /// Adds a saved run of the same scenario to the page. The page then opens at the last state of
@@ -109,18 +94,14 @@ impl<M: Encodes> Explorer<M> {
     /// # Errors
     /// Fails if the run cannot be replayed in the model that the page shows.
     pub fn open_at(&mut self, trace: &Trace) -> Result<(), ExplorerError> {
-        let refuted = trace.property.filter(|_| trace.refutes());
-        self.opening = self.add_start(Purpose::Saved(refuted), trace)?;
-        let (start, length) = (Some(self.opening), self.length(self.opening));
-        // If the saved run is a counterexample, show its property as refuted, even if the check was
-        // inconclusive.
-        if let Some(subject) = refuted.map(Purpose::Refutes)
-            && !self.lines.iter().any(|line| line.subject == subject && line.start.is_some())
-        {
-            self.lines.retain(|line| line.subject != subject);
-            self.add_line(subject, format!("{} after {length}", verdict(Status::Refuted)), start);
+        let refuted = trace.property.filter(|_| trace.refutes()).map(Goal::Violation);
+        // A saved counterexample refutes its property, even if the check was inconclusive.
+        if let Some(goal) = refuted.filter(|it| self.start_of(*it).is_none()) {
+            self.verdicts.retain(|it| it.goal != goal);
+            self.verdicts.push(self.report.conclude(goal, Status::Refuted, Some(trace.clone())));
         }
-        self.add_line(Purpose::Saved(refuted), format!("Opened, {length}"), start);
+        self.opening = self.add_start("start of the saved run".into(), refuted, trace)?;
+        self.saved = Some(self.opening);
         Ok(())
     }
 
@@ -136,87 +117,85 @@ impl<M: Encodes> Explorer<M> {
 
     /// A sentence that says what the page shows at [`Explorer::path`].
     pub fn summary(&self) -> String {
-        let (report, length) = (&self.report, self.length(self.opening));
-        let is_property =
-            |it: &&Line| matches!(it.subject, Purpose::Refutes(_) | Purpose::RefutesOwn(_));
-        let asked = self.lines.iter().filter(is_property).count();
-        let holding = report.findings().filter(|it| it.status == Status::Holds).count();
-        match self.starts.0[self.opening].purpose {
-            Purpose::Refutes(property) => format!("{property} is refuted after {length}"),
-            Purpose::RefutesOwn(name) => format!("{name} is refuted after {length}"),
-            Purpose::Saved(Some(property)) => {
-                format!("The saved run refutes {property} after {length}")
-            }
-            Purpose::Saved(None) => format!("The saved run has {length}"),
-            Purpose::ReachesOwn(name) => format!("{name} is possible after {length}"),
-            _ if asked == 0 && !report.outcomes().is_empty() => {
-                "No run with one of the outcomes was found".into()
-            }
-            _ if holding == asked => match report.model.scenario().delays() {
-                Some(delays) => format!("Every property holds {}", with_delays(delays)),
-                None => "Every property holds within the scenario's bounds".into(),
-            },
-            _ => format!(
-                "Nothing is refuted in {} states, but {} of {asked} properties are undecided{}",
-                grouped(report.unique()),
-                asked - holding,
-                report.limited_by().map_or(String::new(), |limit| format!(", {limit} came first"))
-            ),
+        let Start { goal, run, .. } = &self.starts.0[self.opening];
+        let length = counted(run.steps.len(), "action");
+        let shown = self.verdicts.iter().find(|it| Some(it.goal) == *goal);
+        match (self.saved == Some(self.opening), shown) {
+            (true, Some(it)) => format!("The saved run refutes {} after {length}", it.name),
+            (true, None) => format!("The saved run has {length}"),
+            (false, Some(it)) => format!("{} is {}", it.name, it.verdict()),
+            (false, None) => self.summary_without_run(),
+        }
+    }
+
+    fn summary_without_run(&self) -> String {
+        let properties = Vec::from_iter(self.verdicts.iter().filter(|it| is_property(it.goal)));
+        let asked = properties.len() + self.unchecked().count();
+        let open = asked - properties.iter().filter(|it| it.status == Status::Holds).count();
+        if open > 0 {
+            let limit = self
+                .report
+                .limited_by()
+                .map_or(String::new(), |limit| format!(", {limit} came first"));
+            let states = grouped(self.report.unique());
+            return format!(
+                "Nothing is refuted in {states} states, but {open} of {asked} properties are undecided{limit}"
+            );
+        }
+        match properties.iter().max_by_key(|it| it.is_good()) {
+            Some(it) if it.is_good().is_none() => format!("Every property {} ({it})", it.claim()),
+            Some(it) => format!("Every property {} within the scenario's bounds", it.claim()),
+            None => "No run with one of the outcomes was found".into(),
         }
     }
 
     /// Serves the page, and returns only if that fails.
     pub fn serve(self, listener: TcpListener) -> ExplorerError {
-        front::serve(self.starts.clone(), listener, &self)
+        front::serve(self.starts.clone(), listener, &States::new(&self))
     }
 
-    fn add_result(
-        &mut self,
-        subject: Purpose,
-        status: Status,
-        trace: Option<&Trace>,
-    ) -> Result<(), ExplorerError> {
-        let start = trace.map(|trace| self.add_start(subject, trace)).transpose()?;
-        let after = start.map_or(String::new(), |start| format!(" after {}", self.length(start)));
-        let bound = match (status, self.report.model.scenario().delays()) {
-            (Status::Holds | Status::Unreachable, Some(delays)) => {
-                format!(" {}", with_delays(delays))
-            }
-            _ => String::new(),
-        };
-        let mut outcomes = self.report.outcomes().iter();
-        let verdict = match outcomes.find(|it| Purpose::ReachesOwn(&it.claim.name) == subject) {
-            Some(it) => outcome_verdict(it),
-            None => format!("{}{after}{bound}", verdict(status)),
-        };
-        self.add_line(subject, verdict, start);
+    /// Adds a verdict in place of an earlier one on its goal.
+    fn add(&mut self, verdict: Conclusion) -> Result<(), ExplorerError> {
+        if let Some(run) = &verdict.run {
+            let kind = if is_property(verdict.goal) { "counterexample" } else { "example" };
+            self.add_start(
+                format!("start of the {kind} of {}", verdict.name),
+                Some(verdict.goal),
+                run,
+            )?;
+        }
+        self.verdicts.retain(|it| it.goal != verdict.goal);
+        self.verdicts.push(verdict);
         Ok(())
     }
 
-    fn add_line(&mut self, subject: Purpose, verdict: String, start: Option<usize>) {
-        self.lines.push(Line { subject, verdict, start });
-    }
-
     /// Adds a run and returns its index. The run starts in the state after the scenario's setup.
-    fn add_start(&mut self, purpose: Purpose, trace: &Trace) -> Result<usize, ExplorerError> {
-        let (cluster, model) = (trace.model.clone(), (self.encode)(trace.model.clone()));
-        let steps = trace.steps.iter().skip(cluster.setup().len());
-        let run = Vec::from_iter(steps.map(|step| step.action.clone()));
-        let indexes = indexes(&crate::stateright::space(&model), &run);
-        if let Some(impossible) = run.get(indexes.len()) {
-            return Err(ExplorerError::Action(cluster.readable(&impossible.to_string())));
+    fn add_start(
+        &mut self,
+        label: String,
+        goal: Option<Goal>,
+        run: &Trace,
+    ) -> Result<usize, ExplorerError> {
+        let model = (self.encode)(run.model.clone());
+        let steps = run.steps.iter().skip(run.model.setup().len());
+        let actions = Vec::from_iter(steps.map(|step| step.action.clone()));
+        let indexes = indexes(&crate::stateright::space(&model), &actions);
+        if let Some(impossible) = actions.get(indexes.len()) {
+            return Err(ExplorerError::Action(run.model.readable(&impossible.to_string())));
         }
-        let mechanisms = trace.reaches().iter().map(|(mechanism, _)| *mechanism).collect();
         self.starts.0.push(Start {
-            purpose,
+            label,
+            goal,
             model,
-            cluster,
-            run,
+            run: run.clone(),
             indexes,
-            mechanisms,
             is_unfolded: false,
         });
         Ok(self.starts.0.len() - 1)
+    }
+
+    fn start_of(&self, goal: Goal) -> Option<usize> {
+        self.starts.0.iter().position(|it| it.goal == Some(goal))
     }
 
     /// The URL path to the last state of the run with this index.
@@ -224,60 +203,65 @@ impl<M: Encodes> Explorer<M> {
         joined(&[&[start], &self.starts.0[start].indexes[..]].concat())
     }
 
-    fn length(&self, start: usize) -> String {
-        let Start { cluster, run, .. } = &self.starts.0[start];
-        counted(cluster.setup().len() + run.len(), "action")
-    }
-}
-
-fn outcome_verdict(one: &OutcomeVerdict) -> String {
-    let sign = if one.outcome() == Outcome::AsExpected { "✓" } else { "⚠" };
-    match (one.finding.status, one.search.report.model.scenario().delays()) {
-        (Status::Reached, _) => format!("{sign} Possible"),
-        (Status::Unreachable, None) => format!("{sign} Never"),
-        (Status::Unreachable, Some(delays)) => format!("{sign} Never {}", with_delays(delays)),
-        (status, _) => verdict(status).into(),
-    }
-}
-
-/// A status as text. The symbols are not emoji, because many Linux systems lack a font for those.
-fn verdict(status: Status) -> &'static str {
-    match status {
-        Status::Holds => "✓ Holds",
-        Status::Refuted => "⚠ Refuted",
-        Status::Reached => "✓ Reached",
-        Status::Unreachable => "⚠ Never reached",
-        Status::Inconclusive => "? Inconclusive",
-    }
-}
-
-impl<M: Encodes> Corrections for Explorer<M> {
-    fn script(&self) -> String {
-        let page = json!({ "opening": self.path(), "setup": self.report.model.setup().len() });
-        format!("const dynamo = {page};\n{}", include_str!("page.js"))
+    /// The properties that the engine of the check cannot decide.
+    fn unchecked(&self) -> impl Iterator<Item = Property> {
+        let listed = self.report.model.scenario().expect.iter().map(|it| it.0);
+        listed.filter(|it| self.verdicts.iter().all(|verdict| verdict.property() != Some(*it)))
     }
 
-    fn status(&self, status: &mut Value) {
-        let report = &self.report;
-        let line = |line: &Line| {
-            let link = line.start.map(|start| self.link(start));
-            let more = json!({ "summary": line.verdict, "meaning": line.subject.meaning() });
-            line.subject.entry(link, more)
-        };
-        *status = json!({
+    /// The answer to `/.status`.
+    pub(super) fn status(&self) -> Value {
+        let (report, mut lines) = (&self.report, Vec::new());
+        for it in &self.verdicts {
+            // These are not emoji, because many Linux systems lack a font for those.
+            let sign = match it.is_good() {
+                Some(true) => "✓",
+                Some(false) => "⚠",
+                None => "?",
+            };
+            let more =
+                json!({ "summary": format!("{sign} {}", it.heading()), "meaning": it.meaning() });
+            lines.push(entry(
+                it.goal,
+                &it.name,
+                self.start_of(it.goal).map(|start| self.link(start)),
+                more,
+            ));
+        }
+        for it in self.unchecked() {
+            let more = json!({ "summary": "? Not checked", "meaning": it.meaning() });
+            lines.push(entry(Goal::Violation(it), it.name(), None, more));
+        }
+        if let Some(saved) = self.saved {
+            let summary =
+                format!("Opened, {}", counted(self.starts.0[saved].run.steps.len(), "action"));
+            lines.push(json!(["", "the saved run", self.link(saved), { "summary": summary, "meaning": "" }]));
+        }
+        json!({
             "done": true,
             "model": std::any::type_name::<M>(),
             "scenario": report.model.scenario().title,
             "bounds": report.bounds(),
+            "caveats": caveats(&self.verdicts),
             "state_count": report.generated(),
             "unique_state_count": report.unique(),
             "max_depth": report.depth(),
             "limit": report.limited_by(),
-            "properties": Vec::from_iter(self.lines.iter().map(line)),
-        });
+            "properties": lines,
+        })
     }
+}
 
-    fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
-        self.starts.0.get(path[0])?.correct(&path[1..], view)
-    }
+fn is_property(goal: Goal) -> bool {
+    matches!(goal, Goal::Violation(_) | Goal::Own { is_wanted: false, .. })
+}
+
+/// An entry in Stateright's JSON list of properties. `more` holds extra fields for `page.js`.
+pub(super) fn entry(goal: Goal, name: &str, link: Option<String>, more: Value) -> Value {
+    let expectation = match goal {
+        Goal::Violation(Property::Converges) => "Eventually",
+        _ if is_property(goal) => "Always",
+        _ => "Sometimes",
+    };
+    json!([expectation, name, link, more])
 }

@@ -1,7 +1,7 @@
 //! Builds a copy of the workspace with all deliberate mistakes planted in its source. At run time,
 //! an environment variable enables one of the mistakes.
 
-use crate::list::{CORE, Mistake, REDUCTIONS, SHELL};
+use crate::list::{CHECK, CORE, Mistake, REDUCTIONS, SHELL};
 use crate::weave::{Place, find, weave};
 use dynamo_models::clock::Instant;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ const PARTS: [&str; 8] =
 /// Returns the source files in which bugs can be planted: those of the protocol core, of the node
 /// around it (the shell), and of the state-space reductions. Tests are excluded.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
-    let parts = [CORE, REDUCTIONS, SHELL].concat();
+    let parts = [CORE, REDUCTIONS, SHELL, CHECK].concat();
     let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
     let mut sources = Vec::new();
     for file in files.flatten() {
@@ -70,7 +70,7 @@ impl Copy {
             }
             contents.insert(name.into(), woven.into_bytes());
         }
-        for root in ["models/cluster_model/lib.rs", "src/shell/lib.rs"] {
+        for root in ["models/cluster_model/lib.rs", "src/shell/lib.rs", "models/lib.rs"] {
             let root = contents.get_mut(Path::new(root)).expect("the root of the crate");
             root.extend(b"pub(crate) use dynamo_protocol::planted;\n");
         }
@@ -161,6 +161,22 @@ impl Copy {
                         "--",
                         "--include-ignored",
                         &format!("reductions::{tests}"),
+                    ]),
+                    mistake,
+                )
+            })
+    }
+
+    /// Runs the tests of limits and verdicts. Returns the first failure.
+    pub(crate) fn verdicts(&self, mistake: usize) -> Option<String> {
+        ["conclusions::", "a_limit_before", "a_bound_without", "false_holds::", "limits::"]
+            .into_iter()
+            .find_map(|tests| {
+                run(
+                    self.cargo().env_remove("THOROUGH").args(REDUCTION_TESTS).args([
+                        tests,
+                        "--",
+                        "--include-ignored",
                     ]),
                     mistake,
                 )

@@ -43,6 +43,7 @@ impl Mistake {
         match self.caught_by {
             Catcher::Reductions => REDUCTIONS,
             Catcher::Simulator => const { &[CORE[0], SHELL[0]] },
+            Catcher::Verdicts => CHECK,
             Catcher::Copies => SHELL,
             _ => CORE,
         }
@@ -56,6 +57,9 @@ pub(crate) const SHELL: &[&str] = &["src/shell"];
 /// The sources of the state-space reductions.
 pub(crate) const REDUCTIONS: &[&str] = &["models/cluster_model"];
 
+/// The sources that derive verdicts.
+pub(crate) const CHECK: &[&str] = &["models/check"];
+
 /// The check that should be the first to detect a planted bug.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -64,6 +68,8 @@ pub(crate) enum Catcher {
     Check,
     CoreTests,
     Reductions,
+    /// The tests of limits and verdicts.
+    Verdicts,
     Simulator,
     /// The simulation of two clusters on one network.
     Copies,

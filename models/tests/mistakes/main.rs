@@ -75,8 +75,8 @@ fn every_mistake_is_noticed() {
         );
     }
     let mut found = by_check(&copy, &asked);
-    for catcher in [Catcher::Simulator, Catcher::Copies] {
-        simulate(&copy, catcher, &asked, &mut found);
+    for catcher in [Catcher::Simulator, Catcher::Copies, Catcher::Verdicts] {
+        by_tests(&copy, catcher, &asked, &mut found);
     }
     let is_reduction = |mistake: &Mistake| mistake.caught_by == Catcher::Reductions;
     let left = || found.iter().zip(&asked).filter(|(found, _)| found.is_none());
@@ -90,7 +90,7 @@ fn every_mistake_is_noticed() {
         assert_eq!(copy.test(0), None, "without a mistake the core passes its tests");
     }
     for (found, (number, mistake)) in found.iter_mut().zip(&asked) {
-        if found.is_none() && mistake.caught_by < Catcher::Simulator {
+        if found.is_none() && mistake.caught_by < Catcher::Verdicts {
             *found = match is_reduction(mistake) {
                 true => copy.reductions(*number).map(|said| (Catcher::Reductions, said)),
                 false => copy.test(*number).map(|said| (Catcher::CoreTests, said)),
@@ -163,23 +163,25 @@ fn by_check(copy: &Copy, asked: &[(usize, &Mistake)]) -> Vec<Found> {
     found.into_inner().expect("no panic")
 }
 
-/// Runs the simulator with many seeds for each bug that is planted in the shell (the part of a node
-/// around the protocol core).
-fn simulate(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &mut [Found]) {
-    let of_shell = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == catcher;
-    if !asked.iter().any(of_shell) {
+/// Runs the simulations or tests of `catcher` for each of its mistakes.
+fn by_tests(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &mut [Found]) {
+    let of_catcher = |(_, mistake): &(usize, &Mistake)| mistake.caught_by == catcher;
+    if !asked.iter().any(of_catcher) {
         return;
     }
     let run = if catcher == Catcher::Copies {
         copy.build(&[&SIMULATOR_TESTS[..], &["--no-run"]].concat());
         Copy::simulate_copies
+    } else if catcher == Catcher::Verdicts {
+        copy.build(&[&REDUCTION_TESTS[..], &["--no-run"]].concat());
+        Copy::verdicts
     } else {
         copy.build(&["build", "--release", "-p", "dynamo-sim", "--example", "seeds"]);
         Copy::simulate
     };
     assert_eq!(run(copy, 0), None, "without a mistake no promise is broken");
-    let of_shell = found.iter_mut().zip(asked).filter(|(_, asked)| of_shell(asked));
-    for (found, (number, mistake)) in of_shell {
+    let of_catcher = found.iter_mut().zip(asked).filter(|(_, asked)| of_catcher(asked));
+    for (found, (number, mistake)) in of_catcher {
         *found = run(copy, *number).map(|said| (catcher, said));
         tell(mistake, found);
     }

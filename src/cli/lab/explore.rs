@@ -3,20 +3,23 @@
 use super::check::progress::Meters;
 use super::check::question::{self, Question, duration};
 use super::check::{Encoding, EngineArgs};
-use super::{heed_interruptions, interruptible, is_interrupted, museum, say, scenarios, trace};
+use super::effort::Effort;
+use super::{heed_interruptions, is_interrupted, museum, say, scenarios, trace};
 use anyhow::{Context, bail};
 use dynamo_models::analyses::museum::CATALOGUE;
 use dynamo_models::check::Report;
+use dynamo_models::check::internal::with_examples;
 use dynamo_models::cluster_model::ClusterModel;
-use dynamo_models::scenario::{Mechanism, Scenario};
-use dynamo_models::search::Limits;
+use dynamo_models::scenario::Scenario;
 use dynamo_models::stateright::{ActorCluster, Encodes, Explorer, ExplorerError, listen};
-use dynamo_models::trace::{Found, Trace, find::example_in, replay_on_core};
+use dynamo_models::trace::{Trace, replay_on_core};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::thread::{sleep, spawn};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 const SOFTWARE_FAILURE: u8 = 101;
 
@@ -48,11 +51,13 @@ pub(crate) struct ExploreArgs {
     #[command(flatten)]
     search: EngineArgs,
 
-    /// Time limit for the check. Properties that are undecided by then are inconclusive. A second
-    /// search, which looks for examples of the scenario's required protocol events, has the same
-    /// limit
-    #[arg(long, value_name = "TIME", value_parser = duration, default_value = "20s")]
-    timeout: Duration,
+    /// Time limit for the check. Properties that are undecided by then are inconclusive
+    /// [default: 20s, or none with --quick]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    timeout: Option<Duration>,
+
+    #[command(flatten)]
+    effort: Effort,
 
     /// Show each step of the setup and of gossip in the diagrams
     #[arg(long)]
@@ -66,7 +71,7 @@ pub(crate) struct ExploreArgs {
 /// The results of the searches that run before the Explorer's web page is served.
 struct Results {
     report: Report,
-    examples: Vec<(Mechanism, Found)>,
+
     saved: Option<Trace>,
     unfolds: bool,
 }
@@ -116,21 +121,13 @@ impl ExploreArgs {
     }
 
     fn results(&self, scenario: &Scenario, saved: Option<Trace>) -> anyhow::Result<Results> {
-        let limits = |time| Limits { time: Some(time), ..interruptible() };
         let meters = Meters::new(1);
         let meter = meters.start("checking");
-        let how = limits(self.timeout).into();
-        let report = self.search.check(scenario, &how).progress(|it| meter.show(it)).run()?;
-        let (began, mut examples) = (Instant::now(), Vec::new());
-        for &mechanism in &scenario.reaches {
-            let left = limits(self.timeout.saturating_sub(began.elapsed()));
-            let found =
-                example_in(self.search.encoding.into(), scenario, &[mechanism], left, &mut |it| {
-                    meter.show(it)
-                })?;
-            examples.push((mechanism, found));
-        }
-        Ok(Results { report, examples, saved, unfolds: self.unfold })
+        let time = if self.effort.quick { self.timeout } else { self.timeout.or(Some(TIMEOUT)) };
+        let check = with_examples(self.search.check(scenario, &self.effort.limits(time).into()));
+        let check = if self.effort.quick { check.quick() } else { check };
+        let report = check.progress(|it| meter.show(it)).run()?;
+        Ok(Results { report, saved, unfolds: self.unfold })
     }
 }
 
@@ -160,9 +157,7 @@ impl Results {
     ) -> Result<Explorer<M>, ExplorerError> {
         let mut explorer = Explorer::new(&self.report, encode)?;
         self.saved.iter().try_for_each(|saved| explorer.open_at(saved))?;
-        for (mechanism, found) in &self.examples {
-            explorer.add_example(*mechanism, found)?;
-        }
+
         if self.unfolds {
             explorer.unfold();
         }

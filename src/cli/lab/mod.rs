@@ -5,6 +5,7 @@ mod audit;
 mod check;
 mod colour;
 mod columns;
+mod effort;
 mod explore;
 mod findings;
 mod incident;

@@ -4,7 +4,7 @@ use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
 use dynamo_lab::replay::{Venue, replay};
-use dynamo_models::cluster_model::ClusterModel;
+use dynamo_models::cluster_model::{ClusterModel, internal::old_rules};
 use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::json::FORMAT;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
@@ -61,6 +61,7 @@ struct Replayed {
     /// The command that repeats a random run.
     command: Option<String>,
     steps: usize,
+    old_rules: Vec<String>,
     /// For each place of replay (model, simulator or real nodes): how long the replay took, or an
     /// error that describes the difference from the model.
     results: Vec<(Venue, anyhow::Result<Duration>)>,
@@ -186,12 +187,14 @@ impl Replayed {
             };
             replay(trace, venue, binary, &mut watch).map(|()| started.elapsed())
         };
-        let results = match replay_on_core(&file) {
+        let trace = replay_on_core(&file);
+        let old_rules = trace.as_ref().map_or(Vec::new(), |it| old_rules(it).into());
+        let results = match trace {
             Ok(trace) => venues.iter().map(|&venue| (venue, at(&trace, venue))).collect(),
             Err(error) => vec![(Venue::Model, Err(error.into()))],
         };
         let (title, property) = (file.scenario.title, file.property);
-        Replayed { title, property, command, steps: file.steps.len(), results }
+        Replayed { title, property, command, steps: file.steps.len(), old_rules, results }
     }
 
     fn is_equal(&self) -> bool {
@@ -202,6 +205,12 @@ impl Replayed {
         let breaks = self.property.as_ref().map(|property| format!(" (breaks {property})"));
         let mut text =
             format!("{}{}: {} steps\n", self.title, breaks.unwrap_or_default(), self.steps);
+        if !self.old_rules.is_empty() {
+            let rules = self.old_rules.join(", ");
+            text += &format!(
+                "  Today's nodes differ. This run has the rules of its version: {rules}\n"
+            );
+        }
         for (venue, result) in &self.results {
             let result = match result {
                 Ok(_) => "after every step, every node is as in the model".into(),
@@ -230,6 +239,7 @@ impl Replayed {
             "title": self.title,
             "property": self.property,
             "steps": self.steps,
+            "old-rules": self.old_rules,
             "command": self.command,
             "results": results,
         });

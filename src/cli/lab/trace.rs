@@ -2,21 +2,23 @@
 //! reaches a given protocol event (*mechanism*).
 
 use super::check::progress::Meters;
+use super::check::question::duration;
 use super::check::{DelaysArg, Encoding, EngineArgs, WithArg};
 use super::colour::say_findings;
-use super::{INCONCLUSIVE, heed_interruptions, interruptible, is_interrupted, say, write};
+use super::columns::paragraph;
+use super::effort::Effort;
+use super::{INCONCLUSIVE, heed_interruptions, is_interrupted, say, write};
 use anyhow::{Context as _, ensure};
 use clap::{Args, ValueEnum};
-use dynamo_models::check::{Check, Status, with_delays};
+use dynamo_models::check::Status;
+use dynamo_models::check::internal::{Finder, caveats};
 use dynamo_models::cluster_model::ModelError;
-use dynamo_models::cluster_model::internal::in_some_placements;
 use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
-use dynamo_models::search::{Limits, Progress};
-use dynamo_models::trace::find::{counterexample_in, example_in};
-use dynamo_models::trace::{self, Found, TraceFile, continuation, replay_on_core};
-use dynamo_protocol::words::listed;
+use dynamo_models::search::Progress;
+use dynamo_models::trace::{self, Found, TraceFile, replay_on_core};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 /// Show the shortest run that violates a property or reaches a mechanism.
 ///
@@ -80,9 +82,11 @@ pub(crate) struct TraceArgs {
     /// Write to this file instead of standard output
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Stop the search after about this many states
-    #[arg(long, value_name = "N")]
-    max_states: Option<u64>,
+    /// Time limit, such as 30s, 5m or 1h
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    timeout: Option<Duration>,
+    #[command(flatten)]
+    effort: Effort,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -109,143 +113,92 @@ fn faults_help() -> String {
 
 pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
+    let meters = Meters::new(1);
+    let meter = meters.start("looking for a run");
+    let progress = &mut |now: &Progress| meter.show(now);
+    let mut finder = Finder::new(args.effort.limits(args.timeout), progress);
+    (finder.encoding, finder.is_quick) = (args.encoding.into(), args.effort.quick);
     let is_saved = args.scenario.extension().is_some_and(|name| name == "json");
-    if args.from.is_some() || is_saved {
-        return args.of_saved_run();
+    let found = if args.from.is_some() || is_saved {
+        args.of_saved_run(&mut finder)?
+    } else {
+        args.of_scenario(&mut finder)?
+    };
+    let is_counterexample = matches!(&found, Found::Trace(run) if run.property.is_some());
+    let mut verdicts = if is_counterexample { Vec::new() } else { finder.conclusions() };
+    meter.finish();
+    drop(meters);
+    verdicts.retain(|it| it.run.is_none());
+    for verdict in &verdicts {
+        eprintln!("{verdict}");
     }
-    let mut scenario = super::explore::scenario_or_bug(&args.scenario)?;
-    args.with.apply(&mut scenario)?;
-    args.bound.apply(&mut scenario)?;
-    if !args.reaches.is_empty() {
-        args.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
-        return args.show(args.example(&scenario, &args.reaches)?);
+    if verdicts.iter().any(|it| it.status != Status::Inconclusive) {
+        eprintln!("This is within the scenario's bounds, which `dynamo check` lists.");
     }
-    EngineArgs::from(args.encoding).replaced([&scenario]).iter().for_each(|it| eprint!("{it}"));
-    if let Some(text) = &args.outcome {
-        scenario.set_outcomes([(ClientOutcome::parse(text, &scenario)?, true)]);
+    for caveat in caveats(&verdicts) {
+        eprintln!("{}", paragraph("", &caveat));
     }
-    if args.outcome.is_some() || (scenario.expect.is_empty() && args.property.is_none()) {
-        return args.show(args.run_with_outcome(&scenario)?);
+    if verdicts.iter().any(|it| it.status == Status::Inconclusive)
+        && !is_saved
+        && args.bound.delays.is_none()
+    {
+        eprintln!("--delays 1 searches fewer runs, and ends sooner.");
     }
-    match args.counterexample(&scenario, |limits, report| {
-        counterexample_in(args.encoding.into(), &scenario, args.property, limits, report)
-    })? {
-        Found::Holds if args.property.is_none() && !scenario.outcomes().is_empty() => {
-            args.show(args.run_with_outcome(&scenario)?)
-        }
-        Found::Holds if args.property.is_none() && !scenario.reaches.is_empty() => {
-            args.show(args.run_that_succeeds(&scenario)?)
-        }
-        found => args.show(found),
-    }
+    args.show(found)
 }
 
-type Report<'a> = &'a mut dyn FnMut(&Progress) -> bool;
+/// A run that reaches all mechanisms of `reaches`, or else one of them.
+fn run_that_succeeds(finder: &mut Finder<'_>, scenario: &Scenario) -> Result<Found, ModelError> {
+    let mut found = finder.example(scenario, &scenario.reaches)?;
+    for &mechanism in &scenario.reaches {
+        if matches!(found, Found::Trace(_)) || scenario.reaches.len() == 1 || is_interrupted() {
+            break;
+        }
+        match finder.example(scenario, &[mechanism])? {
+            // An inconclusive result stays so.
+            Found::Holds => {}
+            other => found = other,
+        }
+    }
+    Ok(found)
+}
 
 impl TraceArgs {
-    fn of_saved_run(&self) -> anyhow::Result<ExitCode> {
+    fn of_scenario(&self, finder: &mut Finder<'_>) -> anyhow::Result<Found> {
+        let mut scenario = super::explore::scenario_or_bug(&self.scenario)?;
+        self.with.apply(&mut scenario)?;
+        self.bound.apply(&mut scenario)?;
+        self.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
+        EngineArgs::from(self.encoding).replaced([&scenario]).iter().for_each(|it| eprint!("{it}"));
+        let found = if let Some(text) = &self.outcome {
+            scenario.set_outcomes([(ClientOutcome::parse(text, &scenario)?, true)]);
+            finder.outcome(&Scenario { expect: Vec::new(), ..scenario })
+        } else if !self.reaches.is_empty() {
+            finder.example(&scenario, &self.reaches)
+        } else if self.property.is_some() {
+            finder.counterexample(&scenario, self.property)
+        } else {
+            let has_example = scenario.outcomes().is_empty() && !scenario.reaches.is_empty();
+            match finder.any(&scenario) {
+                Ok(Found::Holds) if has_example => run_that_succeeds(finder, &scenario),
+                found => found,
+            }
+        };
+        found.with_context(|| self.scenario.display().to_string())
+    }
+
+    fn of_saved_run(&self, finder: &mut Finder<'_>) -> anyhow::Result<Found> {
         ensure!(self.reaches.is_empty(), "--reaches needs a scenario, not a trace file");
         let is_plain = self.outcome.is_none() && self.with.words().is_empty();
         ensure!(is_plain, "--outcome and --with need a scenario, not a trace file");
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
         let run = replay_on_core(&read(&self.scenario)?)?;
-        let Some(step) = self.from else { return self.show(Found::Trace(Box::new(run))) };
+        let Some(step) = self.from else { return Ok(Found::Trace(Box::new(run))) };
         let has_property = self.property.is_some() || !run.model.scenario().expect.is_empty();
         ensure!(has_property, "--from searches for violations, not for outcomes: add --property");
         let steps = run.steps.len();
         ensure!(step <= steps, "the run of {} has {steps} steps", self.scenario.display());
-        self.show(self.counterexample(run.model.scenario(), |limits, report| {
-            continuation(&run, step, self.property, self.faults, limits, report)
-        })?)
-    }
-
-    /// Searches for the shortest run that reaches all protocol events (mechanisms) that the
-    /// scenario requires. If that search finds no run, tries each event alone, and returns the
-    /// first run that it finds.
-    fn run_that_succeeds(&self, scenario: &Scenario) -> anyhow::Result<Found> {
-        let all = listed(&scenario.reaches, " and ");
-        eprintln!("Searching a run that succeeds: the shortest that reaches {all}.");
-        let mut found = self.example(scenario, &scenario.reaches)?;
-        for &mechanism in &scenario.reaches {
-            if matches!(found, Found::Trace(_)) || scenario.reaches.len() == 1 || is_interrupted() {
-                break;
-            }
-            eprintln!("Searching a run to {mechanism} alone; --reaches names another mechanism.");
-            match self.example(scenario, &[mechanism])? {
-                // No run reaches this protocol event. Leave `found` unchanged: if an earlier search
-                // was inconclusive, the overall result must stay inconclusive.
-                Found::Holds => {}
-                other => found = other,
-            }
-        }
-        Ok(found)
-    }
-
-    /// Searches for the runs of the scenario's outcomes. One that is expected never to happen comes first.
-    fn run_with_outcome(&self, scenario: &Scenario) -> anyhow::Result<Found> {
-        let asked = Scenario { expect: Vec::new(), reaches: Vec::new(), ..scenario.clone() };
-        let report = self.search("looking for an outcome", |limits, report| {
-            Check::new(&asked).encoding(self.encoding.into()).limits(limits).progress(report).run()
-        })?;
-        let runs =
-            report.outcomes().iter().filter_map(|it| Some((it.claim, it.finding.trace.clone()?)));
-        if let Some((_, run)) = runs.min_by_key(|(claim, _)| claim.is_possible) {
-            return Ok(Found::Trace(run.into()));
-        }
-        let what = Vec::from_iter(scenario.outcomes().iter().map(|it| &*it.name)).join(", or ");
-        if report.outcomes().iter().any(|it| it.finding.status == Status::Inconclusive) {
-            eprintln!("{what}: {ENDED_EARLY}");
-            return Ok(Found::Inconclusive);
-        }
-        eprintln!("no run {} has {what}", bounds(scenario));
-        Ok(Found::Holds)
-    }
-
-    /// Runs a search for a counterexample, and says so if it finds none.
-    fn counterexample(
-        &self,
-        scenario: &Scenario,
-        search: impl FnOnce(Limits, Report<'_>) -> Result<Found, ModelError>,
-    ) -> anyhow::Result<Found> {
-        let found = self.search("looking for a counterexample", search)?;
-        let what = self.property.map_or("every property of the scenario".into(), |p| p.to_string());
-        let bounds = bounds(scenario);
-        match found {
-            Found::Trace(_) => {}
-            Found::Holds => eprintln!(
-                "{what} holds {bounds}: no counterexample\n`dynamo check` says what the bounds leave out, and whether a verdict is empty."
-            ),
-            Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
-        }
-        Ok(found)
-    }
-
-    /// Searches for a run that reaches all `mechanisms`, and says so if it finds none.
-    fn example(&self, scenario: &Scenario, mechanisms: &[Mechanism]) -> anyhow::Result<Found> {
-        let what = listed(mechanisms, " and ");
-        let search = |limits, report: Report<'_>| {
-            example_in(self.encoding.into(), scenario, mechanisms, limits, report)
-        };
-        let found = self.search("looking for an example", search)?;
-        match found {
-            Found::Trace(_) => {}
-            Found::Holds => eprintln!("no run {} reaches {what}", bounds(scenario)),
-            Found::Inconclusive => eprintln!("{what}: {ENDED_EARLY}"),
-        }
-        Ok(found)
-    }
-
-    /// Runs a search within the limits, and shows its progress under `name`.
-    fn search<T, E: std::error::Error + Send + Sync + 'static>(
-        &self,
-        name: &str,
-        search: impl FnOnce(Limits, Report<'_>) -> Result<T, E>,
-    ) -> anyhow::Result<T> {
-        let limits = Limits { states: self.max_states, ..interruptible() };
-        let meters = Meters::new(1);
-        let meter = meters.start(name);
-        let found = search(limits, &mut |progress| meter.show(progress));
-        meter.finish();
+        let found = finder.continuation((&run, step), self.property, self.faults);
         found.with_context(|| self.scenario.display().to_string())
     }
 
@@ -278,13 +231,6 @@ impl TraceArgs {
         Ok(ExitCode::SUCCESS)
     }
 }
-
-fn bounds(scenario: &Scenario) -> String {
-    scenario.delays().map_or("within these bounds".into(), with_delays)
-        + &in_some_placements(scenario)
-}
-
-const ENDED_EARLY: &str = "inconclusive, the search stopped before the bounds were exhausted";
 
 pub(super) fn read(path: &Path) -> anyhow::Result<TraceFile> {
     let file = TraceFile::from_json(&super::read(path)?);

@@ -139,13 +139,17 @@ addEventListener("hashchange", () => {
   if (location.hash.slice(1) !== shown) show().catch(quiet);
 });
 
+let typing = 0;
 main.addEventListener("input", ({ target }) => {
   const about = target.closest(".field")?.querySelector(".about");
   if (about) about.textContent = target.selectedOptions[0].title;
   const form = target.closest("[data-live]");
   if (!form) return;
   history.replaceState(null, "", `#${form.dataset.live}?${new URLSearchParams(new FormData(form))}`);
-  show(form).catch(quiet);
+  // A text is checked at a pause in the typing.
+  clearTimeout(typing);
+  if (target.matches("textarea")) typing = setTimeout(() => form.isConnected && show(form).catch(quiet), 300);
+  else show(form).catch(quiet);
 });
 
 // Says something for a while.
@@ -319,6 +323,14 @@ function play(root) {
     else if (step) pause(), go(+(step.dataset.step ?? step.dataset.row));
   });
   range.addEventListener("input", () => (pause(), go(+range.value)));
+  // The names of clients and nodes stay in sight above a long run.
+  one(".diagram", root).addEventListener("scroll", ({ target }) => {
+    const svg = one("svg", target);
+    for (const head of all(".client:not(.fold), .box, .name", svg)) {
+      head.style.transform = `translateY(${target.scrollTop / svg.getScreenCTM().d}px)`;
+      svg.append(head);
+    }
+  });
   player = { root, move };
   go(+range.value);
 }
@@ -327,7 +339,7 @@ function play(root) {
 function reveal(box, part) {
   if (!part) return;
   const [outer, inner] = [box.getBoundingClientRect(), part.getBoundingClientRect()];
-  if (inner.top < outer.top) box.scrollTop -= outer.top - inner.top;
+  if (inner.top < outer.top + 30) box.scrollTop -= outer.top + 30 - inner.top;
   else if (inner.bottom > outer.bottom) box.scrollTop += inner.bottom - outer.bottom;
 }
 

@@ -18,12 +18,9 @@ mod world;
 pub(crate) use world::fault_names;
 
 use crate::scenarios::{delay_links, reaching};
-use crate::{Query, Refusal, Work, verdict};
-use dynamo_models::check::{decide, with_delays};
-use dynamo_models::cluster_model::Action;
-use dynamo_models::cluster_model::internal::in_some_placements;
-use dynamo_models::cluster_model::numbers::{counted, grouped};
-use dynamo_models::scenario::{Property, Scenario};
+use crate::{Query, Refusal, Work, check, verdict};
+use dynamo_models::check::internal::{Conclusion, Finder};
+use dynamo_models::scenario::Scenario;
 use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_on_core};
 use maud::{Markup, html};
 use world::{Origin, World, places};
@@ -34,21 +31,17 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
     if query.has("steps") {
         return Ok(player::player(&world, &world.replay(query)?, query));
     }
-    let (world, found) = world.search(work)?;
+    let (world, found, verdicts) = world.search(work)?;
     let (class, verdict) = match found {
         Found::Trace(run) => return Ok(player::player(&world, &run, query)),
-        Found::Holds if !in_some_placements(&world.scenario).is_empty() => {
-            ("open", "No such run was found, but only some placements of the keys were tried.")
+        Found::Inconclusive => ("open", "Unknown: a limit came before all runs were tried."),
+        Found::Holds if !world.reaches.is_empty() => {
+            ("open", "No run reaches all that is listed here.")
         }
-        Found::Holds if !world.reaches.is_empty() => (
-            "open",
-            "No run reaches all that is listed here: every run within the bounds was tried.",
-        ),
-        Found::Holds => ("holds", "No run breaks it: every run within the bounds was tried."),
-        Found::Inconclusive => (
-            "open",
-            "Unknown: a limit came before all runs were tried; `dynamo check` goes on for longer.",
-        ),
+        Found::Holds if verdicts.iter().any(|it| it.is_good() != Some(true)) => {
+            ("open", "There is no run to show.")
+        }
+        Found::Holds => ("holds", "No run breaks it, within the bounds of its scenario."),
     };
     let walk = world.link.clone().with("steps", "");
     let has_example = matches!(world.from, Origin::Suite | Origin::Text)
@@ -59,9 +52,9 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
         section.card.verdict.(class) {
             p.eyebrow { (world.scenario.title) }
             h1 { (verdict) }
-            @if let Some(delays) = world.scenario.delays() { p { "Only runs " (with_delays(delays)) " count." } }
+            (check::list(&verdicts, &|_| None))
             @if class == "open" && matches!(world.from, Origin::Suite | Origin::Text) { (delay_links(&world.link)) }
-            @if let Some(property) = world.property { p { (property.meaning()) } }
+            @if let Some(property) = world.property.filter(|_| verdicts.is_empty()) { p { (property.meaning()) } }
             @for mechanism in &world.reaches {
                 p {
                     (mechanism.meaning())
@@ -71,9 +64,14 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
                 }
             }
             @if has_example { p { a.go href={ "#" (example) } { "Watch a run that succeeds" } } }
-            p { a.go href={ "#" (walk) } { "Walk through it yourself" } " " (player::other_decision(&world)) }
+            p { a.go href={ "#" (walk) } { "Walk through it yourself" } " " (player::edit(&world)) " " (player::other_decision(&world)) }
         }
     })
+}
+
+/// The link to `run`, which is of the scenario that `query` names.
+pub(crate) fn link(query: &Query, run: &Trace) -> Result<Query, Refusal> {
+    Ok(World::read(query)?.of_run(run).link_to(run, &places(run)))
 }
 
 /// Renders the steps that are possible at the end of the run in `query`. The page requests this
@@ -95,45 +93,37 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
     })
 }
 
-/// Explores every continuation of a run, and renders one item for each guarantee of the scenario.
-/// The item says that the guarantee is already violated, can still be violated (with a link to a
-/// short such run), or holds in every continuation.
+/// Renders the verdicts on the runs that continue the run in `query`.
 pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     let run = world.replay(query)?;
-    let asked: Vec<Property> = run.model.asked().collect();
-    let is_broken =
-        |property: &Property| run.steps.iter().any(|step| step.after.violated.has(*property));
-    let (broken, open): (Vec<Property>, Vec<Property>) = asked.into_iter().partition(is_broken);
-    if open.is_empty() {
-        return Ok(html! { p { "Every guarantee of this scenario is broken already." } });
+    let mut finder = Finder::new(work.limits, work.report);
+    finder.ahead(&run)?;
+    let mut broken = Vec::from_iter(run.model.asked());
+    broken.retain(|it| (0..=run.steps.len()).any(|step| run.before(step).violated.has(*it)));
+    for property in dynamo_models::check::internal::broken_in(&run, run.steps.len()) {
+        if !broken.contains(&property) {
+            broken.push(property);
+        }
     }
-    let model = run.model.clone().continued(run.last());
-    let done = decide(&model, &open, work.limits.into(), work.report).exploration;
-    let item = |property: &Property| {
-        let (class, word, way) = match done.trace(*property) {
-            // An empty counterexample means that the current state already violates the property.
-            // For example, convergence is violated if no continuation of the run converges.
-            Some([]) => ("broken", "Broken already:", None),
-            Some(actions) => ("broken", "Can still break:", Some(actions)),
-            None if done.hit_limit() => ("open", "Unknown, a limit came first:", None),
-            None => ("kept", "Cannot break from here:", None),
-        };
-        let watch = |actions: &[Action]| {
-            let mut longer: Trace = run.clone();
-            actions.iter().for_each(|action| longer.push(action.clone()));
-            let link = world.link_to(&longer, &places(&longer)).with("at", run.steps.len());
-            let steps = counted(actions.len(), "step");
-            html! { p.next { a.go href={ "#" (link) } { "Watch it break in " (steps) } } }
-        };
-        verdict(class, word, property.meaning(), way.map(watch).unwrap_or_default())
+    let mut verdicts = finder.conclusions();
+    verdicts.retain(|it| it.property().is_none_or(|property| !broken.contains(&property)));
+    let link = |it: &Conclusion| {
+        let longer = it.run.as_ref()?;
+        Some(
+            world
+                .clone()
+                .of_run(longer)
+                .link_to(longer, &places(longer))
+                .with("at", run.steps.len()),
+        )
     };
     Ok(html! {
         ul.promises {
             @for property in &broken { (verdict("broken", "Broken already:", property.meaning(), html! {})) }
-            @for property in &open { (item(property)) }
         }
-        p.small { (grouped(done.progress.unique)) " states explored just now, " (faults_left(&run)) "." }
+        (check::list(&verdicts, &link))
+        p.small { "These are the runs that go on from here, " (faults_left(&run)) "." }
     })
 }
 

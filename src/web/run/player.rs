@@ -4,6 +4,9 @@
 use super::world::{Origin, World, places, written};
 use crate::Query;
 use crate::museum::consequence;
+use dynamo_models::check::internal::outcomes_of;
+use dynamo_models::check::with_delays;
+use dynamo_models::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::{Action, Process, State, Violated};
 use dynamo_models::scenario::{Mechanism, Property};
@@ -31,6 +34,8 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                 (about(world))
                 p.small {
                     (cluster.line(&counted(run.nodes(), "node")))
+                    @if let Some(delays) = world.scenario.delays() { ". Searches cover the runs " (with_delays(delays)) }
+                    ". " (edit(world))
                     @if !folds.is_empty() { ". " a href={ "#" (link.clone().with("unfold", "on")) } { "Unfold all steps" } }
                 }
             }
@@ -59,9 +64,12 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                         p.broken.end { b { "This breaks the guarantee" } @if let Some(why) = run.why() { ": " (why) } "." }
                         div data-ask=(link.ask("no-return")) {}
                     }
+                    @for claim in outcomes_of(run) {
+                        p.end.broken[!claim.is_possible] { b { "This is possible: " } (claim.name) " (expected: " (claim.expected()) ")." }
+                    }
+                    section #here.card aria-live="polite" {}
                 }
             }
-            section #here.card aria-live="polite" {}
             p.small.exports {
                 "Save this run as "
                 @for (format, name) in files {
@@ -82,8 +90,22 @@ fn headings(world: &World, run: &Trace) -> (&'static str, String) {
         (true, _) => ("A run that breaks a guarantee", world.heading()),
         (false, true) if is_sound => ("A run that succeeds", world.heading()),
         (false, true) => ("A run that reaches its goal, and breaks a guarantee", world.heading()),
-        (false, false) => ("Your own run", "Nothing is broken so far".into()),
+        (false, false) => match outcomes_of(run).iter().min_by_key(|it| it.is_possible) {
+            Some(claim) if claim.is_possible => ("A run with a possible outcome", world.heading()),
+            Some(_) => ("A run with an outcome that should never happen", world.heading()),
+            None if is_sound => ("Your own run", "Nothing is broken so far".into()),
+            None => ("Your own run", "A guarantee is broken".into()),
+        },
     }
+}
+
+/// Renders the link to the scenario's text and verdicts.
+pub(super) fn edit(world: &World) -> Markup {
+    let link = match world.from {
+        Origin::Suite => crate::scenarios::run_link(&world.link).ask("check"),
+        _ => Query::new("check").with("text", world.scenario.to_bare_toml()),
+    };
+    html! { a href={ "#" (link) } { "Edit the scenario, and see all verdicts" } }
 }
 
 /// Renders where the run's scenario comes from, with a link back to that page.
@@ -95,9 +117,6 @@ fn about(world: &World) -> Markup {
             }
             Origin::Text | Origin::Suite => {
                 @if let Some(note) = &world.scenario.note { p { (note) } }
-                @if let Some(name) = world.link.get("scenario") {
-                    p { a href={ "#check?scenario=" (name) } { "All verdicts on this scenario" } }
-                }
             }
             Origin::Bug { exhibit, .. } => {
                 p { "Bug " b { (exhibit.bug) } ", seen in: " (exhibit.source) }
@@ -188,6 +207,10 @@ fn nodes(run: &Trace, before: &State, after: &State) -> Markup {
 /// to the run.
 pub(super) fn choices(world: &World, run: &Trace) -> Markup {
     let (places, actions) = (places(run), run.model.actions(run.last()));
+    let mut bound = WithinBound::start(&run.model);
+    for step in &run.steps[run.model.setup().len()..] {
+        bound = bound.and_then(|it| it.after(&step.action, &step.after));
+    }
     let choice = |(place, action): (usize, &Action)| {
         let mut longer = run.clone();
         longer.push(action.clone());
@@ -196,6 +219,7 @@ pub(super) fn choices(world: &World, run: &Trace) -> Markup {
         html! {
             li.fault[action.is_fault()] data-place=(place) {
                 a href={ "#" (link.with("at", longer.steps.len())) } { (sentence) }
+                @if bound.as_ref().is_some_and(|it| it.after(action, longer.last()).is_none()) { (BEYOND_THE_BOUND) }
             }
         }
     };

@@ -8,8 +8,9 @@
 use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::analyses::promises::{Promise, counterexample, smallest, words};
+use dynamo_models::check::internal::{Conclusion, Finder};
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
-use dynamo_models::trace::{self, Found, Step, Trace, model_for};
+use dynamo_models::trace::{Found, Step, Trace, model_for};
 
 /// A scenario, the link that identifies it, and what a run of it should show: a violation, or
 /// certain protocol mechanisms.
@@ -138,36 +139,49 @@ impl World {
 
     /// Searches for a shortest run that violates the guarantee, or in which the wanted protocol
     /// mechanisms occur. Also returns the scenario of that run, because a guarantee may be checked
-    /// in several scenarios.
-    pub(super) fn search(self, work: &mut Work<'_>) -> Result<(World, Found), Refusal> {
-        if !self.reaches.is_empty() {
-            let found = trace::example(&self.scenario, &self.reaches, work.limits, work.report)?;
-            return Ok((self.placed_as(&found), found));
-        }
+    /// in several scenarios, and the verdicts if there is no run.
+    pub(super) fn search(
+        self,
+        work: &mut Work<'_>,
+    ) -> Result<(World, Found, Vec<Conclusion>), Refusal> {
         let Origin::Promise { promise, faults, .. } = self.from else {
-            let found =
-                trace::counterexample(&self.scenario, self.property, work.limits, work.report)?;
-            return Ok((self.placed_as(&found), found));
+            let mut finder = Finder::new(work.limits, work.report);
+            let found = match (self.reaches.is_empty(), self.property) {
+                (false, _) => finder.example(&self.scenario, &self.reaches)?,
+                (true, None) => finder.any(&self.scenario)?,
+                (true, property) => finder.counterexample(&self.scenario, property)?,
+            };
+            if matches!(found, Found::Holds) && self.reaches.is_empty() {
+                // What holds says little if a mechanism of `reaches` never occurs.
+                for mechanism in &self.scenario.reaches {
+                    finder.example(&self.scenario, &[*mechanism])?;
+                }
+            }
+            return Ok(match &found {
+                Found::Trace(run) => (self.of_run(run), found, Vec::new()),
+                _ => (self, found, finder.conclusions()),
+            });
         };
         let cluster = smallest(self.link.cluster()?);
         let found = counterexample(&cluster, promise, faults, work.limits, work.report)?;
-        let Found::Trace(run) = &found else { return Ok((self, found)) };
+        let Found::Trace(run) = &found else { return Ok((self, found, Vec::new())) };
         let worlds = promise.scenarios(&cluster, Faults::at_most(faults));
         let place = worlds.iter().position(|world| world == run.model.scenario()).unwrap_or(0);
-        Ok((World::read(&self.link.with("world", place))?, found))
+        Ok((World::read(&self.link.with("world", place))?, found, Vec::new()))
     }
 
     /// A search may change the scenario to move the key, skew the clocks or check disks. The link must then
     /// contain the text of the changed scenario.
-    fn placed_as(self, found: &Found) -> World {
-        match found {
-            Found::Trace(run)
-                if run.model.scenario().clients != self.scenario.clients
-                    || run.model.scenario().faults != self.scenario.faults =>
-            {
-                World::of_text(run.model.scenario().clone(), run.property).reaching(self.reaches)
+    pub(super) fn of_run(self, run: &Trace) -> World {
+        let its = run.model.scenario();
+        let is_same = its.clients == self.scenario.clients && its.faults == self.scenario.faults;
+        match self.from {
+            _ if is_same && run.property == self.property => self,
+            Origin::Suite if is_same => {
+                World::new(self.link.without(&["property"]), self.scenario, run.property, self.from)
+                    .reaching(self.reaches)
             }
-            _ => self,
+            _ => World::of_text(its.clone(), run.property).reaching(self.reaches),
         }
     }
 

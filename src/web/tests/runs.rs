@@ -41,13 +41,13 @@ fn what_can_still_go_wrong_is_found_and_shown() {
     let link = Query::parse(&whole(&ask(GOES_BACK))).without(&["seal"]);
     let begin = link.clone().with("steps", "").ask("ahead");
     let ahead = ask(&begin.to_string());
-    assert!(ahead.contains("Can still break"), "{ahead}");
+    assert!(ahead.contains("Refuted after"), "{ahead}");
     assert!(ask(&run_in(&ahead)).contains("This breaks the guarantee"));
     // With blocking read repair, no run breaks the guarantee.
     let safe = link.with("read-repair", "blocking").with("steps", "").ask("ahead");
     let ahead = ask(&safe.to_string());
     assert!(ahead.contains("without further faults"), "{ahead}");
-    assert!(ahead.contains("Cannot break from here"), "{ahead}");
+    assert!(ahead.contains("Holds from here"), "{ahead}");
 }
 
 /// Exports the run of `link` in `format`, and returns the text that a browser would save.
@@ -176,6 +176,6 @@ fn a_bound_on_delays_is_part_of_the_verdicts_and_of_their_links() {
     assert!(verdicts.contains("Holds with up to 1 delay"), "{verdicts}");
     assert!(run_in(&verdicts).contains("delays=1"));
     let holding = ask("run?scenario=hint&property=converges&delays=2");
-    assert!(holding.contains("Only runs with up to 2 delays count."), "{holding}");
+    assert!(holding.contains("Holds with up to 2 delays"), "{holding}");
     assert!(ask("verdicts?scenario=hint&delays=0").contains("delays is 0"));
 }

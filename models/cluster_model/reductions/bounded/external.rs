@@ -5,7 +5,7 @@
 
 use super::{Bound, Bounded, BoundedAction, BoundedState};
 use crate::search::Space as _;
-use crate::{Action, Packed, State};
+use crate::{Action, ClusterModel, Packed, State};
 use std::sync::{Arc, OnceLock};
 
 /// The runs of a model with at most some delays.
@@ -69,5 +69,34 @@ impl DelayBound {
 
     fn space(&self) -> Bounded<'_> {
         Bounded::new(&self.whole, Bound::Delays(self.delays))
+    }
+}
+
+/// The words for a choice that a bounded search has not tried.
+pub const BEYOND_THE_BOUND: &str = " (leaves the bound on delays)";
+
+/// Follows one run for as long as it keeps its scenario's bound.
+#[derive(Clone)]
+pub struct WithinBound {
+    bound: DelayBound,
+    at: Delayed,
+}
+
+impl WithinBound {
+    /// `None` if the scenario has no bound.
+    pub fn start(model: &ClusterModel) -> Option<WithinBound> {
+        let bound = DelayBound {
+            delays: model.scenario().delays()?,
+            whole: model.clone().with_heartbeats().packed().into(),
+        };
+        Some(WithinBound { at: bound.initial(&model.initial()), bound })
+    }
+
+    /// `None` if `action`, which has led to `state`, leaves the bound.
+    pub fn after(&self, action: &Action, state: &State) -> Option<WithinBound> {
+        Some(WithinBound {
+            at: self.bound.after(&self.at, action, state)?,
+            bound: self.bound.clone(),
+        })
     }
 }

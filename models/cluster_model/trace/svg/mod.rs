@@ -5,8 +5,9 @@
 //! of their message, so that labels do not overlap.
 
 mod changes;
+mod network;
 
-use super::{Event, Flight, Row, Step, Trace};
+use super::{Event, Row, Step, Trace};
 use crate::Action;
 use changes::legend;
 use dynamo_protocol::ids::NodeId;
@@ -84,6 +85,11 @@ pub fn heads() -> String {
     heads.concat()
 }
 
+/// For each step of the [`diagram`], the y coordinate at which its row begins, and then that of the end.
+pub(crate) fn tops(trace: &Trace) -> Vec<f64> {
+    Picture::new(trace, false).rows.iter().map(|y| y - PAPER.line).collect()
+}
+
 struct Picture<'t> {
     trace: &'t Trace,
     out: String,
@@ -140,6 +146,7 @@ impl<'t> Picture<'t> {
         self.frame();
         self.deciding_row();
         self.lifelines();
+        self.partitions();
         if self.is_played {
             self.row_rectangles();
         }
@@ -253,40 +260,6 @@ impl<'t> Picture<'t> {
         self.out.push_str("</g>\n");
     }
 
-    /// Draws a message, with one arrow for each time that it arrives or is lost. If neither
-    /// happens, draws a short line from the sender.
-    fn flight(&mut self, flight: &Flight) {
-        let start = (self.node(flight.from), self.rows[flight.sent]);
-        let to = self.node(flight.to);
-        if flight.ends.is_empty() && !self.folded.contains(&flight.sent) {
-            let tip = (start.0 + (to - start.0) * 0.3, (start.1 + 26.0).min(self.end_y()));
-            self.group(flight.sent, flight.sent, |picture| picture.line("open", start, tip, None));
-        }
-        for &step in &flight.ends {
-            if self.folded.contains(&step) {
-                continue;
-            }
-            let y = self.rows[step];
-            let (class, head, reach) = match self.trace.steps[step].action {
-                Action::Duplicate(_) => ("fault", Some("fault"), 1.0),
-                Action::Drop(_) => ("fault", None, 0.6),
-                Action::Lose(_) => ("lost", None, 0.85),
-                _ => ("m", Some("m"), 1.0),
-            };
-            let tip = (start.0 + (to - start.0) * reach, y);
-            let (shift, anchor) = if to > start.0 { (-12.0, "end") } else { (12.0, "start") };
-            self.group(flight.sent, step, |picture| {
-                picture.line(class, start, tip, head);
-                if head.is_none() {
-                    picture.cross(tip);
-                }
-                let text = flight.message.to_string();
-                let kind = text.split([' ', ',']).next().unwrap_or_default();
-                picture.text("word", tip.0 + shift, y - 6.0, anchor, kind);
-            });
-        }
-    }
-
     /// Draws the call, the answer, the fault or the timer of a step.
     fn marks(&mut self, place: usize, step: &Step) {
         let y = self.rows[place];
@@ -357,7 +330,8 @@ impl<'t> Picture<'t> {
     }
 
     fn ending(&mut self) {
-        let (mut y, is_bad) = (self.end_y(), self.trace.refutes());
+        let (mut y, is_bad) =
+            (self.end_y(), self.trace.refutes() || self.trace.false_invariant.is_some());
         if is_bad {
             let width = self.width - 2.0 * MARGIN;
             self.add(&format!("<rect x=\"{MARGIN}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"3\" fill=\"#c01c28\"/>"));

@@ -206,10 +206,12 @@ impl Clients {
         });
         let skipped = (judged < answers)
             .then(|| "the others are out of order, or second answers to one get".into());
-        let (cause, of_clocks) = (end.clone().or(gap).or(doubt).or(skipped), self.order.doubt());
+        let cause = end.clone().or(gap).or(doubt).or(skipped);
+        let is_register = cluster.1.versioning == Versioning::LastWriterWins;
         for finding in findings.iter_mut().filter(|it| it.verdict == Verdict::Holds) {
-            let needs_time = matches!(finding.property, Property::Regular | Property::Linearizable);
-            if let Some(cause) = cause.as_ref().or(of_clocks.as_ref().filter(|_| needs_time)) {
+            if let Some(cause) =
+                cause.clone().or_else(|| self.order.doubt(finding.property, is_register))
+            {
                 let why = format!("No violation in {judged} of {answers} answers, but {cause}.");
                 (finding.verdict, finding.why) = (Verdict::NotJudged, Some(why));
             }
@@ -442,6 +444,39 @@ mod tests {
             }
             let all = clients.verdicts((1, settings));
             assert_eq!((all.judged, all.answers, all.findings[0].verdict), (judged, 2, verdict));
+        }
+    }
+
+    #[test]
+    fn a_put_that_only_the_clocks_place_before_its_winner_is_not_judged() {
+        for (node_of_loser, verdict) in [(0, Verdict::Holds), (1, Verdict::NotJudged)] {
+            let settings =
+                Settings { versioning: Versioning::LastWriterWins, ..Settings::new(2, 1, 1) };
+            let mut clients = Clients::new(&[], &settings);
+            let (value, replicas) = (Some("v".into()), Replicas::default());
+            let put = Asked::Put { value: value.clone(), context: None };
+            let stored = Answer::Stored { replicas: replicas.clone() };
+            let (siblings, context) =
+                (vec![Written { by: id(2, 1), value }], Context::Dotted(Default::default()));
+            let steps = [
+                (node_of_loser, put.clone(), stored.clone()),
+                (0, put, stored),
+                (0, Asked::Get, Answer::Found { siblings, context, replicas }),
+            ];
+            for (client, (node, operation, answer)) in (1..).zip(steps) {
+                let request =
+                    Request { id: id(client, 1), key: "a".into(), operation, quorum: None };
+                let effects = Effects(vec![Effect::Reply { id: request.id, answer }]);
+                let input = Input::Client { request, ambient: Ambient::default() };
+                let step = Step { number: 0, time_us: 0, input, effects, writes: Vec::new() };
+                clients.nodes.insert(NodeId(node), true);
+                clients.take((NodeId(node), "n"), &RunEvent::Step(step));
+            }
+            let findings = clients.verdicts((2, settings)).findings;
+            assert_eq!(
+                findings.iter().find(|it| it.property == Property::Regular).unwrap().verdict,
+                verdict
+            );
         }
     }
 

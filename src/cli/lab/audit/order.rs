@@ -3,17 +3,22 @@
 //! A get may miss a put only if it began before the put was acknowledged. A chain of messages from the
 //! get to the acknowledgement proves that, and intersecting quorums always make one. Without such a
 //! chain, a slow clock may have moved a stale get before the put.
+//!
+//! The same holds for two more orders. Under last-writer-wins, a put may lose only if it began before
+//! the winner was acknowledged. For `linearizable`, a get may miss a value only if it began before
+//! another get returned that value.
 
 use dynamo_journal::replay::Step;
+use dynamo_models::scenario::Property;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::message::{Answer, Operation};
+use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::Record;
 use dynamo_protocol::versions::{Context, Dot};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// A vector clock: for each node, the line of its latest get that is known to have begun.
+/// A vector clock: for each node, the line of its latest request that is known to have begun.
 type Past = Rc<BTreeMap<NodeId, u64>>;
 
 #[derive(Default)]
@@ -28,8 +33,25 @@ pub(super) struct Order {
     contexts: BTreeMap<RequestId, Context>,
     /// The answered gets of each key, by their node and the line at which they began.
     gets: BTreeMap<Key, BTreeMap<(NodeId, u64), Get>>,
-    /// The acknowledgements, each with its line.
-    puts: Vec<(RequestId, Key, u64, Past)>,
+    /// The same for acknowledged puts, as indexes into `acknowledgements`.
+    puts: BTreeMap<Key, BTreeMap<(NodeId, u64), usize>>,
+    acknowledgements: Vec<Shown>,
+    readings: Vec<Shown>,
+    /// For each put, the line at which the last get that returned it began at each node.
+    readers: BTreeMap<RequestId, BTreeMap<NodeId, u64>>,
+}
+
+/// The answer to the request `to` has shown `put` to a client.
+struct Shown {
+    put: RequestId,
+    to: RequestId,
+    key: Key,
+    line: u64,
+    past: Past,
+}
+
+fn is_earlier(one: RequestId, other: RequestId) -> bool {
+    one.client == other.client && one.sequence < other.sequence
 }
 
 struct Get {
@@ -44,9 +66,7 @@ impl Order {
         match &step.input {
             Input::Client { request, .. } => {
                 self.open.entry((node, request.id)).or_insert((request.key.clone(), line));
-                if request.operation == Operation::Get {
-                    Rc::make_mut(&mut past).insert(node, line);
-                }
+                Rc::make_mut(&mut past).insert(node, line);
             }
             Input::Peer { from, message, .. } => {
                 let theirs =
@@ -81,30 +101,91 @@ impl Order {
 
     fn answer(&mut self, (node, id): (NodeId, RequestId), answer: &Answer, line: u64, past: &Past) {
         let Some((key, began)) = self.open.remove(&(node, id)) else { return };
-        let (returned, context) = match answer {
-            Answer::Stored { .. } => return self.puts.push((id, key, line, past.clone())),
+        let shown = |put| Shown { put, to: id, key: key.clone(), line, past: past.clone() };
+        let (returned, context): (Vec<_>, _) = match answer {
+            Answer::Stored { .. } => {
+                self.puts
+                    .entry(key.clone())
+                    .or_default()
+                    .insert((node, began), self.acknowledgements.len());
+                return self.acknowledgements.push(shown(id));
+            }
             Answer::Found { siblings, context, .. } => {
                 (siblings.iter().map(|it| it.by).collect(), context)
             }
             Answer::NotFound { deletes, context, .. } => (deletes.clone(), context),
             _ => return,
         };
+        for &put in &returned {
+            // A later answer of this node has a larger past.
+            if self.readers.get(&put).is_none_or(|it| !it.contains_key(&node)) {
+                self.readings.push(shown(put));
+            }
+            let last = self.readers.entry(put).or_default().entry(node).or_default();
+            *last = began.max(*last);
+        }
         let get = Get { id, returned, context: context.clone() };
         self.gets.entry(key).or_default().insert((node, began), get);
     }
 
-    /// Describes the first get that misses a put, and that only the clocks place before it.
-    pub(super) fn doubt(&self) -> Option<String> {
-        self.puts.iter().find_map(|(put, key, line, past)| {
-            let gets = self.gets.get(key)?;
-            let mut unordered = self.nodes.keys().flat_map(|&node| {
-                gets.range((node, past.get(&node).map_or(0, |it| it + 1))..(node, line + 1))
-            });
-            let ((_, began), _) = unordered.find(|(_, get)| self.misses(get, *put))?;
-            Some(format!(
-                "the get in line {began} misses the put that ends in line {line}, and only the clocks say that the get came first"
-            ))
-        })
+    /// Describes the first order that `property` needs, and that only the clocks give.
+    pub(super) fn doubt(&self, property: Property, is_register: bool) -> Option<String> {
+        match property {
+            Property::Regular if is_register => {
+                self.doubt(property, false).or_else(|| self.lost_put())
+            }
+            Property::Regular => self.stale_get(&self.acknowledgements, "the put that ends"),
+            Property::Linearizable => self
+                .doubt(Property::Regular, is_register)
+                .or_else(|| self.stale_get(&self.readings, "a value that is returned")),
+            _ => None,
+        }
+    }
+
+    /// The requests that only the clocks let begin before `shown`, each with its line.
+    fn unordered<'a, T>(
+        &'a self,
+        requests: &'a BTreeMap<(NodeId, u64), T>,
+        shown: &'a Shown,
+    ) -> impl Iterator<Item = (u64, &'a T)> {
+        let at = |&node| {
+            requests
+                .range((node, shown.past.get(&node).map_or(0, |it| it + 1))..(node, shown.line + 1))
+        };
+        self.nodes.keys().flat_map(at).map(|((_, began), request)| (*began, request))
+    }
+
+    fn stale_get(&self, answers: &[Shown], what: &str) -> Option<String> {
+        for shown in answers {
+            let Some(gets) = self.gets.get(&shown.key) else { continue };
+            for (began, get) in self.unordered(gets, shown) {
+                if self.misses(get, shown.put) && !is_earlier(get.id, shown.to) {
+                    return Some(format!(
+                        "the get in line {began} misses {what} in line {}, and only the clocks say that the get came first",
+                        shown.line
+                    ));
+                }
+            }
+        }
+        None
+    }
+
+    fn lost_put(&self) -> Option<String> {
+        for winner in &self.acknowledgements {
+            let Some(readers) = self.readers.get(&winner.put) else { continue };
+            for (began, index) in self.unordered(&self.puts[&winner.key], winner) {
+                let loser = &self.acknowledgements[*index];
+                let may_be_missed =
+                    readers.iter().any(|(node, line)| loser.past.get(node) < Some(line));
+                if may_be_missed && loser.put != winner.put && !is_earlier(loser.put, winner.put) {
+                    return Some(format!(
+                        "the put in line {began} loses to the put that ends in line {}, and only the clocks say that it came first",
+                        winner.line
+                    ));
+                }
+            }
+        }
+        None
     }
 
     fn misses(&self, get: &Get, put: RequestId) -> bool {
@@ -115,7 +196,6 @@ impl Order {
                     || self.contexts.get(&put).is_some_and(|it| read.descends(it))
             }
         };
-        let is_earlier = get.id.client == put.client && get.id.sequence < put.sequence;
-        !is_seen && !is_earlier
+        !is_seen
     }
 }

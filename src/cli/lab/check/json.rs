@@ -4,10 +4,9 @@ use super::engine::{EngineArgs, name as name_of};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::some_placements;
+use dynamo_models::check::internal::placement_caveat;
 use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
-use dynamo_models::cluster_model::internal::pins_a_key;
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Trace, TraceFile, model_for};
@@ -33,8 +32,8 @@ pub(super) fn add_limits(object: &mut Value, report: &Report, judgement: &Judgem
             })
         };
         object["empty"] = report.why_empty(judgement.property).into();
-        object["all-placements"] =
-            (some_placements(report).is_none() && !pins_a_key(scenario)).into();
+        object["all-placements"] = placement_caveat(report).is_none().into();
+        object["placement-caveat"] = placement_caveat(report).into();
         object["not-covered"] = Gap::of(scenario).map(gap).collect();
     }
     super::delays::add_json(object, report, judgement.property);

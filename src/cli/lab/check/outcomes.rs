@@ -5,11 +5,11 @@ use super::{CheckArgs, advice, commands, json, limits};
 use crate::lab::columns::paragraph;
 use crate::lab::{is_interrupted, judged, say};
 use dynamo_lab::report::suite::Named;
-use dynamo_models::check::internal::{limits_left, some_placements};
+use dynamo_models::check::internal::{limits_left, of_outcome, placement_caveat};
 use dynamo_models::check::{
     Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, Status, with_delays,
 };
-use dynamo_models::cluster_model::internal::{pins_a_key, waits_for_a_change};
+use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::internal::{MAX_OUTCOMES, Task, widened, written};
 use dynamo_models::scenario::{ClientOutcome, Op, Scenario, Versioning};
@@ -54,10 +54,8 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         } else {
             ""
         };
-    let end = match (list.is_complete, report.limited_by(), some_placements(report)) {
-        (true, ..) if pins_a_key(scenario) => {
-            format!("The list is complete{bound}, with pinned keys.")
-        }
+    let end = match (list.is_complete, report.limited_by(), placement_caveat(report)) {
+        (true, _, Some(only)) => format!("The list is complete{bound}.\n{}", paragraph("", &only)),
         (true, ..) => format!("The list is complete{bound}."),
         (_, None, Some(some)) => format!("The list may be INCOMPLETE. {some}"),
         _ => format!(
@@ -118,12 +116,7 @@ pub(super) fn block(args: &CheckArgs, named: &Named, one: &OutcomeVerdict) -> St
     let (name, is_different) = (&one.claim.name, one.outcome() == Outcome::Different);
     let expected =
         if is_different { format!("; expected: {}", one.claim.expected()) } else { String::new() };
-    let bound = named.scenario.delays().filter(|_| one.finding.status == Status::Unreachable);
-    let bound = bound.map_or(String::new(), |it| format!(" {}", with_delays(it)));
-    let is_partial =
-        one.finding.status == Status::Unreachable && some_placements(&one.search.report).is_some();
-    let placements = if is_partial { " in the searched placements" } else { "" };
-    let mut lines = vec![format!("  {}{bound}{placements}: {name}{expected}", one.name())];
+    let mut lines = vec![format!("  {}: {name}{expected}", of_outcome(one).claim())];
     match one.finding.status {
         // `dynamo trace` has no `--without`.
         Status::Reached if !args.without.is_empty() => {

@@ -6,7 +6,7 @@ use super::{CheckArgs, advice, commands, limits, outcomes};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::{Checked, Named, names};
 use dynamo_lab::report::tally::{Tally, effort};
-use dynamo_models::check::internal::some_placements;
+use dynamo_models::check::internal::placement_caveat;
 use dynamo_models::check::{Judgement, Method, Outcome, Report, Verdict, with_delays};
 use dynamo_models::cluster_model::{Action, internal::uncompared};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
@@ -134,10 +134,10 @@ fn headline(report: &Report) -> String {
     if let Some(delays) = report.model.scenario().delays() {
         sentence += &format!(" Only runs {} count.", with_delays(delays));
     }
-    sentence.extend(some_placements(report).map(|it| format!(" {it}")));
     if let Some(limit) = report.limited_by() {
         sentence += &format!(" The search is inconclusive, {limit} came first.");
     }
+    sentence.extend(placement_caveat(report).map(|it| format!("\n{}", paragraph("", &it))));
     sentence
 }
 

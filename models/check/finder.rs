@@ -1,0 +1,194 @@
+//! The questions of the front ends that show one run. Each is a [`Check`] of some of the goals.
+
+use super::conclusion::Conclusion;
+use super::find::Found;
+use super::monitor::broken_in;
+use super::reach::marks;
+use super::{Check, CheckError, Deadline, Encoding, Outcome, Report, Status};
+use crate::cluster_model::{Action, ModelError};
+use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
+use crate::search::{Limits, Marks, Progress};
+use crate::trace::{Trace, model_for};
+
+/// The goals of a check that does not ask all.
+#[derive(Default)]
+pub(super) struct Focus {
+    pub(super) properties: Vec<Property>,
+    pub(super) has_outcomes: bool,
+    pub(super) ends_at_first_run: bool,
+    /// See `Question::past`.
+    pub(super) past: Option<Vec<Action>>,
+}
+
+/// Asks questions under one limit on time, and collects their verdicts.
+pub struct Finder<'a> {
+    /// The model that is searched. A continuation always uses the cluster model.
+    pub encoding: Encoding,
+    /// See [`Check::quick`].
+    pub is_quick: bool,
+    deadline: Deadline,
+    progress: &'a mut dyn FnMut(&Progress) -> bool,
+    reports: Vec<Report>,
+}
+
+impl<'a> Finder<'a> {
+    /// The search stops if `progress` returns false.
+    pub fn new(limits: Limits, progress: &'a mut dyn FnMut(&Progress) -> bool) -> Finder<'a> {
+        Finder {
+            encoding: Encoding::Cluster,
+            is_quick: false,
+            deadline: Deadline::start(limits),
+            progress,
+            reports: Vec::new(),
+        }
+    }
+
+    /// The verdicts of all questions so far.
+    pub fn conclusions(&self) -> Vec<Conclusion> {
+        self.reports.iter().flat_map(Report::conclusions).collect()
+    }
+
+    /// See [`super::find::counterexample`].
+    pub fn counterexample(
+        &mut self,
+        scenario: &Scenario,
+        property: Option<Property>,
+    ) -> Result<Found, ModelError> {
+        let scenario = &asking(scenario, property);
+        let focus = |properties| Focus { properties, ends_at_first_run: true, ..Focus::default() };
+        let expected = scenario.expect.iter().find(|it| it.1 == Some(Expectation::Refuted));
+        let first = property.or(expected.map(|it| it.0));
+        if let Some(first) = first {
+            let found = self.ask(scenario, focus(vec![first]), None)?;
+            if property.is_some() || !matches!(found, Found::Holds) {
+                return Ok(found);
+            }
+        }
+        let others = scenario.expect.iter().map(|it| it.0).filter(|it| Some(*it) != first);
+        self.ask(scenario, focus(others.collect()), None)
+    }
+
+    /// A run with one of the scenario's outcomes. One that is expected never to happen comes first.
+    pub fn outcome(&mut self, scenario: &Scenario) -> Result<Found, ModelError> {
+        self.ask(scenario, Focus { has_outcomes: true, ..Focus::default() }, None)
+    }
+
+    /// A counterexample, or else a run with one of the outcomes.
+    pub fn any(&mut self, scenario: &Scenario) -> Result<Found, ModelError> {
+        let found = self.counterexample(scenario, None)?;
+        if matches!(found, Found::Trace(_)) || scenario.outcomes().is_empty() {
+            return Ok(found);
+        }
+        let outcome = self.outcome(scenario)?;
+        let is_wrong = self
+            .reports
+            .iter()
+            .flat_map(Report::outcomes)
+            .any(|it| it.outcome() == Outcome::Different && it.finding.trace.is_some());
+        Ok(if is_wrong || matches!(found, Found::Holds) { outcome } else { found })
+    }
+
+    /// One run that uses all `mechanisms`.
+    pub fn example(
+        &mut self,
+        scenario: &Scenario,
+        mechanisms: &[Mechanism],
+    ) -> Result<Found, ModelError> {
+        self.ask(scenario, Focus::default(), Some(marks(mechanisms)))
+    }
+
+    /// See [`super::find::continuation`].
+    pub fn continuation(
+        &mut self,
+        (run, step): (&Trace, usize),
+        property: Option<Property>,
+        faults: Option<u8>,
+    ) -> Result<Found, ModelError> {
+        let step = step.clamp(run.model.setup().len(), run.steps.len());
+        let spent = run.before(step).spent;
+        let mut scenario = asking(run.model.scenario(), property);
+        if let Some(more) = faults {
+            let named = scenario.faults.budgets.iter().map(|(fault, _)| fault);
+            for fault in named.chain(Fault::USUAL.iter().copied()) {
+                scenario.faults.budgets[fault] = spent[fault] + more;
+            }
+            scenario.faults.total = Some(spent.total() + more);
+        }
+        let mut focus = Focus { ends_at_first_run: true, has_outcomes: false, ..after(run, step) };
+        if let Some(property) = property {
+            focus.properties = vec![property];
+        }
+        self.ask(&scenario, focus, None)
+    }
+
+    /// Decides each property and outcome in the runs that continue `run`.
+    pub fn ahead(&mut self, run: &Trace) -> Result<Found, ModelError> {
+        self.ask(run.model.scenario(), after(run, run.steps.len()), None)
+    }
+
+    fn ask(
+        &mut self,
+        scenario: &Scenario,
+        focus: Focus,
+        example: Option<Marks>,
+    ) -> Result<Found, ModelError> {
+        let encoding = if focus.past.is_some() { Encoding::Cluster } else { self.encoding };
+        let mut check = Check::new(scenario)
+            .encoding(encoding)
+            .limits(self.deadline.left())
+            .progress(&mut *self.progress);
+        (check.focus, check.examples, check.is_quick) =
+            (Some(focus), Vec::from_iter(example), self.is_quick);
+        let report = match check.run() {
+            Ok(report) => report,
+            Err(CheckError::Model(error)) => return Err(error),
+            // Stateright cannot keep a limit on memory. No other error is possible without files.
+            Err(_) => return Ok(Found::Inconclusive),
+        };
+        let found = found(&report);
+        self.reports.push(report);
+        found
+    }
+}
+
+/// The goals that are still open after `step` steps of `run`.
+fn after(run: &Trace, step: usize) -> Focus {
+    let listed = run.model.scenario().expect.iter().map(|it| it.0);
+    let past = run.steps[run.model.setup().len()..step].iter().map(|it| it.action.clone());
+    let broken = broken_in(run, step);
+    Focus {
+        properties: listed.filter(|it| !broken.contains(it)).collect(),
+        has_outcomes: true,
+        ends_at_first_run: false,
+        past: Some(past.collect()),
+    }
+}
+
+fn asking(scenario: &Scenario, property: Option<Property>) -> Scenario {
+    let mut asked = scenario.clone();
+    let new = property.filter(|it| scenario.expect.iter().all(|(listed, _)| listed != it));
+    asked.expect.extend(new.map(|it| (it, None)));
+    asked
+}
+
+/// The first run of `report`, in a model without symmetry, as a trace file or a link replays it.
+fn found(report: &Report) -> Result<Found, ModelError> {
+    let mut findings = Vec::from_iter(report.judgements.iter().map(|it| report.finding_of(it)));
+    if report.details.has_past {
+        findings.sort_by_key(|it| it.trace.as_ref().map(|run| run.steps.len()));
+    }
+    let mut outcomes = Vec::from_iter(&report.outcomes);
+    outcomes.sort_by_key(|it| it.claim.is_possible);
+    findings.extend(outcomes.iter().map(|it| it.finding.clone()));
+    findings.extend(report.own.results.iter().map(|it| it.finding.clone()));
+    let Some(run) = findings.iter().find_map(|it| it.trace.as_ref()) else {
+        let is_open = findings.iter().any(|it| it.status == Status::Inconclusive);
+        return Ok(if is_open { Found::Inconclusive } else { Found::Holds });
+    };
+    let actions =
+        Vec::from_iter(run.steps[run.model.setup().len()..].iter().map(|it| it.action.clone()));
+    let mut plain =
+        Trace::new(&model_for(run.model.scenario(), run.property)?, run.property, &actions);
+    plain.may_be_longer = run.may_be_longer;
+    Ok(Found::Trace(plain.reaching(&Vec::from_iter(run.reaches().iter().map(|it| it.0))).into()))
+}

@@ -1,0 +1,143 @@
+//! Judges one goal in each state of a given run.
+
+use super::question::Goal;
+use crate::cluster_model::internal::model_like;
+use crate::cluster_model::{Action, Class, ClusterModel, State};
+use crate::scenario::{OutcomeClaim, Property, Scenario, Sought};
+use crate::search::{Marks, Space};
+#[cfg(feature = "stateright")]
+use crate::stateright::{ActorCluster, ActorState, UserProperty};
+use crate::trace::Trace;
+
+/// Each goal has its own model, which records what the goal reads.
+#[derive(Clone)]
+pub(crate) enum Monitor {
+    Flag {
+        model: ClusterModel,
+        state: State,
+        flag: Property,
+    },
+    Mechanisms {
+        model: ClusterModel,
+        state: State,
+        wanted: Marks,
+        of_last_step: Marks,
+    },
+    #[cfg(feature = "stateright")]
+    Own {
+        actors: Box<ActorCluster>,
+        state: ActorState,
+        own: UserProperty,
+    },
+}
+
+/// The user's properties of a check.
+#[derive(Clone, Default)]
+pub(crate) struct OwnProperties(#[cfg(feature = "stateright")] pub(super) Vec<UserProperty>);
+
+impl std::fmt::Debug for OwnProperties {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("OwnProperties")
+    }
+}
+
+/// The model of a run, with all the questions of `scenario`.
+pub(crate) fn asking_all(model: &ClusterModel, scenario: &Scenario) -> Option<ClusterModel> {
+    model_like(model, &model.scenario().clone().asking_as(scenario)).ok()
+}
+
+/// The lines of `[outcomes]` that are true at the end of `run`.
+pub fn outcomes_of(run: &Trace) -> Vec<&'static OutcomeClaim> {
+    let lines = run.model.scenario().outcomes().iter().enumerate();
+    let met =
+        lines.filter(|(line, _)| is_met(Goal::Outcome(Sought::Line(*line)), run, run.steps.len()));
+    met.map(|(_, claim)| claim).collect()
+}
+
+/// The scenario's properties that are false after `step` steps of `run`.
+pub fn broken_in(run: &Trace, step: usize) -> Vec<Property> {
+    let listed = run.model.scenario().expect.iter().map(|it| it.0);
+    listed.filter(|it| is_met(Goal::Violation(*it), run, step)).collect()
+}
+
+fn is_met(goal: Goal, run: &Trace, step: usize) -> bool {
+    let model = asking_all(&run.model, run.model.scenario());
+    let Some(mut monitor) = model.and_then(|it| Monitor::new(goal, &it, &OwnProperties::default()))
+    else {
+        return false;
+    };
+    for step in &run.steps[run.model.setup().len()..step] {
+        monitor.step(&step.action);
+    }
+    monitor.is_met()
+}
+
+impl Monitor {
+    /// `model` comes from [`asking_all`]. `None` if no single state decides the goal.
+    #[cfg_attr(not(feature = "stateright"), allow(unused_variables))]
+    pub(crate) fn new(goal: Goal, model: &ClusterModel, own: &OwnProperties) -> Option<Monitor> {
+        let model = match goal {
+            _ if goal.class() != Class::Safety => return None,
+            Goal::Violation(Property::Linearizable) => model.clone().with_history(),
+            Goal::Violation(_) => model.clone(),
+            Goal::Outcome(sought) => {
+                model_like(model, &model.scenario().clone().seeking(sought)).ok()?.with_history()
+            }
+            Goal::Example(wanted) => {
+                let (state, of_last_step) = (model.initial(), Marks::default());
+                return Some(Monitor::Mechanisms {
+                    model: model.clone(),
+                    state,
+                    wanted,
+                    of_last_step,
+                });
+            }
+            #[cfg(feature = "stateright")]
+            Goal::Own { name, .. } => {
+                let own = own.0.iter().find(|it| it.name == name)?.clone();
+                let model = if own.reads_messages() {
+                    model.clone().without_pruning()
+                } else {
+                    model.clone()
+                };
+                let actors = Box::new(ActorCluster::new(model).with(own.clone()));
+                return Some(Monitor::Own { state: actors.initial(), actors, own });
+            }
+            #[cfg(not(feature = "stateright"))]
+            Goal::Own { .. } => return None,
+        };
+        Some(Monitor::Flag { state: model.initial(), model, flag: goal.flag() })
+    }
+
+    pub(crate) fn model(&self) -> &ClusterModel {
+        match self {
+            Monitor::Flag { model, .. } | Monitor::Mechanisms { model, .. } => model,
+            #[cfg(feature = "stateright")]
+            Monitor::Own { actors, .. } => &actors.cluster,
+        }
+    }
+
+    pub(crate) fn step(&mut self, action: &Action) {
+        match self {
+            Monitor::Flag { model, state, .. } => *state = ClusterModel::step(model, state, action),
+            Monitor::Mechanisms { model, state, of_last_step, .. } => {
+                *of_last_step = Marks::default();
+                *state = Space::step(model, state, action, of_last_step);
+            }
+            #[cfg(feature = "stateright")]
+            Monitor::Own { actors, state, .. } => {
+                *state = actors.step(state, action, &mut Marks::default())
+            }
+        }
+    }
+
+    /// Whether the property is false now, or the outcome or the mechanism is reached.
+    pub(crate) fn is_met(&self) -> bool {
+        match self {
+            Monitor::Flag { state, flag, .. } => state.violated.has(*flag),
+            Monitor::Mechanisms { wanted, of_last_step, .. } => of_last_step.include(*wanted),
+            #[cfg(feature = "stateright")]
+            Monitor::Own { actors, state, own } => own.is_true(actors, state) == own.is_goal,
+        }
+    }
+}

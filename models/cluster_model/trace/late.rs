@@ -1,0 +1,67 @@
+//! Names the late messages of a run.
+
+use super::{Flight, Trace};
+use crate::{Action, Envelope};
+use dynamo_protocol::door::Timer;
+
+/// The most late messages that a summary names.
+const MAX_NAMED: usize = 3;
+
+impl Trace {
+    /// Whether the message could have arrived, but the timeout of its request came first. A message with
+    /// data is also late if a request, a command or another timer came first.
+    pub(super) fn is_late(&self, flight: &Flight) -> bool {
+        let Flight { from, to, message, sent, ends } = flight;
+        let is_it = |it: &Envelope| (it.from, it.to, &it.message) == (*from, *to, message);
+        let has_data = message.objects().next().is_some() && !message.is_answer();
+        for step in sent + 1..ends.first().copied().unwrap_or(self.steps.len()) {
+            let overtakes = match self.steps[step].action {
+                Action::Fire { timer: Timer::Request(id), premature: true, .. }
+                    if message.request() == Some(id) =>
+                {
+                    true
+                }
+                Action::Call { .. } | Action::Order { .. } | Action::Fire { .. } => has_data,
+                _ => false,
+            };
+            let state = self.before(step);
+            let can_arrive = state.up(*to).is_some() && !state.is_cut_off(*from, *to);
+            if overtakes && can_arrive && state.network.iter().any(|it| is_it(it)) {
+                return true;
+            }
+        }
+        false
+    }
+
+    pub(super) fn late_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for flight @ Flight { from, to, sent, ends, .. } in
+            self.flights.iter().filter(|it| self.is_late(it))
+        {
+            let end = match ends.first().map(|step| (step + 1, &self.steps[*step].action)) {
+                None => "has not arrived".into(),
+                Some((step, Action::Drop(_) | Action::Lose(_))) => {
+                    format!("is lost in step {step}")
+                }
+                Some((step, _)) => format!("arrives in step {step}"),
+            };
+            lines.push(format!(
+                "late: {from} -> {to} {} of step {} {end}",
+                flight.kind(),
+                sent + 1
+            ));
+        }
+        if lines.len() > MAX_NAMED + 1 {
+            let more = lines.drain(MAX_NAMED..).len();
+            lines.push(format!("late: {more} more messages"));
+        }
+        lines
+    }
+}
+
+impl Flight {
+    /// The first word of the message, such as `replicate`.
+    pub(super) fn kind(&self) -> String {
+        self.message.to_string().split([' ', ',']).next().unwrap_or_default().into()
+    }
+}

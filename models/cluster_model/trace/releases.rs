@@ -1,0 +1,92 @@
+//! The rules of earlier versions, with which their traces are replayed.
+
+use super::model_for;
+use crate::{ClusterModel, ModelError};
+use dynamo_scenario::{Property, Scenario};
+
+/// The decisions that earlier versions took in another way, the most recent first.
+const DECISIONS: [(&str, &str); 9] = [
+    ("ask-again", "after-gossip"),
+    ("requests-at-removal", "abandoned"),
+    ("fetched-keys", "all"),
+    ("earlier-answer", "counts"),
+    ("moving-durability", "one"),
+    ("gained-hint", "kept"),
+    ("stage-opener", "any-node"),
+    ("rival-layouts", "both-stay"),
+    ("refill-source", "any-member"),
+];
+
+#[derive(Clone, Copy)]
+pub(super) struct Rules {
+    /// How many of [`DECISIONS`] apply.
+    decisions: usize,
+    has_old_numbering: bool,
+    has_old_clients: bool,
+    prunes_unchecked: bool,
+}
+
+impl Rules {
+    pub(super) const TODAY: Rules = Rules {
+        decisions: 0,
+        has_old_numbering: false,
+        has_old_clients: false,
+        prunes_unchecked: false,
+    };
+
+    /// The other rules that a trace of `version` may need.
+    pub(super) fn of(version: &str) -> Vec<Rules> {
+        let up_to_0_1_1 = Rules { decisions: 3, ..Rules::TODAY };
+        let up_to_0_1_0 = Rules { decisions: 9, ..Rules::TODAY };
+        let mut all = match version {
+            "0.1.0" => {
+                vec![up_to_0_1_1, up_to_0_1_0, Rules { has_old_numbering: true, ..up_to_0_1_0 }]
+            }
+            "0.1.1" => vec![up_to_0_1_1],
+            "0.1.2" => Vec::new(),
+            _ => return Vec::new(),
+        };
+        // Five releases have the number 0.1.0, and their models differ. The next two versions saved
+        // such traces again under their own number.
+        for rules in [vec![Rules::TODAY], all.clone()].concat() {
+            all.push(Rules { has_old_clients: true, ..rules });
+            all.push(Rules { has_old_clients: true, prunes_unchecked: true, ..rules });
+        }
+        all
+    }
+
+    /// The scenario of this model has the old decisions, so real nodes take them too.
+    pub(super) fn model(
+        self,
+        scenario: &Scenario,
+        property: Option<Property>,
+    ) -> Result<ClusterModel, ModelError> {
+        let mut scenario = scenario.clone();
+        for (decision, choice) in &DECISIONS[..self.decisions] {
+            scenario.cluster.policy.choose(decision, choice);
+        }
+        if self.has_old_numbering {
+            scenario = scenario.with_old_numbering();
+        }
+        let mut model = model_for(&scenario, property)?;
+        if self.has_old_clients {
+            model = model.with_old_clients();
+        }
+        Ok(if self.prunes_unchecked { model.pruning_unchecked() } else { model })
+    }
+
+    pub(super) fn names(self) -> Vec<String> {
+        let mut names = Vec::from_iter(
+            DECISIONS[..self.decisions]
+                .iter()
+                .map(|(decision, choice)| format!("{decision} = {choice}")),
+        );
+        if self.has_old_numbering {
+            names.push("numbering = old".into());
+        }
+        if self.has_old_clients {
+            names.push("clients forget their contexts after a failure".into());
+        }
+        names
+    }
+}

@@ -1,0 +1,261 @@
+//! Describes and judges each state that the page asks for.
+
+use super::Encodes;
+use super::front::Corrections;
+use super::verdicts::{Explorer, entry};
+use crate::check::conclusion::Conclusion;
+use crate::check::monitor::{Monitor, asking_all};
+use crate::check::question::Goal;
+use crate::cluster_model::hashed::fingerprint;
+use crate::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound, refuting, row_tops};
+use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::{Property, Sought};
+use crate::search::{Marks, Space as _};
+use crate::stateright::space;
+use crate::trace::{Trace, svg};
+use ::stateright::Model;
+use serde_json::{Value, json};
+use std::sync::{Mutex, PoisonError};
+
+/// A path is the index of a start, and then that of each action.
+#[derive(Clone)]
+struct Position<M: Encodes> {
+    path: Vec<usize>,
+    state: <M as Model>::State,
+    trace: Trace,
+    /// One for each verdict of the page.
+    monitors: Vec<Option<Monitor>>,
+    bound: Option<WithinBound>,
+    leaves_bound: bool,
+}
+
+pub(super) struct States<'a, M: Encodes> {
+    explorer: &'a Explorer<M>,
+    /// The page asks for each prefix of a path in turn, so the last position is kept.
+    last: Mutex<Option<Position<M>>>,
+}
+
+impl<'a, M: Encodes> States<'a, M> {
+    pub(super) fn new(explorer: &'a Explorer<M>) -> Self {
+        States { explorer, last: Mutex::new(None) }
+    }
+
+    fn position(&self, path: &[usize]) -> Option<Position<M>> {
+        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut at = match last.take() {
+            Some(known) if path.starts_with(&known.path) => known,
+            _ => self.start(*path.first()?)?,
+        };
+        for &index in &path[at.path.len()..] {
+            at = self.next(at, index)?;
+        }
+        Some(last.insert(at).clone())
+    }
+
+    fn start(&self, index: usize) -> Option<Position<M>> {
+        let (start, report) = (self.explorer.starts.0.get(index)?, &self.explorer.report);
+        let judged = asking_all(&start.run.model, report.model.scenario())?;
+        let monitor = |it: &Conclusion| Monitor::new(it.goal, &judged, report.own_properties());
+        Some(Position {
+            path: vec![index],
+            state: space(&start.model).initial(),
+            trace: Trace::new(&start.run.model, None, &[]),
+            monitors: self.explorer.verdicts.iter().map(monitor).collect(),
+            bound: WithinBound::start(&start.run.model),
+            leaves_bound: false,
+        })
+    }
+
+    /// `None` if there is no action with this index.
+    fn next(&self, mut at: Position<M>, index: usize) -> Option<Position<M>> {
+        let model = space(&self.explorer.starts.0[at.path[0]].model);
+        let action: Action = model.actions(&at.state).into_iter().nth(index)?;
+        at.state = model.step(&at.state, &action, &mut Marks::default());
+        at.path.push(index);
+        at.trace.push(action.clone());
+        for monitor in at.monitors.iter_mut().flatten() {
+            monitor.step(&action);
+        }
+        let was_within = at.bound.is_some();
+        at.bound = at.bound.and_then(|it| it.after(&action, at.trace.last()));
+        at.leaves_bound = was_within && at.bound.is_none();
+        Some(at)
+    }
+
+    /// Each goal with whether `at` meets it, starting with that of its run. Liveness and availability
+    /// are known only at the end of their counterexample.
+    fn truths(&self, at: &Position<M>) -> Vec<(&'a Conclusion, bool)> {
+        let (start, mut all) = (&self.explorer.starts.0[at.path[0]], Vec::new());
+        for (verdict, monitor) in self.explorer.verdicts.iter().zip(&at.monitors) {
+            if Some(verdict.goal) == start.goal && at.path[1..] == start.indexes {
+                all.insert(0, (verdict, true));
+            } else if let Some(monitor) = monitor {
+                all.push((verdict, monitor.is_met()));
+            }
+        }
+        all
+    }
+
+    /// The state in the form of Stateright's JSON, without a diagram.
+    fn view(&self, at: &Position<M>) -> Value {
+        let (trace, cluster) = (&at.trace, &at.trace.model);
+        let mut action = match trace.steps.last() {
+            Some(step) if at.path.len() > 1 => cluster.readable(&trace.words(step)),
+            _ => self.explorer.starts.0[at.path[0]].label.clone(),
+        };
+        if at.leaves_bound {
+            action += BEYOND_THE_BOUND;
+        }
+        let mut text = format!("{:?}", at.state);
+        for (node, host) in trace.last().nodes.iter().enumerate() {
+            text.extend(cluster.stage(node, host).map(|stage| format!("\nn{node}: {stage}")));
+        }
+        // The page takes states with equal text for the same state, but the text omits details.
+        text += &format!("\nfingerprint: {:016x}", fingerprint(&at.state));
+        let truths = self.truths(at).into_iter();
+        let properties =
+            truths.map(|(it, is_met)| entry(it.goal, &it.name, None, self.truth(at, it, is_met)));
+        json!({
+            "actionIndex": at.path.last(),
+            "action": action,
+            "state": cluster.readable(text.trim_start()),
+            "outcome": null,
+            "properties": Vec::from_iter(properties),
+        })
+    }
+
+    fn truth(&self, at: &Position<M>, verdict: &Conclusion, is_met: bool) -> Value {
+        let name = &verdict.name;
+        let (icon, summary, finding) = match (verdict.goal, is_met) {
+            (Goal::Violation(_) | Goal::Own { is_wanted: false, .. }, false) => {
+                ("", "True here", None)
+            }
+            (_, false) => ("", "Not here", None),
+            (Goal::Violation(property), true) => {
+                let why = self
+                    .judged(at, Some(property))
+                    .why()
+                    .map_or(String::new(), |why| format!(": {why}"));
+                ("⚠", "False here", Some(format!("{name} is false here{why}.")))
+            }
+            (Goal::Own { is_wanted: false, .. }, true) => {
+                ("⚠", "False here", Some(format!("{name} is false here.")))
+            }
+            (Goal::Outcome(Sought::Line(line)), true)
+                if !self.explorer.report.outcomes()[line].claim.is_possible =>
+            {
+                (
+                    "⚠",
+                    "Reached here",
+                    Some(format!("{name} is reached here, but is expected never to happen.")),
+                )
+            }
+            (Goal::Example(_), true) => (
+                "✓",
+                "Reached here",
+                Some(format!("{name} is reached here. {}", verdict.meaning())),
+            ),
+            (_, true) => ("✓", "Reached here", Some(format!("{name} is reached here."))),
+        };
+        json!({ "icon": icon, "summary": summary, "finding": finding })
+    }
+
+    /// The run to `at`, in the model that judges `property`.
+    fn judged(&self, at: &Position<M>, property: Option<Property>) -> Trace {
+        let mut model: &ClusterModel = &at.trace.model;
+        if let Some(property) = property
+            && !model.asked().any(|it| it == property)
+        {
+            let place =
+                self.explorer.verdicts.iter().position(|it| it.property() == Some(property));
+            model = place.and_then(|it| at.monitors[it].as_ref()).map_or(model, Monitor::model);
+        }
+        let steps = &at.trace.steps[model.setup().len()..];
+        Trace::new(model, property, &Vec::from_iter(steps.iter().map(|it| it.action.clone())))
+    }
+
+    /// The run to `at` as it is drawn: with its first false property, and its mechanisms.
+    fn drawn(&self, at: &Position<M>) -> Trace {
+        let start = &self.explorer.starts.0[at.path[0]];
+        let mut met = self.truths(at).into_iter().filter(|it| it.1).map(|it| it.0.goal);
+        let trace = match met
+            .find(|it| matches!(it, Goal::Violation(_) | Goal::Own { is_wanted: false, .. }))
+        {
+            Some(Goal::Violation(property)) => self.judged(at, Some(property)),
+            Some(Goal::Own { name, .. }) => refuting(self.judged(at, None), name),
+            _ => self.judged(at, None),
+        };
+        let trace = trace.reaching(&Vec::from_iter(start.run.reaches().iter().map(|it| it.0)));
+        if start.is_unfolded { trace.unfolded() } else { trace }
+    }
+
+    fn successors(&self, path: &[usize]) -> Option<Value> {
+        if path.is_empty() {
+            return Some((0..).map_while(|it| self.start(it)).map(|it| self.view(&it)).collect());
+        }
+        let at = self.position(path)?;
+        Some((0..).map_while(|it| self.next(at.clone(), it)).map(|it| self.view(&it)).collect())
+    }
+
+    /// A part of a stored run gets the diagram of the whole run, so that its cycle and its marks stay.
+    fn diagram(&self, path: &[usize]) -> Option<Value> {
+        let stored = &self.explorer.starts.0.get(*path.first()?)?.indexes;
+        let whole = [&path[..1], stored].concat();
+        let trace =
+            self.drawn(&self.position(if whole.starts_with(path) { &whole } else { path })?);
+        let folds = Vec::from_iter(
+            trace
+                .rows()
+                .iter()
+                .filter(|it| it.is_folded())
+                .map(|it| [it.steps.start + 1, it.steps.end]),
+        );
+        let cause = trace.marked_steps().next().map(|(step, why)| {
+            trace.model.readable(&format!(
+                "Step {}, {}: {why}.",
+                step + 1,
+                trace.words(&trace.steps[step])
+            ))
+        });
+        Some(json!({
+            "svg": svg::diagram(&trace),
+            "setup": trace.model.setup().len(),
+            "tops": row_tops(&trace),
+            "folds": folds,
+            "cause": cause,
+        }))
+    }
+}
+
+impl<M: Encodes> Corrections for States<'_, M> {
+    fn script(&self) -> String {
+        let page = json!({ "opening": self.explorer.path(), "scenario": self.explorer.report.model.scenario().content_hash() });
+        format!("const dynamo = {page};\n{}", include_str!("page.js"))
+    }
+
+    fn status(&self, status: &mut Value) {
+        *status = self.explorer.status();
+    }
+
+    fn state(&self, path: &[usize], view: &mut Value) -> Option<()> {
+        let at = match path.split_last()? {
+            (&start, []) => self.start(start)?,
+            (&last, before) => self.next(self.position(before)?, last)?,
+        };
+        *view = self.view(&at);
+        view["svg"] = svg::diagram(&self.drawn(&at)).into();
+        Some(())
+    }
+
+    /// Stateright's `/.states` has a diagram for each successor. The page asks for one diagram only.
+    fn answer(&self, url: &str) -> Option<Value> {
+        let mut parts = url.split('/').skip(1);
+        let (what, path): (_, Option<Vec<usize>>) =
+            (parts.next()?, parts.map(|it| it.parse().ok()).collect());
+        match what {
+            ".successors" => self.successors(&path?),
+            ".diagram" => self.diagram(&path?),
+            _ => None,
+        }
+    }
+}

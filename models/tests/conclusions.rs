@@ -1,0 +1,172 @@
+//! The limits of a verdict, and the runs of a user's variant.
+
+use crate::verdicts::scenario;
+use dynamo_models::check::internal::{Finder, conclusions, searches};
+use dynamo_models::check::{Check, Gap, Status};
+use dynamo_models::cluster_model::placements::Placements;
+use dynamo_models::cluster_model::{ClusterModel, Disk};
+use dynamo_models::scenario::{Mechanism, Property, Scenario};
+use dynamo_models::search::Limits;
+use dynamo_models::stateright::{ActorCluster, Snapshot};
+use dynamo_models::trace::{Found, Trace, svg};
+use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::message::{Answer, Message, SameLayout};
+use dynamo_protocol::node::Node;
+use stateright::{Checker as _, Model as _};
+
+fn join(script: &str, rest: &str) -> Scenario {
+    scenario(
+        "",
+        "nodes=3 n=2 r=1 w=2",
+        script,
+        &format!("[membership] founders=2 operators=[['join_2@0']] {rest}"),
+    )
+}
+
+#[test]
+fn a_verdict_names_the_owners_only_if_a_named_node_makes_them_a_choice() {
+    for (nodes, script, search, is_named) in [
+        (3, "put k@0", "", true),
+        (3, "put k", "", false),
+        (2, "put k@0", "", false),
+        (3, "put k@0", "keys='anywhere'", false),
+    ] {
+        let rest = format!("[search] {search} [expect] no-lost-write='holds'");
+        let asked = scenario("", &format!("nodes={nodes} n=2 r=1 w=2"), script, &rest);
+        let caveats = conclusions(&Check::new(&asked).run().unwrap())[0].caveats.concat();
+        assert_eq!(caveats.contains("only for k on n0 n1"), is_named, "{nodes} {script} {search}");
+    }
+}
+
+#[test]
+fn in_a_change_each_node_is_tried_as_the_first_owner_of_a_put_at_any_node() {
+    let all = Placements::of(&join("put k", "")).unwrap().scenarios;
+    let all =
+        Vec::from_iter(all.iter().map(|it| ClusterModel::new(it).unwrap().placement().unwrap()));
+    for stays in ["n0 n1 -> n0 n1", "n1 n0 -> n1 n0"] {
+        assert!(all.iter().any(|it| it.ends_with(stays)), "{all:?}");
+    }
+}
+
+#[test]
+fn the_bound_with_heartbeats_rises_while_it_is_cheap() {
+    let asked = scenario(
+        "",
+        "nodes=2 n=2 r=1 w=2",
+        "put k@0",
+        "[faults] crashes=1 [expect] no-lost-write='holds'",
+    );
+    let report = Check::new(&asked).run().unwrap();
+    assert!(report.delays_in(Gap::Heartbeats, Property::NoLostWrite) > Some(2));
+}
+
+#[test]
+fn a_run_for_one_goal_decides_another() {
+    // The line drops its hopeless runs, and so needs fewer states than the properties.
+    let rest = "[expect] read-your-writes='refuted' no-lost-write='holds' [outcomes] 'c0.2=v1,c0.3=v1,c0.4=none'='possible' 'c0.4=none'='possible'";
+    let asked = scenario("", "nodes=3 n=3 r=1 w=1", "put k,get k,get k,get k", rest);
+    let mut helped = 0;
+    for states in (1..40).map(|it| 10 * it) {
+        let report = Check::new(&asked)
+            .limits(Limits { states: Some(states), ..Limits::default() })
+            .run()
+            .unwrap();
+        let [narrow, wide] =
+            [0, 1].map(|line| report.outcomes()[line].finding.status == Status::Reached);
+        assert!(wide || !narrow, "{report}");
+        assert!(report.finding("no-lost-write").unwrap().trace.is_none());
+        helped += searches(&report).iter().filter(|it| it.kind == "other-runs").count();
+    }
+    assert!(helped > 0);
+}
+
+#[test]
+fn an_example_comes_from_a_bounded_search_if_the_full_model_is_too_large() {
+    let asked = scenario(
+        "",
+        "nodes=4 n=3 r=2 w=2 anti-entropy='on'",
+        "put k@0",
+        "[membership] founders=3 operators=[['join_3@0']]",
+    );
+    let within = |states| {
+        let limits = Limits { states: Some(states), ..Limits::default() };
+        Finder::new(limits, &mut |_| true).example(&asked, &[Mechanism::LayoutChanged]).unwrap()
+    };
+    assert!(matches!(within(30_000), Found::Trace(run) if run.may_be_longer));
+    assert!(matches!(within(10), Found::Inconclusive));
+}
+
+#[test]
+fn a_continuation_keeps_its_past_and_names_its_bound() {
+    let rest = "[search] delays=1 [outcomes] 'c0.1=none'='possible' 'c0.1=v1'='possible'";
+    let model =
+        ClusterModel::new(&scenario("", "nodes=1 n=1 r=1 w=1", "get k|put k", rest)).unwrap();
+    let progress = &mut |_: &_| true;
+    let mut finder = Finder::new(Limits::default(), progress);
+    finder.ahead(&Trace::new(&model, None, &model.actions(&model.initial())[1..2])).unwrap();
+    let said = Vec::from_iter(finder.conclusions().iter().map(ToString::to_string));
+    assert_eq!(
+        said,
+        ["c0.1 = none: never with up to 1 delay from here", "c0.1 = v1: possible after 2 actions"]
+    );
+}
+
+fn has_two_copies(state: &Snapshot<'_>) -> bool {
+    state.copies().count() >= 2 || !state.answers().any(|it| matches!(it.1, Answer::Stored { .. }))
+}
+
+fn drops_pages(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Input::Peer {
+        message: Message::SameLayout(SameLayout::RefillPage { objects, .. }),
+        ..
+    } = &mut input
+    {
+        objects.pop();
+    }
+    node.handle(input)
+}
+
+#[test]
+fn the_run_of_a_variant_names_the_invariant_and_the_first_difference() {
+    let asked = join("put k@0", "[search] delays=1 [expect] unique-dots='holds'");
+    let report =
+        Check::new(&asked).always("two copies", has_two_copies).variant(drops_pages).run().unwrap();
+    let run = report.finding("two copies").unwrap().trace.unwrap();
+    let (step, why) = run.marked_steps().next().unwrap();
+    assert!(
+        run.steps[step].text.contains(" page ") && why.starts_with("the variant acts here"),
+        "{run}"
+    );
+    assert!(run.to_string().contains("two copies is false."), "{run}");
+}
+
+#[test]
+fn the_one_placement_of_the_actors_moves_the_key() {
+    for key in ["a", "b", "c", "d", "e", "f"] {
+        let asked = join(&format!("put {key}@0"), "[expect] unique-dots='holds'");
+        let actors = ActorCluster::with_variant(&asked, Some(0), drops_pages).unwrap();
+        let checker = actors.always("two copies", has_two_copies).checker().spawn_bfs().join();
+        assert!(checker.discovery("two copies").is_some(), "{key}");
+    }
+}
+
+#[test]
+fn a_run_names_its_late_message_its_partition_and_a_replacing_write() {
+    for (cluster, script, faults, shown) in [
+        ("n=2 w=1", "put k@0,get k@1", "", "late: n0 -&gt; n1 replicate of step 1 has not arrived"),
+        ("n=1 w=1 quorum='sloppy'", "put k@0,get k@1", "partitions=1", "cut off</text>"),
+        (
+            "n=1 w=1 versioning='vector-clock'",
+            "put k@0,put k@0,get k@0",
+            "",
+            "v2 replaced v1 in step 2",
+        ),
+    ] {
+        let rest = format!("[faults] {faults} [expect] read-your-writes='refuted'");
+        let report = Check::new(&scenario("", &format!("nodes=2 r=1 {cluster}"), script, &rest))
+            .run()
+            .unwrap();
+        let run = report.finding("read-your-writes").unwrap().trace.unwrap();
+        assert!(svg::diagram(&run).contains(shown), "{run}");
+    }
+}

@@ -1,0 +1,30 @@
+//! For Dynamo's other crates. Nothing here is offered to users.
+
+use crate::small::Ghost;
+use alloc::{collections::BTreeMap, vec::Vec};
+
+/// How a request has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Failure {
+    Refused,
+    TimedOut,
+    Unanswered,
+}
+
+/// The part of a [`Ghost`] that only some scenarios need.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Notes {
+    /// The failed operations, if an outcome names a kind of failure.
+    pub failures: BTreeMap<usize, Failure>,
+    /// For each change so far, the version of the layout on which it was planned, if a step waits for one.
+    pub planned_on: Vec<u64>,
+}
+
+#[inline]
+pub fn notes(ghost: &Ghost) -> Option<&Notes> {
+    ghost.notes.as_deref()
+}
+
+pub fn notes_mut(ghost: &mut Ghost) -> &mut Notes {
+    ghost.notes.get_or_insert_default()
+}
