@@ -38,7 +38,11 @@ fn a_proof_gets_more_states_than_the_other_searches() {
     let report =
         Check::new(&asking(ordinary("replaced-disk"), Property::NoLostWrite)).run().unwrap();
     assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
-    let others = states_of(&report, &["full", "delays", "heartbeats"]);
+    // The searches after the proof are owed, and do not compete with it.
+    let mut rivals = searches(&report).to_vec();
+    rivals.truncate(rivals.iter().rposition(|it| it.kind == "abstraction").unwrap());
+    rivals.retain(|it| it.kind != "abstraction");
+    let others: u64 = rivals.iter().map(|it| it.states).sum();
     assert!(others < states_of(&report, &["abstraction"]), "{:#?}", searches(&report));
 }
 

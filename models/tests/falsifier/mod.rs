@@ -180,12 +180,15 @@ fn false_claims() -> Vec<Claim> {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn answers_that_were_false_are_refuted() {
+    // Each search begins at the seed that it last found.
+    let mut known = [5, 5, 2, 14, 14, 2].into_iter();
     for claim in false_claims() {
+        let first = known.next().unwrap_or(0);
         let refutes = |seed: &u64| {
             let scenario = draw::scenario(&claim, &mut Rng::seed_from_u64(*seed));
             outcome(&claim, &scenario) == Outcome::Refuted
         };
-        let seed = (0..100).find(refutes).unwrap_or_else(|| panic!("not refuted: {claim:?}"));
+        let seed = (first..100).find(refutes).unwrap_or_else(|| panic!("not refuted: {claim:?}"));
         println!("seed {seed} refutes {} of {}", claim.property, claim.cluster.line("a cluster"));
     }
 }

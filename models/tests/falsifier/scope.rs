@@ -80,8 +80,9 @@ fn no_yes_is_refuted_by_what_it_covers() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn what_a_yes_does_not_cover_refutes_it() {
-    for feature in FEATURES {
-        let seed = (0..1_000).find(|seed| tried(feature, false, *seed).0 == Outcome::Refuted);
+    // Each search begins at the seed that it last found.
+    for (feature, known) in FEATURES.into_iter().zip([11, 6, 1]) {
+        let seed = (known..1_000).find(|seed| tried(feature, false, *seed).0 == Outcome::Refuted);
         println!("{feature}: seed {}", seed.expect(feature));
     }
 }
