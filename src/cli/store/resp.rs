@@ -51,6 +51,9 @@ pub(crate) struct RespArgs {
 }
 
 pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
+    // Each connection has a thread with its own heap, of which it uses far less than a huge page.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
     let nodes = args.contact.addresses();
     let names = args.contact.nodes.iter().map(|it| it.name.clone()).collect();
     let RespArgs { listen, patience, contact: Contact { timeout, sealing, .. }, .. } = args;
