@@ -179,12 +179,15 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
            dynamo put cart apples --node {first}\n  \
            dynamo get cart --node {first}\n  \
            dynamo status --node {commas}\n\
+         to crash a node: `kill -9` its process ({processes})\n\
          to stop the cluster: Ctrl-C, or `kill {process}` if it runs in the background\n",
         count = addresses.len(),
         all = addresses.join(" "),
         commas = addresses.join(","),
         folder = folder.display(),
         first = addresses[0],
+        processes = Vec::from_iter(cluster.processes().map(|(node, id)| format!("n{node} {id}")))
+            .join(", "),
         process = std::process::id(),
     ));
     Ok(())

@@ -4,6 +4,7 @@
 //! closes that pipe to stop a child. The pipe also closes if the parent is killed, so no child
 //! outlives its parent.
 
+mod files;
 mod process;
 mod roll;
 
@@ -158,6 +159,7 @@ pub struct LocalCluster {
     pub(crate) addresses: Vec<SocketAddr>,
     /// The standard inputs of the nodes. Closing one stops its node.
     inputs: Vec<Option<ChildStdin>>,
+    processes: Vec<u32>,
     /// The number of nodes that are running.
     pub running: usize,
     _lock: Lock,
@@ -185,14 +187,25 @@ impl LocalCluster {
         }
         let is_new = living.is_none();
         let (mut inputs, running) = (Vec::new(), configs.len());
-        for config in &configs {
-            let file = write_config(folder, config)?;
+        let mut processes = Vec::new();
+        for (config, file) in configs.iter().zip(files::update(folder, living, plan)?) {
             // Bootstrap only the nodes that have no store. Some may have one already, if the
             // cluster's first start was interrupted.
             let is_born = Disk::exists(&config.data);
-            inputs.push(Some(spawn(binary, &file, is_new && !is_born, config.name(), events)?));
+            let (input, process) = spawn(binary, &file, is_new && !is_born, config.name(), events)?;
+            inputs.push(Some(input));
+            processes.push(process);
         }
-        Ok(LocalCluster { addresses, inputs, running, _lock: lock })
+        Ok(LocalCluster { addresses, inputs, processes, running, _lock: lock })
+    }
+
+    /// The number and the process id of each node that was started, and not told to stop.
+    pub fn processes(&self) -> impl Iterator<Item = (usize, u32)> {
+        self.processes
+            .iter()
+            .copied()
+            .enumerate()
+            .filter(|(node, _)| matches!(self.inputs.get(*node), Some(Some(_))))
     }
 
     pub fn is_ready(&self) -> Result<bool> {
@@ -297,10 +310,11 @@ fn spawn(
     bootstrap: bool,
     name: &str,
     events: &Sender<Event>,
-) -> Result<ChildStdin> {
+) -> Result<(ChildStdin, u32)> {
     let flags: &[&str] = if bootstrap { &["--bootstrap"] } else { &[] };
     let mut process = NodeProcess::start(binary, config, flags, Stdio::piped())?;
     let (input, output) = (process.child.stdin.take(), process.child.stderr.take());
+    let id = process.child.id();
     let (name, events) = (name.to_owned(), events.clone());
     std::thread::spawn(move || {
         // Ignore send errors: the receiver may be gone.
@@ -312,7 +326,7 @@ fn spawn(
             let _ = events.send(Event::Ended(name, status));
         }
     });
-    input.context("a child without an input")
+    Ok((input.context("a child without an input")?, id))
 }
 
 /// Builds the command for a child node, which stops when its standard input closes.

@@ -1,0 +1,84 @@
+//! The node files of a local cluster. Users may edit them, so a start changes only the keys that its
+//! plan changes.
+
+use super::{Plan, write, write_config};
+use crate::config::NodeConfig;
+use anyhow::{Context, Result};
+use std::fs;
+use std::path::{Path, PathBuf};
+use toml::{Table, Value};
+
+/// The plan that the files have. After a start that has failed, it is not the cluster's plan.
+const APPLIED: &str = ".applied.toml";
+
+/// Brings the files up to `plan`, and returns them. `living` is the plan of the last good start.
+#[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result<Vec<PathBuf>> {
+    let applied = fs::read_to_string(folder.join(APPLIED)).unwrap_or_default();
+    let before = match living {
+        Some(living) => toml::from_str(&applied).unwrap_or(living).configs(folder)?,
+        None => Vec::new(),
+    };
+    let mut files = Vec::new();
+    for (index, config) in plan.configs(folder)?.iter().enumerate() {
+        let file = folder.join(format!("{}.toml", config.name()));
+        let has_text = fs::metadata(&file).is_ok_and(|it| it.len() > 0);
+        match before.get(index) {
+            Some(before) if has_text => edit(&file, before, config).with_context(|| {
+                format!("cannot update {}; mend it, or remove it to get a new one", file.display())
+            })?,
+            _ => _ = write_config(folder, config)?,
+        }
+        files.push(file);
+    }
+    write(&folder.join(APPLIED), &toml::to_string(plan)?)?;
+    Ok(files)
+}
+
+#[inline]
+fn edit(file: &Path, before: &NodeConfig, after: &NodeConfig) -> Result<()> {
+    let (before, after) = (Table::try_from(before)?, Table::try_from(after)?);
+    if before == after {
+        return Ok(());
+    }
+    let mut table = fs::read_to_string(file)?.parse()?;
+    apply(&mut table, &before, &after);
+    write(file, &toml::to_string(&table)?)
+}
+
+/// Makes the changes to `table` that lead from `before` to `after`.
+#[inline]
+fn apply(table: &mut Table, before: &Table, after: &Table) {
+    table.retain(|key, _| after.contains_key(key) || !before.contains_key(key));
+    for (key, new) in after {
+        match (table.get_mut(key), before.get(key), new) {
+            (_, Some(old), _) if old == new => {}
+            (Some(Value::Table(inner)), Some(Value::Table(old)), Value::Table(new)) => {
+                apply(inner, old, new)
+            }
+            _ => _ = table.insert(key.clone(), new.clone()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn edits_outlive_restarts_with_other_flags() {
+        let (folder, plan) = (tempfile::tempdir().unwrap(), Plan::default());
+        let file = update(folder.path(), None, &plan).unwrap().remove(1);
+        let edited = fs::read_to_string(&file).unwrap() + "[faults] # mine\nloss = 0.25\n";
+        fs::write(&file, &edited).unwrap();
+        let restart = |next: &Plan| {
+            update(folder.path(), Some(plan.clone()), next).unwrap();
+            fs::read_to_string(&file).unwrap()
+        };
+        assert_eq!(restart(&plan), edited);
+        let moved = restart(&Plan { port: 9000, journal: Some("j".into()), ..plan.clone() });
+        assert!(moved.contains(":9001") && moved.contains("loss = 0.25"), "{moved}");
+        // That start has failed, so its flags do not last.
+        assert_eq!(restart(&plan).parse::<Table>(), edited.parse());
+    }
+}
