@@ -22,6 +22,7 @@ use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use std::cell::RefCell;
 use std::hash::BuildHasher;
 use std::io;
+use std::ops::Bound;
 use std::ops::{Deref, DerefMut};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -286,6 +287,19 @@ impl<S: Store> Store for Recorder<S> {
 
     fn has_news(&self) -> bool {
         self.store.has_news()
+    }
+
+    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
+        if self.tape.is_none() {
+            return self.store.skim(from);
+        }
+        // The format of a journal has no name without its record.
+        let (name, record) = match from {
+            Bound::Included(name) => dynamo_protocol::store::first_from(self, name.clone()),
+            Bound::Excluded(name) => self.next(Some(name)),
+            Bound::Unbounded => self.next(None),
+        }?;
+        Some((name, Some(record)))
     }
 
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {

@@ -95,3 +95,6 @@ pub const MAX_WATCHED: usize = 128 * 1024;
 /// The maximum number of times that a member may be declared down or up during one layout change.
 /// Without the limit, a forged message could exhaust the counter.
 pub const MAX_DECLARATIONS: u32 = 1 << 20;
+
+/// A batch of a cleanup or of an index rebuild ends once it has read values of this many bytes.
+pub(crate) const BATCH_BYTES: usize = 1024 * 1024;

@@ -10,6 +10,7 @@ use crate::versions::{Epoch, Incarnation, Object, Versioning};
 use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::ops::Bound;
 use serde::{Deserialize, Serialize};
 
 /// The name of a record. [`Store::next`] goes through the records in the order of this type, so the
@@ -243,6 +244,18 @@ pub trait Store: 'static {
     /// core does not call it.
     fn has_news(&self) -> bool {
         false
+    }
+
+    /// The first record within `from`, for a scan of objects or hints. A store that knows the name
+    /// without reading the record returns only the name.
+    #[doc(hidden)]
+    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
+        let (name, record) = match from {
+            Bound::Included(name) => first_from(self, name.clone()),
+            Bound::Excluded(name) => self.next(Some(name)),
+            Bound::Unbounded => self.next(None),
+        }?;
+        Some((name, Some(record)))
     }
 
     /// Returns the names of up to `most` records after `name`. A store can override this to avoid

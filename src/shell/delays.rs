@@ -4,6 +4,8 @@
 use super::timers::Timers;
 use dynamo_protocol::door::{Delay, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::View;
+use dynamo_protocol::message::Message;
 use dynamo_protocol::node::Node;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -80,11 +82,13 @@ pub struct Delays {
     /// The backoff of hinted handoff. For each node, counts how often the handoff timer was set
     /// since that node last sent a message.
     offers: BTreeMap<NodeId, u32>,
+    /// The last request for a page to each peer, and how often it was repeated.
+    pulls: BTreeMap<NodeId, ((View, Message), u32)>,
 }
 
 impl Delays {
     pub fn new(lengths: Lengths) -> Delays {
-        Delays { lengths, offers: BTreeMap::new() }
+        Delays { lengths, offers: BTreeMap::new(), pulls: BTreeMap::new() }
     }
 
     /// Returns the duration of `timer`. `chance` must return a random number from [0, 1).
@@ -104,9 +108,24 @@ impl Delays {
             // Retry sooner while the node fetches its missing data (refills). There are two
             // reasons: a page of that data needs many datagrams and is easily lost, and the node
             // serves no reads of that data until it has fetched it.
-            Timer::Exchange(_) if node.is_refilling() => ms(self.lengths.exchange_ms) / 8,
+            Timer::Exchange(peer) if node.is_refilling() => self.until_next_pull(peer),
             _ => self.usual(timer, delay, chance()),
         }
+    }
+
+    /// Records a request for a page.
+    pub(crate) fn pulls(&mut self, peer: NodeId, request: (View, Message)) {
+        let repeats = match self.pulls.get(&peer) {
+            Some((last, repeats)) if *last == request => repeats.saturating_add(1),
+            _ => 0,
+        };
+        self.pulls.insert(peer, (request, repeats));
+    }
+
+    /// Doubles with each repetition, because a slow peer reads the page again for each.
+    fn until_next_pull(&self, peer: NodeId) -> Duration {
+        let repeats = self.pulls.get(&peer).map_or(0, |it| it.1);
+        ms(self.lengths.exchange_ms) / 8 * (1 << repeats.min(3))
     }
 
     fn usual(&mut self, timer: Timer, delay: Delay, chance: f64) -> Duration {
@@ -175,6 +194,19 @@ mod tests {
         delays.heard(home, &mut timers, now);
         assert_eq!(timers.next_deadline(), Some(now + Duration::from_millis(200)));
         assert_eq!(offer(&mut delays).as_millis(), 200);
+    }
+
+    #[test]
+    fn requests_for_the_same_page_back_off() {
+        use dynamo_protocol::message::{RefillId, SameLayout};
+        let mut delays = delays(1);
+        let refill = RefillId { life: dynamo_protocol::versions::Incarnation(1), losses: 0 };
+        let waits = ["a", "a", "a", "a", "a", "b"].map(|key| {
+            let ask = SameLayout::RefillAsk { refill, after: Some(key.into()) };
+            delays.pulls(NodeId(1), (View::default(), ask.into()));
+            delays.until_next_pull(NodeId(1)).as_millis()
+        });
+        assert_eq!(waits, [250, 500, 1000, 2000, 2000, 250]);
     }
 
     #[test]

@@ -2,12 +2,15 @@
 
 pub use crate::node::hosts::listen;
 
+use crate::log::{Log, files::Files};
 use crate::wire::codec::{self, Frame, Header, Refused};
 use crate::wire::endpoint::Endpoint;
 use crate::wire::status::Status;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::LayoutHash;
+use dynamo_protocol::store::RecordKey;
 use std::net::SocketAddr;
+use std::ops::Bound;
 
 /// Makes the endpoint talk only to `cluster`. `None` means the first that answers.
 pub fn bind(endpoint: &mut Endpoint, cluster: Option<LayoutHash>) {
@@ -37,4 +40,9 @@ pub fn addresses(status: &Status, asked: SocketAddr) -> Vec<(NodeId, SocketAddr)
         all.extend(address.map(|it| (member.id, it)));
     }
     all
+}
+
+/// The first name within `from`. Reads no file.
+pub fn first_name(log: &Log<impl Files>, from: Bound<&RecordKey>) -> Option<RecordKey> {
+    log.first_name(from)
 }

@@ -9,6 +9,7 @@ use dynamo_protocol::merkle::{Hash, Path, TreeNode, Trees};
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Durability, Indexes, Record, RecordKey, Store};
 use std::cell::OnceCell;
+use std::ops::Bound;
 use std::ops::{Deref, DerefMut};
 
 #[derive(Clone, Debug, Default)]
@@ -111,6 +112,10 @@ impl<S: Store> Store for WithTrees<S> {
 
     fn has_news(&self) -> bool {
         self.store.has_news()
+    }
+
+    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
+        self.store.skim(from)
     }
 
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {

@@ -7,7 +7,7 @@ use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Dot, Object};
 use std::collections::BTreeMap;
-use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::Bound::{self, Excluded, Unbounded};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Disk {
@@ -239,6 +239,13 @@ impl Store for Disk {
         let from = key.map_or(Unbounded, Excluded);
         let mut after = self.visible.range::<RecordKey, _>((from, Unbounded));
         after.next().map(|(key, record)| (key.clone(), self.reads.of(record)))
+    }
+
+    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
+        self.visible
+            .range::<RecordKey, _>((from, Unbounded))
+            .next()
+            .map(|(name, _)| (name.clone(), None))
     }
 
     fn put(&mut self, key: RecordKey, record: Record, durability: Durability) {

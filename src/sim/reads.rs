@@ -11,25 +11,40 @@ const MAX_READS: usize = 2 * MAX_PAGE_RECORDS;
 /// A vote reads each of its keys a few times, and the first hint of each owner.
 const MAX_READS_IN_VOTE: usize = 16 * MAX_VOTE;
 
+/// The values that a page or a batch of a scan may read, without the largest one.
+const MAX_BYTES: usize = 8 << 20;
+/// How often the largest one may be read, because it is merged into the hint of each owner.
+const MERGES: usize = 8;
+
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     /// Atomic, because the public `Stepped` is `Sync`.
     count: AtomicUsize,
     limit: usize,
+    bytes: AtomicUsize,
+    largest: AtomicUsize,
+    is_scan: bool,
     /// The count of the first step that exceeded its limit.
     pub(super) excess: Option<usize>,
 }
 
 impl Clone for Reads {
     fn clone(&self) -> Reads {
-        Reads { count: self.count.load(Relaxed).into(), ..*self }
+        let [count, bytes, largest] =
+            [&self.count, &self.bytes, &self.largest].map(|it| it.load(Relaxed).into());
+        Reads { count, bytes, largest, ..*self }
     }
 }
 
 impl Reads {
     pub(super) fn begin(&mut self, input: &Input) {
-        use SameLayout::{Reap, ReapAsk};
-        self.count = 0.into();
+        use SameLayout::{Reap, ReapAsk, RefillAsk};
+        (self.count, self.bytes, self.largest) = Default::default();
+        self.is_scan = matches!(
+            input,
+            Input::Timer(Timer::Settle)
+                | Input::Peer { message: Message::SameLayout(RefillAsk { .. }), .. }
+        );
         self.limit = match input {
             Input::Timer(Timer::Reap)
             | Input::Peer { message: Message::SameLayout(ReapAsk { .. } | Reap { .. }), .. } => {
@@ -40,12 +55,20 @@ impl Reads {
     }
 
     pub(super) fn of(&self, record: &Record) -> Record {
-        self.count.fetch_add(matches!(record, Record::Object(_)).into(), Relaxed);
+        if let Record::Object(object) = record {
+            self.count.fetch_add(1, Relaxed);
+            self.bytes.fetch_add(object.value_bytes(), Relaxed);
+            self.largest.fetch_max(object.value_bytes(), Relaxed);
+        }
         record.clone()
     }
 
     pub(super) fn end(&mut self) {
-        self.excess = self.excess.or(Some(self.count.load(Relaxed)).filter(|it| *it > self.limit));
+        let count = self.count.load(Relaxed);
+        let bytes = self.bytes.load(Relaxed).saturating_sub(MERGES * self.largest.load(Relaxed));
+        if count > self.limit || (self.is_scan && bytes > MAX_BYTES) {
+            self.excess.get_or_insert(count);
+        }
     }
 }
 

@@ -38,6 +38,7 @@ use dynamo_shell::log::{Failure, Log};
 use error::failed;
 use std::cell::{Cell, RefCell};
 use std::io::Error;
+use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -279,6 +280,10 @@ impl Store for Disk {
 
     fn has_news(&self) -> bool {
         self.has_news
+    }
+
+    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
+        dynamo_shell::internal::first_name(&self.log, from).map(|name| (name, None))
     }
 
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {

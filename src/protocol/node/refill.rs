@@ -24,7 +24,7 @@ use crate::membership::Phase;
 use crate::message::{RefillId, SameLayout};
 use crate::policy::Flaw;
 use crate::ring::Position;
-use crate::store::{Durability, Missing, Record, RecordKey, Refill, records_from};
+use crate::store::{Durability, Missing, Record, RecordKey, Refill};
 use crate::versions::{Incarnation, Object};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -226,25 +226,28 @@ fn page(
 ) -> (Vec<(Key, Object)>, Option<Key>) {
     let first = RecordKey::Object(after.cloned().unwrap_or_default());
     let sent = after.cloned().map(RecordKey::Object);
-    let records = records_from(&base.store, first);
-    let records = records.filter(move |(name, _)| Some(name) != sent.as_ref());
-    let (mut objects, mut bytes, mut next, mut seen) = (Vec::new(), 0, None, 0);
-    for record in records {
-        let (RecordKey::Object(key), Record::Object(object)) = record else { break };
+    let entries = base.entries_from(&first).filter(|it| Some(&it.name) != sent.as_ref());
+    let (mut objects, mut bytes, mut next) = (Vec::new(), 0, None);
+    for (seen, entry) in entries.enumerate() {
+        let RecordKey::Object(key) = entry.name.clone() else { break };
         let is_full = objects.len() >= base.config.batch(limits::MAX_PAGE_OBJECTS)
-            || (!objects.is_empty() && bytes + object.value_bytes() > limits::MAX_PAGE_BYTES)
+            || bytes > limits::MAX_PAGE_BYTES
             || seen >= limits::MAX_PAGE_RECORDS;
         if is_full {
             return (objects, next);
         }
-        seen += 1;
-        next = Some(key.clone());
+
         let has_it = wants_only_gained(refill)
             && base.rings.current.preference_list(&key).contains_primary(from);
         if base.rings.owns(from, &key) && base.owns(&key) && !has_it {
+            let Some(object) = entry.load(base) else { continue };
             bytes += object.value_bytes();
-            objects.push((key, object));
+            if !objects.is_empty() && bytes > limits::MAX_PAGE_BYTES {
+                return (objects, next);
+            }
+            objects.push((key.clone(), object));
         }
+        next = Some(key);
     }
     (objects, None)
 }

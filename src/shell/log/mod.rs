@@ -43,6 +43,7 @@ use records::{Unread, append_key, append_record, decode_record};
 use std::collections::BTreeMap;
 use std::io;
 use std::mem::discriminant;
+use std::ops::Bound;
 
 /// The log starts a new file when the current one reaches this length. It is small in tests, so
 /// that they reach it.
@@ -183,6 +184,16 @@ impl<F: Files> Log<F> {
 
     pub fn names_after(&self, name: &RecordKey) -> impl Iterator<Item = RecordKey> {
         self.index.after(Some(name)).map(|(name, _)| name)
+    }
+
+    pub(crate) fn first_name(&self, from: Bound<&RecordKey>) -> Option<RecordKey> {
+        match from {
+            Bound::Included(name) if self.index.get(&Name::of(name)).is_some() => {
+                Some(name.clone())
+            }
+            Bound::Included(name) | Bound::Excluded(name) => self.names_after(name).next(),
+            Bound::Unbounded => self.index.after(None).next().map(|(name, _)| name),
+        }
     }
 
     /// Adds a record to the pending batch. The next commit writes it to disk.

@@ -7,7 +7,7 @@ use crate::names::debugged;
 use crate::wire::codec::Frame;
 use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -63,6 +63,13 @@ impl Shell {
                 Effect::Send { to, message: Message::AnyLayout(AnyLayout::News(news)), .. }
                     if !self.told.insert((to, news.digest())) => {}
                 Effect::Send { to, view, message } => {
+                    if let Message::SameLayout(SameLayout::RefillAsk { .. }) = message {
+                        self.delays.pulls(to, (view, message.clone()));
+                        // The timer repeats this request, so it begins anew.
+                        if self.timers.cancel(Timer::Exchange(to)) {
+                            self.set_timer(Timer::Exchange(to), Delay::Exchange);
+                        }
+                    }
                     self.watch_size(&message);
                     self.watch_outflow(to, &message);
                     let frame = self.frame_for(to, view, message);

@@ -157,8 +157,12 @@ impl Base {
     /// finished.
     fn sweep_batch(&mut self) -> bool {
         let Some(mut sweep) = self.sweep.take() else { return true };
+        let mut bytes = 0;
         for _ in 0..self.config.batch(limits::SWEEP_BATCH) {
-            match self.sweep_one(&sweep.next, &sweep.renewed) {
+            if bytes >= limits::BATCH_BYTES {
+                break;
+            }
+            match self.sweep_one(&sweep.next, &sweep.renewed, &mut bytes) {
                 Some(next) => sweep.next = next,
                 None => return true,
             }
@@ -169,7 +173,12 @@ impl Base {
 
     /// Performs one step of the index rebuild, on the first record at or after `at`. Returns where
     /// to continue, or `None` when the rebuild is finished.
-    fn sweep_one(&mut self, at: &RecordKey, renewed: &BTreeSet<Key>) -> Option<RecordKey> {
+    fn sweep_one(
+        &mut self,
+        at: &RecordKey,
+        renewed: &BTreeSet<Key>,
+        bytes_read: &mut usize,
+    ) -> Option<RecordKey> {
         let found = first_from(&self.store, at.clone());
         match (at, found) {
             (RecordKey::Counter(_), Some((RecordKey::Counter(key), _))) => {
@@ -180,6 +189,7 @@ impl Base {
             }
             (RecordKey::Counter(_), _) => Some(first_index()),
             (RecordKey::Object(_), Some((RecordKey::Object(key), Record::Object(object)))) => {
+                *bytes_read += object.value_bytes();
                 self.index(&key, Some(&object), Durability::Durable);
                 Some(RecordKey::Object(after(key)))
             }

@@ -4,6 +4,7 @@
 
 mod copies;
 mod counts;
+mod entries;
 mod flags;
 mod indexes;
 pub(crate) mod levels;

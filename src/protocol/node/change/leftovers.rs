@@ -17,7 +17,7 @@ use crate::limits;
 use crate::membership::{Membership, Phase};
 use crate::node::base::{Base, Place, Recovery};
 use crate::policy::{Flaw, Wrong};
-use crate::store::{Durability, RecordKey, records_from};
+use crate::store::{Durability, RecordKey};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -135,13 +135,18 @@ impl Change {
             self.settling = names.pop();
         }
         let mut again = Vec::new();
+        let mut bytes = 0;
         for name in names {
+            if bytes >= limits::BATCH_BYTES {
+                self.settling = Some(name);
+                break;
+            }
             match name {
                 // Keep the object while a put to its key is open, because the put may have to
                 // resend it to a replica that has not answered.
                 RecordKey::Object(key) if !base.owns(&key) && is_being_put(&key) => again.push(key),
-                RecordKey::Object(key) => settle_object(base, &key),
-                RecordKey::Hint { home, key } => settle_hint(base, home, &key),
+                RecordKey::Object(key) => bytes += settle_object(base, &key),
+                RecordKey::Hint { home, key } => bytes += settle_hint(base, home, &key),
                 _ => {}
             }
         }
@@ -164,7 +169,7 @@ pub(super) fn names<'a>(
     first: &RecordKey,
 ) -> impl Iterator<Item = RecordKey> + use<'a> {
     let hints = if let RecordKey::Object(_) = first { first_hint() } else { first.clone() };
-    let names = |from| records_from(&base.store, from).map(|(name, _)| name);
+    let names = |from| base.entries_from(&from).map(|it| it.name);
     let objects = names(first.clone()).take_while(|name| matches!(name, RecordKey::Object(_)));
     objects.chain(names(hints).take_while(|name| matches!(name, RecordKey::Hint { .. })))
 }
@@ -183,32 +188,42 @@ fn is_leftover(base: &Base, name: &RecordKey) -> bool {
     }
 }
 
-fn settle_object(base: &mut Base, key: &Key) {
-    let Some(object) = base.load(&RecordKey::Object(key.clone())) else { return };
+/// Returns the bytes of the values that it has read.
+fn settle_object(base: &mut Base, key: &Key) -> usize {
+    let Some(entry) = base.entry(&RecordKey::Object(key.clone())) else { return 0 };
     if base.owns(key) {
         if base.config.settings().reap {
+            let Some(object) = entry.load(base) else { return 0 };
             base.index_tombstone(key, Some(&object), Durability::Durable);
+            return object.value_bytes();
         }
-        return;
+        return 0;
     }
     let is_unfetched =
         !base.may_drop_copies() && !base.policy().has_flaw(Flaw::UnfetchedCopyDropped);
     let absent = |node: &NodeId| base.membership().is_some_and(|m| m.is_absent(*node));
     let may_lack = |node: &NodeId| is_unfetched || absent(node);
     let heirs: Vec<NodeId> = owners_to_be(base, key).into_iter().filter(may_lack).collect();
-    for heir in heirs {
-        base.merge(Place::Hint(heir), key, &object, Durability::Durable);
+    let mut bytes = 0;
+    if !heirs.is_empty() {
+        let Some(object) = entry.load(base) else { return 0 };
+        bytes = object.value_bytes();
+        for heir in heirs {
+            base.merge(Place::Hint(heir), key, &object, Durability::Durable);
+        }
     }
     base.remove(Place::Own, key, Durability::Durable);
     base.store.remove(&RecordKey::Counter(key.clone()), Durability::Durable);
     base.note(Note::Dropped);
+    bytes
 }
 
-fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
+/// Returns the bytes of the values that it has read.
+fn settle_hint(base: &mut Base, home: NodeId, key: &Key) -> usize {
     if owners_to_be(base, key).contains(&home) {
-        return;
+        return 0;
     }
-    let Some(hint) = base.load(&Place::Hint(home).name(key)) else { return };
+    let Some(hint) = base.load(&Place::Hint(home).name(key)) else { return 0 };
     let is_dropped = base.policy().has(Wrong::HomelessHintDropped);
     // An owner that is declared down keeps its hint too, because the others may be fewer than W.
     let owners = base.rings.target().preference_list(key).primaries().to_vec();
@@ -221,6 +236,7 @@ fn settle_hint(base: &mut Base, home: NodeId, key: &Key) {
         base.remove(Place::Hint(home), key, Durability::Durable);
     }
     base.note(Note::Rehomed(home));
+    hint.value_bytes()
 }
 
 /// Returns the nodes that should get this node's hints for `key`: the key's owners in the newest
