@@ -312,6 +312,12 @@ fn down_without_a_key_shows_the_owners_that_remain() {
 }
 
 #[test]
+fn down_shows_who_takes_the_load() {
+    let table = text("--token A=0 B=2 C=4 D=6 --size 8 --n 1 --down B");
+    assert!(table.contains("C    ┆ 50.00 % ┆ 25.00 %"), "{table}");
+}
+
+#[test]
 fn a_ring_has_up_to_two_to_the_127_positions() {
     for size in [1_u128 << 127, 3 << 125] {
         let (quarter, last) = (size / 4, size - 1);

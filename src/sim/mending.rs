@@ -135,8 +135,9 @@ impl World {
             members.into_iter().flat_map(|node| [(node, put.clone()), (node, Operation::Get)])
         {
             let kind = if operation == Operation::Get { "get" } else { "put" };
-            // Use the key `last`, because no simulated client uses it.
-            self.ask_by_hand(node, Key::from("last"), operation);
+            // No simulated client uses these keys. Each put adds a sibling, and a key has room for 64.
+            let key = format!("last{}", "+".repeat(node as usize / 32));
+            self.ask_by_hand(node, Key::from(key.as_str()), operation);
             let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
             while self.by_hand.is_empty() && self.step(end) {}
             match self.by_hand.pop() {

@@ -215,7 +215,7 @@ pub struct Mix {
     #[serde(default)]
     pub get: f64,
     /// The relative frequency of puts. Such a put replaces the values that the session last read
-    /// from the key, if any.
+    /// from the key. If it has not read the key yet, it first sends a get.
     #[serde(default)]
     pub put: f64,
     /// The relative frequency of updates. An update is a get and then a put that replaces the get's

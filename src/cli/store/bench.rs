@@ -134,7 +134,10 @@ fn ms(tally: &Tally, share: f64) -> f64 {
 fn print(result: &str, outcome: &Outcome) -> Result<()> {
     let columns = PERCENTILES.map(|(name, _)| format!("{name} ms"));
     let mut table = table(
-        ["operation", "succeeded", "failed"].into_iter().chain(columns.iter().map(String::as_str)),
+        ["operation", "succeeded", "failed"]
+            .into_iter()
+            .chain(columns.iter().map(String::as_str))
+            .chain(["mean ms"]),
     );
     for (operation, tally) in &outcome.tallies {
         let counts =
@@ -142,7 +145,8 @@ fn print(result: &str, outcome: &Outcome) -> Result<()> {
         table.add_row(
             counts
                 .into_iter()
-                .chain(PERCENTILES.map(|(_, share)| format!("{:.2}", ms(tally, share)))),
+                .chain(PERCENTILES.map(|(_, share)| format!("{:.2}", ms(tally, share))))
+                .chain([format!("{:.2}", tally.latency_us.mean() / 1e3)]),
         );
     }
     say(format_args!("{result}\n{table}\n"))?;
@@ -166,6 +170,7 @@ fn as_json(load: &Load, rate: f64, outcome: &Outcome) -> Value {
         for (name, share) in PERCENTILES {
             its[format!("{name}-ms")] = ms(tally, share).into();
         }
+        its["mean-ms"] = (tally.latency_us.mean() / 1e3).into();
         operations[operation.name()] = its;
     }
     json!({ "load": load, "seconds": outcome.seconds, "rate": rate, "unsent": outcome.unsent, "operations": operations })

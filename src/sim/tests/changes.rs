@@ -133,3 +133,26 @@ fn a_change_that_cannot_end_is_reported() {
     let what = &simulation.run(0).unwrap().violations[&Property::Converges].what;
     assert!(what.contains("does not grow") && what.contains("n0 is in layout 0"), "{what}");
 }
+
+#[test]
+fn no_step_of_a_change_reads_many_large_values() {
+    let mut simulation = changing();
+    simulation.setup.faults = Faults::default();
+    let load = &mut simulation.setup.load;
+    (load.keys, load.requests, load.value_bytes, load.rate) = (1_000, None, 300_000, Some(20.0));
+    (load.duration_ms, load.mix) =
+        (8_000, Mix { get: 0.0, put: 0.0, update: 0.0, blind: 1.0, delete: 0.0 });
+    let all = safe_runs(&simulation, 0..1);
+    assert!(all.counts["pages-not-fetched"] > 0, "{:?}", all.counts);
+    assert!(!all.violations.contains_key(&Property::NoFalseFailure), "{:?}", all.violations);
+}
+
+#[test]
+fn the_closing_test_has_room_for_more_members_than_siblings() {
+    let mut simulation = changing();
+    simulation.changes = None;
+    let setup = &mut simulation.setup;
+    (setup.nodes, setup.faults, setup.load.duration_ms) = (65, Faults::default(), 100);
+    setup.cluster = dynamo_protocol::settings::Settings::new(3, 2, 2).into();
+    assert!(!safe_runs(&simulation, 0..1).violations.contains_key(&Property::NoFalseFailure));
+}

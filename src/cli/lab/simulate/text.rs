@@ -11,7 +11,8 @@ use std::path::Path;
 
 pub(super) fn of(sum: &Sum, file: Option<&Path>) -> String {
     let outcome = &sum.outcome;
-    let mut parts = vec![head(sum), properties(sum), steps(sum, file), latencies(outcome)];
+    let mut parts =
+        vec![head(sum), shortfall(sum), properties(sum), steps(sum, file), latencies(outcome)];
     parts.push(match outcome.probes.is_empty() {
         true => staleness(outcome),
         false => probes(outcome),
@@ -46,6 +47,18 @@ fn head(sum: &Sum) -> String {
         outcome.load_ns as f64 / 60e9,
         outcome.packets,
     )
+}
+
+/// Says so if the load has ended before its number of requests.
+fn shortfall(sum: &Sum) -> String {
+    let load = &sum.setup.load;
+    match load.requests {
+        Some(each) if sum.outcome.requests < each.saturating_mul(sum.outcome.runs) => format!(
+            "`duration-ms = {}` ended the load before `requests = {each}`; raise it in [load].",
+            load.duration_ms
+        ),
+        _ => String::new(),
+    }
 }
 
 fn properties(sum: &Sum) -> String {
@@ -106,8 +119,13 @@ fn latencies(outcome: &Outcome) -> String {
                 format!("{ms:.2}")
             }
         };
+        let mean = if all.count() == 0 { "-".into() } else { format!("{:.2}", all.mean()) };
         let quantiles = [0.5, 0.95, 0.99, 0.999].map(quantile);
-        [name.to_owned(), all.count().to_string()].into_iter().chain(quantiles).collect::<Vec<_>>()
+        [name.to_owned(), all.count().to_string()]
+            .into_iter()
+            .chain(quantiles)
+            .chain([mean])
+            .collect::<Vec<_>>()
     };
     let rows = [
         of("gets", &outcome.get_ms),
@@ -116,8 +134,8 @@ fn latencies(outcome: &Outcome) -> String {
     ];
     columns::print(
         presets::NOTHING,
-        &["milliseconds", "count", "p50", "p95", "p99", "p99.9"],
-        1..6,
+        &["milliseconds", "count", "p50", "p95", "p99", "p99.9", "mean"],
+        1..7,
         rows,
     )
 }

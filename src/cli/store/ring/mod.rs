@@ -87,7 +87,8 @@ pub(crate) struct RingArgs {
     #[arg(long = "n", value_name = "N", default_value_t = 3)]
     n: u8,
 
-    /// Nodes that are down. Without --key or --position, shows how many owners the keys have left.
+    /// Nodes that are down. Without --key or --position, shows how many owners the keys have left,
+    /// and who serves them.
     #[arg(long, value_name = "NAME", num_args = 1..)]
     down: Vec<String>,
 
@@ -133,6 +134,7 @@ pub(crate) fn run(args: RingArgs) -> Result<ExitCode> {
             "ownership": shares::ownership_json(&ring),
         });
         if !down.is_empty() {
+            object["serves"] = shares::serving_json(&ring, &down);
             object["owners-up"] = shares::owners_up_json(&ring, &down);
         }
         if let Some(joined) = &joined {

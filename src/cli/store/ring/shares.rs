@@ -84,7 +84,34 @@ pub(super) fn owners_up_table(named: &NamedRing, down: &[NodeId]) -> String {
         table.add_row([format!("{up} of {}", named.ring.n()), percent(keys)]);
     }
     let names = Vec::from_iter(down.iter().map(|node| named.name(*node)));
-    format!("\n\nWith {} down:\n{table}", names.join(", "))
+    let mut load = crate::store::table(["node", "serves", "as a fallback"]);
+    for (node, (all, extra)) in serving(named, down) {
+        load.add_row([named.name(node), percent(all), percent(extra)]);
+    }
+    format!(
+        "\n\nWith {} down:\n{table}\n{load}\nFallbacks serve only with sloppy quorums.",
+        names.join(", ")
+    )
+}
+
+/// For each node that is up, the share of the keys that it serves, and of those that it serves as a fallback.
+fn serving(named: &NamedRing, down: &[NodeId]) -> BTreeMap<NodeId, (f64, f64)> {
+    let mut shares: BTreeMap<NodeId, (f64, f64)> = BTreeMap::new();
+    for (size, list) in named.ring.ranges() {
+        for node in list.healthy(|node| !down.contains(&node)) {
+            let (all, extra) = shares.entry(node).or_default();
+            *all += share(size);
+            if !list.contains_primary(node) {
+                *extra += share(size);
+            }
+        }
+    }
+    shares
+}
+
+pub(super) fn serving_json(named: &NamedRing, down: &[NodeId]) -> Value {
+    let row = |(node, (all, extra))| json!({ "node": named.name(node), "share": all, "as-fallback": extra });
+    serving(named, down).into_iter().map(row).collect()
 }
 
 /// Groups the moving ranges by their old owner and their new owner.
