@@ -168,15 +168,21 @@ impl Cluster {
     /// Moves all received peer messages and client answers into `self.outputs`. Waits for client
     /// answers until `deadline`.
     fn collect(&mut self, deadline: Instant) -> Result<()> {
+        // A port may still get late answers for the program that had it before.
+        let nodes = Vec::from_iter(self.machines.iter().map(|it| it.address));
         for (to, machine) in (0..).map(NodeId).zip(&mut self.machines) {
-            while let Some((_, frame)) = machine.mailbox.receive(Instant::now())? {
-                let Frame::Peer { from, view, message } = frame else {
-                    bail!("{to} gets something that is not a node's message");
-                };
-                self.outputs.push_back(Output::Message { from, to, view, message });
+            while let Some((sender, frame)) = machine.mailbox.receive(Instant::now())? {
+                if let Frame::Peer { from, view, message } = frame {
+                    self.outputs.push_back(Output::Message { from, to, view, message });
+                } else if nodes.contains(&sender) {
+                    bail!("{to} gets something that is not a node's message: {frame:?}");
+                }
             }
         }
-        while let Some((_, frame)) = self.clients.receive(deadline)? {
+        while let Some((sender, frame)) = self.clients.receive(deadline)? {
+            if !nodes.contains(&sender) {
+                continue;
+            }
             let Frame::Reply { id, answer, .. } = frame else {
                 bail!("a client gets something that is not an answer");
             };
