@@ -19,31 +19,49 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
         Some(living) => toml::from_str(&applied).unwrap_or(living).configs(folder)?,
         None => Vec::new(),
     };
-    let mut files = Vec::new();
+    // A broken file must stop the start before any other one has changed.
+    let (mut files, mut edits) = (Vec::new(), Vec::new());
     for (index, config) in plan.configs(folder)?.iter().enumerate() {
         let file = folder.join(format!("{}.toml", config.name()));
         let has_text = fs::metadata(&file).is_ok_and(|it| it.len() > 0);
         match before.get(index) {
-            Some(before) if has_text => edit(&file, before, config).with_context(|| {
-                format!("cannot update {}; mend it, or remove it to get a new one", file.display())
-            })?,
+            Some(before) if has_text => {
+                let advice = || {
+                    format!(
+                        "cannot update {}; mend it, or remove it to get a new one",
+                        file.display()
+                    )
+                };
+                edits.push((file.clone(), edited(&file, before, config).with_context(advice)?));
+            }
             _ => _ = write_config(folder, config)?,
         }
         files.push(file);
+    }
+    for (file, text) in edits {
+        write(&file, &text)?;
     }
     write(&folder.join(APPLIED), &toml::to_string(plan)?)?;
     Ok(files)
 }
 
+/// Whether the user has changed `[cluster]` in the file of `config`.
 #[inline]
-fn edit(file: &Path, before: &NodeConfig, after: &NodeConfig) -> Result<()> {
+pub(super) fn has_other_settings(file: &Path, config: &NodeConfig) -> bool {
+    let text = fs::read_to_string(file).unwrap_or_default();
+    toml::from_str::<NodeConfig>(&text).is_ok_and(|it| it.cluster != config.cluster)
+}
+
+#[inline]
+fn edited(file: &Path, before: &NodeConfig, after: &NodeConfig) -> Result<String> {
+    let text = fs::read_to_string(file)?;
     let (before, after) = (Table::try_from(before)?, Table::try_from(after)?);
     if before == after {
-        return Ok(());
+        return Ok(text);
     }
-    let mut table = fs::read_to_string(file)?.parse()?;
+    let mut table = text.parse()?;
     apply(&mut table, &before, &after);
-    write(file, &toml::to_string(&table)?)
+    Ok(toml::to_string(&table)?)
 }
 
 /// Makes the changes to `table` that lead from `before` to `after`.
@@ -55,6 +73,15 @@ fn apply(table: &mut Table, before: &Table, after: &Table) {
             (_, Some(old), _) if old == new => {}
             (Some(Value::Table(inner)), Some(Value::Table(old)), Value::Table(new)) => {
                 apply(inner, old, new)
+            }
+            (Some(Value::Array(nodes)), Some(Value::Array(old)), Value::Array(new))
+                if key == "nodes" =>
+            {
+                for node in nodes.iter_mut().zip(old).zip(new) {
+                    if let ((Value::Table(inner), Value::Table(old)), Value::Table(new)) = node {
+                        apply(inner, old, new);
+                    }
+                }
             }
             _ => _ = table.insert(key.clone(), new.clone()),
         }
@@ -70,6 +97,7 @@ mod tests {
         let (folder, plan) = (tempfile::tempdir().unwrap(), Plan::default());
         let file = update(folder.path(), None, &plan).unwrap().remove(1);
         let edited = fs::read_to_string(&file).unwrap() + "[faults] # mine\nloss = 0.25\n";
+        let edited = edited.replace("id = 2", "id = 2\nzone = 'mine'");
         fs::write(&file, &edited).unwrap();
         let restart = |next: &Plan| {
             update(folder.path(), Some(plan.clone()), next).unwrap();

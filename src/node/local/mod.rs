@@ -189,6 +189,13 @@ impl LocalCluster {
         let (mut inputs, running) = (Vec::new(), configs.len());
         let mut processes = Vec::new();
         for (config, file) in configs.iter().zip(files::update(folder, living, plan)?) {
+            if files::has_other_settings(&file, config) {
+                let line = format!(
+                    "warning: [cluster] in {} is edited, so the flags and the promises below may not apply",
+                    file.display()
+                );
+                let _ = events.send(Event::Line(config.name().into(), line));
+            }
             // Bootstrap only the nodes that have no store. Some may have one already, if the
             // cluster's first start was interrupted.
             let is_born = Disk::exists(&config.data);
