@@ -12,6 +12,10 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
+    pub(crate) fn is_read(&self) -> bool {
+        self.record.is_some()
+    }
+
     pub(crate) fn load(self, base: &Base) -> Option<Object> {
         match self.record {
             Some(Record::Object(object)) => Some(object),

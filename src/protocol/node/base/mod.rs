@@ -4,7 +4,7 @@
 
 mod copies;
 mod counts;
-mod entries;
+pub(super) mod entries;
 mod flags;
 mod indexes;
 pub(crate) mod levels;

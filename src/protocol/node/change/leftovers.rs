@@ -15,7 +15,7 @@ use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::limits;
 use crate::membership::{Membership, Phase};
-use crate::node::base::{Base, Place, Recovery};
+use crate::node::base::{Base, Place, Recovery, entries::Entry};
 use crate::policy::{Flaw, Wrong};
 use crate::store::{Durability, RecordKey};
 use alloc::collections::BTreeSet;
@@ -129,15 +129,18 @@ impl Change {
         first: &RecordKey,
         is_being_put: impl Fn(&Key) -> bool,
     ) -> Vec<Key> {
-        let mut names: Vec<RecordKey> =
-            names(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1).collect();
+        let batch =
+            Vec::from_iter(entries(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1));
+        // A store that cannot skim has read the whole batch by now, and would read its rest again.
+        let may_end_early = !batch.iter().any(Entry::is_read);
+        let mut names = Vec::from_iter(batch.into_iter().map(|it| it.name));
         if names.len() > base.config.batch(limits::SETTLE_BATCH) {
             self.settling = names.pop();
         }
         let mut again = Vec::new();
         let mut bytes = 0;
         for name in names {
-            if bytes >= limits::BATCH_BYTES {
+            if may_end_early && bytes >= limits::BATCH_BYTES {
                 self.settling = Some(name);
                 break;
             }
@@ -168,10 +171,14 @@ pub(super) fn names<'a>(
     base: &'a Base,
     first: &RecordKey,
 ) -> impl Iterator<Item = RecordKey> + use<'a> {
+    entries(base, first).map(|it| it.name)
+}
+
+fn entries<'a>(base: &'a Base, first: &RecordKey) -> impl Iterator<Item = Entry> + use<'a> {
     let hints = if let RecordKey::Object(_) = first { first_hint() } else { first.clone() };
-    let names = |from| base.entries_from(&from).map(|it| it.name);
-    let objects = names(first.clone()).take_while(|name| matches!(name, RecordKey::Object(_)));
-    objects.chain(names(hints).take_while(|name| matches!(name, RecordKey::Hint { .. })))
+    let objects = base.entries_from(first).take_while(|it| matches!(it.name, RecordKey::Object(_)));
+    objects
+        .chain(base.entries_from(&hints).take_while(|it| matches!(it.name, RecordKey::Hint { .. })))
 }
 
 fn first_hint() -> RecordKey {
