@@ -67,7 +67,7 @@ fn an_inconclusive_check_shows_its_searches_and_advises_quick_first() {
 
 /// The caches of all placements together would need more memory.
 #[test]
-#[ignore = "takes a minute; `.ci/thorough scenarios` runs it"]
+#[ignore = "takes two minutes; `.ci/thorough scenarios` runs it"]
 fn a_quick_check_of_the_default_join_has_one_delay_everywhere() {
     let join = r#"format = 1
         title = "A fourth node joins"
@@ -83,5 +83,5 @@ fn a_quick_check_of_the_default_join_has_one_delay_everywhere() {
     assert_eq!(report["limited-by"], "the effort of a quick check");
     let properties = report["properties"].as_array().unwrap().iter();
     let placements = properties.flat_map(|it| it["placements"].as_array().unwrap());
-    assert_eq!(placements.filter(|it| it["delays"].as_u64() >= Some(1)).count(), 12 * 4);
+    assert_eq!(placements.filter(|it| it["delays"].as_u64() >= Some(1)).count(), 12 * 18);
 }

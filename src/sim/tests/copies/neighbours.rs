@@ -64,6 +64,8 @@ fn clusters_that_swap_addresses_stay_apart_and_both_can_grow() {
         for machine in 0..MACHINES {
             resolve(network, machine);
         }
+        // A moved node refuses a commit until it has heard a member.
+        network.wait(3_000);
         for contact in [0, FOUNDERS] {
             network.await_whole(contact);
             grow(network, contact);
