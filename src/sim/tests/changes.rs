@@ -156,3 +156,8 @@ fn the_closing_test_has_room_for_more_members_than_siblings() {
     setup.cluster = dynamo_protocol::settings::Settings::new(3, 2, 2).into();
     assert!(!safe_runs(&simulation, 0..1).violations.contains_key(&Property::NoFalseFailure));
 }
+
+#[test]
+fn a_late_counter_of_a_lost_disk_does_not_make_the_new_one_a_backup() {
+    safe_runs(&read("faults.toml"), 91..92);
+}
