@@ -41,6 +41,9 @@ fn a_client_follows_another_cluster_only_when_its_own_is_gone() {
         let client = cluster.client(0);
         let mut client = if is_aware { client.partition_aware() } else { client };
         wait_until("a put", || put(&mut client, "before"));
+        // With W=1, the answer can come before n1 has the put, and before the list of members.
+        wait_until("the second copy", || !cluster.values(1, "before").is_empty());
+        wait_until("another put", || put(&mut client, "other"));
         replace(&mut cluster, 0);
         put(&mut client, "k");
         assert!(!matches!(client.get(&"before".into()), Ok(Read::NotFound { .. })));
