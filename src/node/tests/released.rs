@@ -37,7 +37,10 @@ fn expected(key: &Key) -> Vec<String> {
 /// Copies the data folder of the first release into a temporary folder.
 fn released() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
-    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/format-1"), folder.path());
+    copy(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../../src/node/tests/data/format-1"),
+        folder.path(),
+    );
     folder
 }
 
