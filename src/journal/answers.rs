@@ -1,7 +1,7 @@
 //! The store that a node uses during replay. It answers each read with the result that the journal
 //! recorded for that read.
 
-use crate::format::{ABSENT, END, FULL, NEXT, PRESENT, ROOM, SAME, encode};
+use crate::format::{ABSENT, END, FULL, NAME, NEXT, PRESENT, ROOM, SAME, encode};
 use crate::known::{RecordCache, weight};
 use crate::recorder::{KNOWN_BYTES, MAX_KNOWN_RECORD, append};
 use dynamo_protocol::door::Effects;
@@ -12,6 +12,7 @@ use dynamo_protocol::store::{Durability, Indexes, Record, RecordKey, Store};
 use serde::de::DeserializeOwned;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -126,6 +127,13 @@ impl Tape {
         byte
     }
 
+    /// Reads the next byte if it is `tag`.
+    fn skips(&mut self, tag: u8) -> bool {
+        let is_next = self.turn.get(self.at) == Some(&tag);
+        self.at += usize::from(is_next);
+        is_next
+    }
+
     fn decode<T: DeserializeOwned>(&mut self) -> Option<T> {
         let left = self.turn.get(self.at..)?;
         let (value, rest) = postcard::take_from_bytes(left).ok()?;
@@ -221,6 +229,15 @@ impl Store for RecordedStore {
         let mut tape = self.0.borrow_mut();
         let answer = tape.next();
         tape.or_note(answer).flatten()
+    }
+
+    fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
+        if !self.0.borrow_mut().skips(NAME) {
+            return dynamo_protocol::internal::read_first(self, from);
+        }
+        let mut tape = self.0.borrow_mut();
+        let answer: Option<Option<RecordKey>> = tape.decode();
+        Some((tape.or_note(answer)??, None))
     }
 
     fn put(&mut self, name: RecordKey, record: Record, durability: Durability) {

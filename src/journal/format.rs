@@ -13,7 +13,7 @@
 //! (`TURN_BYTES` in total). Then, for each input, it has:
 //!
 //! - the input, in postcard;
-//! - each answer of the store, as a tag byte (`SAME` to `FULL`) followed by its data;
+//! - each answer of the store, as a tag byte (`SAME` to `NAME`) followed by its data;
 //! - `END`, and the xxh3 of all writes and effects of the input.
 
 use dynamo_protocol::config::Config;
@@ -53,6 +53,12 @@ pub(crate) const NEXT: u8 = 4;
 pub(crate) const ROOM: u8 = 5;
 /// The tag of a `Store::is_full` that returned true.
 pub(crate) const FULL: u8 = 6;
+/// The tag of a `Store::skim`. An optional name follows. Versions up to 0.1.2 read the record instead.
+pub(crate) const NAME: u8 = 7;
+
+/// The decisions that a header of version 0.1.2 lacks, each with that version's choice.
+const LATER_DECISIONS: [(&str, &str); 2] =
+    [("ended-cleanup", "repeated"), ("new-disk-counter", "next")];
 
 /// Identifies the node that wrote a journal, and holds its configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -122,6 +128,9 @@ impl Header {
     /// switch that this build does not know.
     pub fn config(&self) -> Option<Arc<Config>> {
         let mut policy = Policy::default();
+        for (decision, earlier) in LATER_DECISIONS {
+            policy.choose(decision, earlier);
+        }
         if !self.policy.iter().all(|(decision, choice)| policy.choose(decision, choice)) {
             return None;
         }

@@ -9,7 +9,7 @@
 
 use crate::files::Files;
 use crate::format::{
-    ABSENT, Checkpoint, END, FRAME_BYTES, FULL, NEXT, PRESENT, ROOM, SAME, TURN_BYTES, encode,
+    ABSENT, Checkpoint, END, FRAME_BYTES, FULL, NAME, NEXT, PRESENT, ROOM, SAME, TURN_BYTES, encode,
 };
 use crate::known::{Quick, RecordCache, weight};
 use dynamo_protocol::door::{Effects, Input};
@@ -290,16 +290,12 @@ impl<S: Store> Store for Recorder<S> {
     }
 
     fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
-        if self.tape.is_none() {
-            return self.store.skim(from);
+        let name = self.store.skim(from).map(|(name, _)| name);
+        if let Some(mut tape) = self.tape() {
+            tape.turn.push(NAME);
+            encode(&name, &mut tape.turn);
         }
-        // The format of a journal has no name without its record.
-        let (name, record) = match from {
-            Bound::Included(name) => dynamo_protocol::store::first_from(self, name.clone()),
-            Bound::Excluded(name) => self.next(Some(name)),
-            Bound::Unbounded => self.next(None),
-        }?;
-        Some((name, Some(record)))
+        Some((name?, None))
     }
 
     fn names_after(&self, name: &RecordKey, most: usize) -> Vec<RecordKey> {

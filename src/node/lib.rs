@@ -78,3 +78,12 @@ pub enum NodeError {
     #[error(transparent)]
     Refused(#[from] anyhow::Error),
 }
+
+/// Items for the other crates of this project. They are not an API, and may change in any version.
+#[doc(hidden)]
+pub mod internal {
+    /// The index and the process id of each running node.
+    pub fn processes(cluster: &crate::local::LocalCluster) -> impl Iterator<Item = (usize, u32)> {
+        cluster.processes()
+    }
+}

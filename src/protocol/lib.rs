@@ -115,7 +115,9 @@ pub mod ids;
 /// Items for the other crates of this project. They are not an API, and may change in any version.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::node::base::entries::read_first;
     pub use crate::node::base::suffice;
+    pub use crate::node::marks::doubted_with;
     pub use crate::node::reap::{Vote, votes};
     pub use crate::node::refill::wants_only_gained;
     pub use crate::node::requests::origins::{forget_spent_origins, has_spent_origin};

@@ -95,7 +95,7 @@ pub fn help(text: &str, known: &[&str]) -> String {
 /// Returns the name that the user most likely meant by `text`. This is the most similar of `names`,
 /// provided that at most a third of the letters differ, and that one is not the other's negation.
 pub fn nearest<'n>(text: &str, names: &[&'n str]) -> Option<&'n str> {
-    let text = text.to_lowercase().replace('_', "-");
+    let text = text.to_lowercase().replace(['_', ' '], "-");
     let negates = |one: &str, other: &str| {
         matches!(one.strip_suffix(other), Some("a" | "im" | "in" | "un" | "non" | "non-" | "not-"))
     };

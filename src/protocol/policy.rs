@@ -309,12 +309,21 @@ decisions! {
         // Museum bug E21: it overlooks a replica that answers with news of its own, and the request fails.
         "ask-again": "after-news-too", AskedAgainAfterGossip = "after-gossip";
 
-        // Correct: a node that is declared down is removed only after the puts that were forwarded to it. It then refuses its open gets.
+        // Correct: a change may remove a node that is declared down but still runs. It first waits for the puts that
+        // were forwarded to that node. The removed node refuses its open gets.
         // Museum bug E22: these requests time out.
         "requests-at-removal": "ended", RequestsAbandoned = "abandoned";
 
         // Correct: a member that gains keys in a change fetches only those.
         // Earlier releases: it fetches all its keys again. That is only wasteful, and their traces need it.
         "fetched-keys": "gained", FetchesKeptKeys = "all";
+
+        // Correct: a node records that the cleanup after a change has ended.
+        // Earlier releases: it scans again at each start. That is only wasteful, and their traces need it.
+        "ended-cleanup": "recorded", CleanupRepeated = "repeated";
+
+        // Correct: a new or restored disk counts on far above the rollback counter that a neighbour reports.
+        // Earlier releases: it adds one, so a late counter of the lost disk makes it look like a backup.
+        "new-disk-counter": "far-above", NewDiskAddsOne = "next";
     }
 }

@@ -250,12 +250,7 @@ pub trait Store: 'static {
     /// without reading the record returns only the name.
     #[doc(hidden)]
     fn skim(&self, from: Bound<&RecordKey>) -> Option<(RecordKey, Option<Record>)> {
-        let (name, record) = match from {
-            Bound::Included(name) => first_from(self, name.clone()),
-            Bound::Excluded(name) => self.next(Some(name)),
-            Bound::Unbounded => self.next(None),
-        }?;
-        Some((name, Some(record)))
+        crate::internal::read_first(self, from)
     }
 
     /// Returns the names of up to `most` records after `name`. A store can override this to avoid

@@ -46,3 +46,8 @@ pub fn addresses(status: &Status, asked: SocketAddr) -> Vec<(NodeId, SocketAddr)
 pub fn first_name(log: &Log<impl Files>, from: Bound<&RecordKey>) -> Option<RecordKey> {
     log.first_name(from)
 }
+
+/// Whether the node is a former member that warns of a stale file.
+pub fn withholds_hints(shell: &crate::Shell) -> bool {
+    shell.withholds_hints()
+}

@@ -10,6 +10,9 @@ use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::message::{Answer, Operation};
 use dynamo_protocol::versions::Object;
 
+/// In the closing test, each member's put adds a sibling, and a key has room for 64.
+const MEMBERS_PER_KEY: u32 = 32;
+
 impl World {
     pub(super) fn begin_fault(&mut self, index: usize) {
         if self.has_ended {
@@ -131,25 +134,33 @@ impl World {
         let value = Some(Value::from("the last one"));
         let put = Operation::Put { context: None, value };
         let members = self.member_numbers();
-        for (node, operation) in
-            members.into_iter().flat_map(|node| [(node, put.clone()), (node, Operation::Get)])
-        {
-            let kind = if operation == Operation::Get { "get" } else { "put" };
-            // No simulated client uses these keys. Each put adds a sibling, and a key has room for 64.
-            let key = format!("last{}", "+".repeat(node as usize / 32));
-            self.ask_by_hand(node, Key::from(key.as_str()), operation);
-            let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
-            while self.by_hand.is_empty() && self.step(end) {}
-            match self.by_hand.pop() {
-                Some((_, Answer::Stored { .. } | Answer::Found { .. })) => {}
-                answer => {
-                    let answer =
-                        answer.map_or("no answer".into(), |(_, answer)| format!("{answer:?}"));
-                    let what = format!("n{node} gives a {kind} after all faults: {answer}");
-                    self.judge.wrong(Property::NoFalseFailure, self.now, what);
-                }
-            }
+        for turn in 0..MEMBERS_PER_KEY {
+            let nodes =
+                Vec::from_iter(members.iter().copied().filter(|it| it % MEMBERS_PER_KEY == turn));
+            self.ask_at_once(&nodes, "put", &put);
+            self.ask_at_once(&nodes, "get", &Operation::Get);
         }
+    }
+
+    fn ask_at_once(&mut self, nodes: &[u32], kind: &str, operation: &Operation) {
+        let mut asked = Vec::new();
+        for &node in nodes {
+            // No simulated client uses these keys.
+            let key = format!("last{}", "+".repeat((node / MEMBERS_PER_KEY) as usize));
+            asked.push((node, self.ask_by_hand(node, Key::from(key.as_str()), operation.clone())));
+        }
+        let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
+        for (node, id) in asked {
+            while !self.by_hand.iter().any(|it| it.0 == id) && self.step(end) {}
+            let answer = match self.by_hand.iter().find(|it| it.0 == id) {
+                Some((_, Answer::Stored { .. } | Answer::Found { .. })) => continue,
+                Some((_, answer)) => format!("{answer:?}"),
+                None => "no answer".into(),
+            };
+            let what = format!("n{node} gives a {kind} after all faults: {answer}");
+            self.judge.wrong(Property::NoFalseFailure, self.now, what);
+        }
+        self.by_hand.clear();
     }
 
     /// Merges all copies of a key, including hints, and passes the result to the history checker.
@@ -200,6 +211,7 @@ impl World {
 
     pub(super) fn disagreement(&self) -> String {
         let hints = self.hints.len();
+
         let behind = self.members().filter(|host| host.node().is_refilling()).count();
         let keys = self.differing().count() + self.strays();
         let layouts: String = self.unsettled().map(|node| format!("; {node}")).collect();

@@ -76,6 +76,7 @@ impl World {
         self.queue.push(self.now.after_ms(LOOK_EVERY_MS), Happening::Operate);
         self.wipe_refused_disks();
         if self.has_ended && self.operator.runbook.is_done() {
+            self.correct_stale_files();
             return self.stop_stranded();
         }
         let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;

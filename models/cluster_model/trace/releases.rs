@@ -5,7 +5,9 @@ use crate::{ClusterModel, ModelError};
 use dynamo_scenario::{Property, Scenario};
 
 /// The decisions that earlier versions took in another way, the most recent first.
-const DECISIONS: [(&str, &str); 9] = [
+const DECISIONS: [(&str, &str); 11] = [
+    ("new-disk-counter", "next"),
+    ("ended-cleanup", "repeated"),
     ("ask-again", "after-gossip"),
     ("requests-at-removal", "abandoned"),
     ("fetched-keys", "all"),
@@ -36,14 +38,20 @@ impl Rules {
 
     /// The other rules that a trace of `version` may need.
     pub(super) fn of(version: &str) -> Vec<Rules> {
-        let up_to_0_1_1 = Rules { decisions: 3, ..Rules::TODAY };
-        let up_to_0_1_0 = Rules { decisions: 9, ..Rules::TODAY };
+        let up_to_0_1_2 = Rules { decisions: 2, ..Rules::TODAY };
+        let up_to_0_1_1 = Rules { decisions: 5, ..Rules::TODAY };
+        let up_to_0_1_0 = Rules { decisions: 11, ..Rules::TODAY };
         let mut all = match version {
             "0.1.0" => {
-                vec![up_to_0_1_1, up_to_0_1_0, Rules { has_old_numbering: true, ..up_to_0_1_0 }]
+                vec![
+                    up_to_0_1_2,
+                    up_to_0_1_1,
+                    up_to_0_1_0,
+                    Rules { has_old_numbering: true, ..up_to_0_1_0 },
+                ]
             }
-            "0.1.1" => vec![up_to_0_1_1],
-            "0.1.2" => Vec::new(),
+            "0.1.1" => vec![up_to_0_1_2, up_to_0_1_1],
+            "0.1.2" => vec![up_to_0_1_2],
             _ => return Vec::new(),
         };
         // Five releases have the number 0.1.0, and their models differ. The next two versions saved

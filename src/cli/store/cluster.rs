@@ -186,8 +186,10 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
         commas = addresses.join(","),
         folder = folder.display(),
         first = addresses[0],
-        processes = Vec::from_iter(cluster.processes().map(|(node, id)| format!("n{node} {id}")))
-            .join(", "),
+        processes = Vec::from_iter(
+            dynamo_node::internal::processes(cluster).map(|(node, id)| format!("n{node} {id}"))
+        )
+        .join(", "),
         process = std::process::id(),
     ));
     Ok(())

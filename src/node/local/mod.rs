@@ -207,7 +207,7 @@ impl LocalCluster {
     }
 
     /// The number and the process id of each node that was started, and not told to stop.
-    pub fn processes(&self) -> impl Iterator<Item = (usize, u32)> {
+    pub(crate) fn processes(&self) -> impl Iterator<Item = (usize, u32)> {
         self.processes
             .iter()
             .copied()

@@ -87,7 +87,7 @@ fn release(base: &mut Base, home: NodeId, key: &Key) {
     // Otherwise each outage would add an entry to the key's version vector.
     base.store.remove(&RecordKey::Hint { home, key: key.clone() }, durability);
     base.note(Note::ReleasedHint(home));
-    if base.config.settings().handoff && base.hints_of(home).next().is_none() {
+    if base.config.settings().handoff && base.first_hint_for(home).is_none() {
         base.cancel(Timer::Handoff(home));
     }
 }

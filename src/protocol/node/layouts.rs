@@ -25,7 +25,7 @@ impl Node {
 
     fn send_gossip(&mut self, to: NodeId, asks: bool) {
         let Some(membership) = self.base.membership() else { return };
-        if self.base.may_serve() || !membership.has(self.base.id) {
+        if self.base.is_confirmed() || !membership.has(self.base.id) {
             let (digest, done) = (membership.digest(), self.has_done());
             self.base.send(to, AnyLayout::Gossip { digest, done, asks });
         } else if asks {
@@ -221,6 +221,7 @@ impl Node {
             base.rebuild_indexes();
         }
         reaper.layout_changed();
+        base.set_clean(false);
         change.begin_to_settle(base);
         base.set_exchange_timers();
         marks::layout_changed(check, base, before, skips);

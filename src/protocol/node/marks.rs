@@ -32,11 +32,12 @@
 //! raises them when the content of its disk changes.
 
 use super::Node;
-use super::base::{Base, Rings, Trust};
+use super::base::{Base, Evidence, Rings, Trust};
 use crate::door::{Delay, Effect, Effects, Ignored, Input, Note, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::membership::View;
 use crate::message::{AnyLayout, Message};
+use crate::policy::Flaw;
 use crate::ring::Ring;
 use crate::store::{Durability, Record, RecordKey};
 use crate::versions::Incarnation;
@@ -62,7 +63,7 @@ pub(super) struct Check {
 impl Check {
     pub(super) fn has_ended(&self, base: &Base) -> bool {
         let is_alone = || base.config.gossips() && witnesses(&base.rings, base.id).is_empty();
-        self.silent.is_empty() && base.may_serve() && !is_alone()
+        self.silent.is_empty() && base.is_confirmed() && !is_alone()
     }
 
     /// Keeps possibly outdated data from spreading while the disk may be an old backup. If a
@@ -92,15 +93,9 @@ impl Node {
         if silent.is_empty() && !self.base.config.gossips() {
             return;
         }
-        // `own == life` means that the node has just begun a new incarnation, so it already treats
-        // its disk as new or as restored. It then serves requests without waiting for its
-        // neighbours' answers.
+        // A node that has just begun a new incarnation gets that one as `life`.
         let is_restart = own != life;
-        let trust = match (is_restart, silent.is_empty()) {
-            (false, _) => Trust::Knows,
-            (true, false) => Trust::Waits,
-            (true, true) => Trust::Doubts,
-        };
+        let trust = Trust::at_start(is_restart, !silent.is_empty());
         if self.is_unconfirmed() || (!is_restart && self.base.refill().is_some()) {
             expect_any(&mut self.base, &silent);
         }
@@ -178,9 +173,8 @@ impl Node {
         }
         raise_mark(&mut self.base, from, Some(known));
         if let Some(check) = self.check.as_mut().filter(|check| check.silent.is_empty())
-            && check.trust == Trust::Waits
+            && check.trust.weigh(Evidence::AllAnswered)
         {
-            check.trust = Trust::Knows;
             self.base.cancel(Timer::Verify);
             self.set_timers_again();
         }
@@ -198,7 +192,7 @@ impl Node {
     /// Begins a new incarnation because the disk turned out to be an old backup. The node's
     /// in-memory state is discarded, as in a crash.
     fn begin_again(&mut self) {
-        let Some(check) = self.check.take() else { return };
+        let Some(mut check) = self.check.take() else { return };
         let Check { life, latest, .. } = check;
         self.base.note(Note::OldDisk);
         if check.trust == Trust::Waits {
@@ -210,7 +204,8 @@ impl Node {
         self.start(Start::Restored { incarnation: life, latest });
         if self.base.incarnation.is_some() {
             expect_any(&mut self.base, &check.silent);
-            self.check = Some(Check { trust: Trust::Knows, ..check });
+            check.trust.weigh(Evidence::OldDisk);
+            self.check = Some(check);
             self.ask_for_confirmation();
         }
     }
@@ -227,8 +222,7 @@ impl Node {
         let mut heard = core::mem::take(&mut check.heard);
         heard.retain(|peer| self.base.store.get(&RecordKey::MarkOf(*peer)).is_none());
         check.silent.retain(|peer| !heard.contains(peer));
-        if check.trust == Trust::Waits {
-            check.trust = Trust::Doubts;
+        if check.trust.weigh(Evidence::Timeout) {
             self.base.replace_incarnation(check.life);
             self.set_timers_again();
         }
@@ -264,13 +258,12 @@ pub(super) fn layout_changed(
     let Some(check) = check else { return };
     // A node that joins again, on a new disk, continues above the counters of its old disk.
     let joins = !skips && !before.contains(base.id);
-    if joins || check.trust != Trust::Doubts || !base.may_serve() {
+    if joins || check.trust != Trust::Doubts || !base.is_confirmed() {
         expect_any(base, &added);
     }
     check.silent.retain(|peer| now.contains(peer));
-    // An ordinary change gives no reason to hold copies back from the new neighbours.
-    if check.trust == Trust::Doubts && !skips && check.silent.is_empty() && !now.is_empty() {
-        check.trust = Trust::Knows;
+    if !skips && check.silent.is_empty() && !now.is_empty() {
+        check.trust.weigh(Evidence::OnlyNewNeighbours);
     }
     for peer in added {
         check.silent.insert(peer);
@@ -285,6 +278,11 @@ pub(super) fn unheard(check: &Option<Check>) -> BTreeSet<NodeId> {
         .filter(|check| check.trust == Trust::Doubts)
         .map(|check| check.silent.clone())
         .unwrap_or_default()
+}
+
+/// The neighbours whose silence keeps `node` in doubt.
+pub fn doubted_with(node: &Node) -> BTreeSet<NodeId> {
+    unheard(&node.check)
 }
 
 /// Whether this node's copies could bring deleted values back: tombstones were removed, and no
@@ -336,6 +334,10 @@ fn number(base: &Base, name: &RecordKey) -> u64 {
 /// The value is stored on disk, because the neighbour may not answer before this node restarts.
 const ANY: u64 = u64::MAX;
 
+/// More increments than a node makes in half a day. A counter of the lost disk may still be on its way
+/// to a neighbour, and must not make the new disk look like a backup.
+const UNHEARD_MARKS: u64 = 1 << 20;
+
 fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
     for &peer in peers {
         base.store.put(RecordKey::MarkFor(peer), Record::Mark(ANY), Durability::Durable);
@@ -346,10 +348,11 @@ fn expect_any(base: &mut Base, peers: &BTreeSet<NodeId>) {
 /// than the last one, and higher than `known`, the value that `peer` has reported.
 fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     let name = RecordKey::MarkFor(peer);
+    let leap = if base.policy().has_flaw(Flaw::NewDiskAddsOne) { 1 } else { UNHEARD_MARKS };
     let mark = match (number(base, &name), known) {
         (ANY, None) => return,
-        (ANY, Some(known)) => known.saturating_add(1),
-        (last, known) => last.max(known.unwrap_or(0)).saturating_add(1),
+        (last, Some(known)) if last == ANY || known > last => known.saturating_add(leap),
+        (last, _) => last.saturating_add(1),
     };
     base.store.put(name, Record::Mark(mark), Durability::Durable);
     base.send(peer, AnyLayout::Marked { mark });

@@ -22,7 +22,7 @@ mod change;
 mod exchange;
 mod hints;
 mod layouts;
-mod marks;
+pub(crate) mod marks;
 mod museum;
 mod progress;
 mod queries;
@@ -248,13 +248,16 @@ impl Node {
         if is_write && base.store.is_full() {
             return base.ignore(Ignored::DiskFull);
         }
+        // Before the next refusal, so that a peer learns of reaping even if its copies are refused.
         if view == base.rings.view {
             base.share_reaping(from, &message);
         }
         if !base.may_take_copies() && message.objects().next().is_some() {
             return base.ignore(Ignored::Verifying);
         }
+        // After the refusals above: a dropped message ends no suspicion.
         base.trust(from);
+        // Before the last refusal: any copy that travels voids this node's vote on its tombstone.
         for (key, object) in message.objects() {
             if let Some(key) = key {
                 reaper.has_moved(key, object);

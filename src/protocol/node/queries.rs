@@ -46,7 +46,7 @@ impl Node {
     /// Returns the number of hints on this node. This reads every hint, so it is meant only for
     /// operators and tests.
     pub fn hints(&self) -> usize {
-        self.base.homes().map(|home| self.base.hints_of(home).count()).sum()
+        self.base.homes().map(|home| self.base.hints_from(home, Key::default()).count()).sum()
     }
 
     /// Whether this node's copy of `key` counts towards a read quorum.
@@ -123,7 +123,7 @@ impl Node {
     /// its layout yet.
     #[doc(hidden)]
     pub fn is_unconfirmed(&self) -> bool {
-        !self.base.may_serve()
+        !self.base.is_confirmed()
     }
 
     /// Identifies the layouts that this node currently uses.

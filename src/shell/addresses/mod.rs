@@ -177,6 +177,11 @@ impl AddressBook {
         !agrees.is_empty() && !agrees.contains(&true)
     }
 
+    /// Whether a former member keeps its hints, because it cannot tell its cluster from the original of a copy.
+    pub(crate) fn withholds_hints(&self) -> bool {
+        self.has_left_with_hints && self.file_contradicts() && self.is_away()
+    }
+
     fn choose_calls(&mut self) {
         let must_call = self.has_left_with_hints && !self.file_contradicts();
         let follows = if must_call { [true; 2] } else { self.are_ours() };

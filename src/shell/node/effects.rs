@@ -29,6 +29,7 @@ pub(super) struct Observed {
     /// Whether the core has got the layout of a different cluster.
     pub(super) other_cluster: bool,
     has_warned_of_other_cluster: bool,
+    pub(super) has_warned_of_stale_file: bool,
     /// Whether a message has claimed to be from a member but came from the wrong address.
     pub(super) wrong_address: bool,
 }

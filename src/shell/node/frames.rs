@@ -63,7 +63,7 @@ impl Shell {
             Frame::Peer { from, .. } if from == self.node.id() => {
                 self.endpoint.counters.count("refused-spoofed");
             }
-            Frame::Peer { from, view, mut message } => {
+            Frame::Peer { from, view, message } => {
                 self.watch_layout(from, view, &message);
                 if !self.believes((from, address), view, &message) {
                     return;
@@ -79,7 +79,6 @@ impl Shell {
                     self.repeat_answer(request.id, Asker::Forwarder(from), address);
                     self.endpoint.counters.count("forwarded-puts");
                 }
-                self.allow_for_late_marks(from, &mut message);
                 self.confirm(from, view, &message);
                 self.watch_inflow(from, address, &message);
                 let ambient = self.ambient();

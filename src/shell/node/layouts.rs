@@ -33,6 +33,20 @@ impl Shell {
             self.follow_plan();
         }
         self.book.set_left_with_hints(!self.book.is_inside() && self.has_hints());
+        if self.withholds_hints()
+            && !std::mem::replace(&mut self.observed.has_warned_of_stale_file, true)
+        {
+            tracing::warn!(
+                "{} has left with hints, but its file has no member where the layout has it: if the hints stay, \
+                 correct the addresses in that file and restart it",
+                self.me.name
+            );
+        }
+    }
+
+    pub(crate) fn withholds_hints(&self) -> bool {
+        // With reaping, a former member sends no hint anyway.
+        !self.config.settings().reap && self.book.withholds_hints()
     }
 
     pub(super) fn follow_plan(&mut self) {

@@ -3,9 +3,6 @@
 
 use super::Shell;
 use dynamo_protocol::door::Input;
-use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::message::{AnyLayout, Message};
-use dynamo_protocol::store::{Record, RecordKey};
 use std::time::Duration;
 
 /// The interval between increments of the rollback counters while the disk keeps changing. Peers
@@ -19,12 +16,6 @@ const MARK_EVERY: Duration = Duration::from_millis(50);
 /// The interval between increments of the rollback counters while the disk does not change. These
 /// increments are needed because a neighbour may have missed the last value.
 const REPEAT_EVERY: Duration = Duration::from_secs(60);
-
-/// More increments than a node can make in half a day.
-const UNHEARD_MARKS: u64 = 1 << 20;
-
-/// The core's counter on a new disk, which accepts any answer.
-const ANY: Record = Record::Mark(u64::MAX);
 
 /// The schedule for incrementing the disk's rollback counters.
 #[derive(Debug)]
@@ -52,18 +43,6 @@ impl Marks {
 }
 
 impl Shell {
-    /// A new disk continues above the counter that `from` reports. But a higher one of the lost disk may
-    /// still be on its way there, and would make the new disk look like a backup at its next start. So the
-    /// core gets the answer that `from` would give after many more increments.
-    pub(super) fn allow_for_late_marks(&self, from: NodeId, message: &mut Message) {
-        if let Message::AnyLayout(AnyLayout::KnownMark { mark, .. }) = message
-            && !self.is_replaying()
-            && self.node.store().get(&RecordKey::MarkFor(from)) == Some(ANY)
-        {
-            *mark = mark.saturating_add(UNHEARD_MARKS);
-        }
-    }
-
     /// Increments the disk's rollback counters if they are due. Call this before the commit, so
     /// that the new values reach the disk together with the changes that caused them.
     pub(super) fn mark(&mut self) {

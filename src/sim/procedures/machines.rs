@@ -88,15 +88,21 @@ impl World {
         }
     }
 
-    /// Stops each removed node that has no member at any address of its layout. Such a node cannot
-    /// learn of its removal.
+    /// Stops each removed node that has no member at any address that it may call. Such a node cannot
+    /// learn of its removal. If its successor has taken its address, it may call only those of its file.
     pub(crate) fn stop_stranded(&mut self) {
         for node in std::mem::take(&mut self.operator.runbook.booted) {
+            let known = self.hosts[node as usize].node().membership();
+            let is_here = |it: &Member| it.id == id(node) && listed(it) == self.address_of(node);
+            let is_away = known.is_some_and(|it| it.has(id(node)) && !it.members().any(is_here));
+            let mut file = self.founders_in_files();
+            file.extend(&self.moves.hosts);
             let leads_to_member = |known: &Member| {
-                let is_there = |host: &Host| self.address(Place::Node(host.place)) == listed(known);
+                let called =
+                    if is_away { file.get(&known.id).copied() } else { Some(listed(known)) };
+                let is_there = |host: &Host| Some(self.address(Place::Node(host.place))) == called;
                 known.id != id(node) && self.members().any(is_there)
             };
-            let known = self.hosts[node as usize].node().membership();
             if known.is_some_and(|it| !it.members().any(leads_to_member))
                 && !self.latest.has(id(node))
             {

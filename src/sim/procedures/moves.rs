@@ -5,6 +5,7 @@ use crate::places::Place;
 use crate::world::World;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{Layout, Member};
+use dynamo_shell::internal::withholds_hints;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -61,6 +62,24 @@ impl World {
         match self.founding().readdress(node, address.to_string()) {
             Ok(founding) => _ = self.configure(*self.config.settings(), founding),
             Err(_) => _ = self.moves.hosts.insert(node, address),
+        }
+    }
+
+    /// Obeys the warning of each former member whose file has only stale addresses.
+    pub(crate) fn correct_stale_files(&mut self) {
+        for node in 0..self.setup.nodes {
+            let host = &self.hosts[node as usize];
+            if host.is_up()
+                && withholds_hints(&host.shell)
+                && self.operator.runbook.corrected.insert(node)
+            {
+                self.counters.count("stale-files");
+                for member in self.member_numbers() {
+                    self.edit_files(id(member), self.address_of(member));
+                }
+                self.stop(node);
+                self.boot(node);
+            }
         }
     }
 

@@ -54,6 +54,8 @@ pub(crate) struct Runbook {
     pub(crate) veterans: BTreeSet<u32>,
     /// The removed nodes that have started on their old disks.
     pub(super) booted: BTreeSet<u32>,
+    /// The former members whose files the operator has corrected.
+    pub(super) corrected: BTreeSet<u32>,
     resumes: Time,
     survey: Survey,
     backup: Backup,

@@ -158,6 +158,9 @@ fn the_closing_test_has_room_for_more_members_than_siblings() {
 }
 
 #[test]
-fn a_late_counter_of_a_lost_disk_does_not_make_the_new_one_a_backup() {
-    safe_runs(&read("faults.toml"), 91..92);
+fn a_former_member_hands_off_its_hints_once_its_stale_file_is_corrected() {
+    let simulation = read("procedures.toml");
+    let is_corrected =
+        |seed| safe_runs(&simulation, seed..seed + 1).counts.contains_key("stale-files");
+    assert!((118..2_000).any(is_corrected));
 }

@@ -7,8 +7,9 @@ use crate::ids::{Key, NodeId};
 use crate::node::museum::stored_instead;
 use crate::policy::Wrong;
 use crate::ring::PreferenceList;
-use crate::store::{Durability, Record, RecordKey, first_from, records_from};
+use crate::store::{Durability, Record, RecordKey, records_from};
 use crate::versions::Object;
+use core::ops::Bound::Included;
 
 /// Where a copy is stored: as this node's own object, or as a hint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,17 +122,25 @@ impl Base {
     /// hint for that owner. Call this before writing the hint.
     fn keep_hint(&mut self, home: NodeId) {
         self.note(Note::KeptHint(home));
-        if self.config.settings().handoff && self.hints_of(home).next().is_none() {
+        if self.config.settings().handoff && self.first_hint_for(home).is_none() {
             self.set(Timer::Handoff(home), Delay::Handoff);
         }
     }
 
-    /// Returns the hints that this node stores for the owner `home`, sorted by key.
-    pub(crate) fn hints_of(&self, home: NodeId) -> impl Iterator<Item = (Key, Object)> + '_ {
-        self.hints_from(home, Key::default())
+    /// The home and key of the first hint for `home` or for a node with a higher id. Reads no value.
+    fn first_hint_from(&self, home: NodeId) -> Option<(NodeId, Key)> {
+        match self.store.skim(Included(&RecordKey::Hint { home, key: Key::default() }))?.0 {
+            RecordKey::Hint { home, key } => Some((home, key)),
+            _ => None,
+        }
     }
 
-    /// Like [`Base::hints_of`], but begins at `key`.
+    pub(crate) fn first_hint_for(&self, home: NodeId) -> Option<Key> {
+        let (its_home, key) = self.first_hint_from(home)?;
+        (its_home == home).then_some(key)
+    }
+
+    /// Returns the hints for the owner `home`, sorted by key, from `key` on.
     pub(crate) fn hints_from(
         &self,
         home: NodeId,
@@ -149,13 +158,7 @@ impl Base {
     /// Returns the owners for which this node keeps hints. The list is read from the disk, so that
     /// no hint is forgotten after a restart (museum bug D3).
     pub(crate) fn homes(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let next = |home: NodeId| match first_from(
-            &self.store,
-            RecordKey::Hint { home, key: Key::default() },
-        )? {
-            (RecordKey::Hint { home, .. }, _) => Some(home),
-            _ => None,
-        };
+        let next = |home| self.first_hint_from(home).map(|(home, _)| home);
         let after = move |home: &NodeId| home.0.checked_add(1).and_then(|id| next(NodeId(id)));
         core::iter::successors(next(NodeId(0)), after)
     }

@@ -1,9 +1,9 @@
 //! Scans of objects and hints that read only the values which they need.
 
 use super::Base;
-use crate::store::{Record, RecordKey};
+use crate::store::{Record, RecordKey, Store, first_from};
 use crate::versions::Object;
-use core::ops::Bound::{Excluded, Included};
+use core::ops::Bound::{self, Excluded, Included, Unbounded};
 
 /// A record that exists, but may not have been read.
 pub(crate) struct Entry {
@@ -12,10 +12,6 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    pub(crate) fn is_read(&self) -> bool {
-        self.record.is_some()
-    }
-
     pub(crate) fn load(self, base: &Base) -> Option<Object> {
         match self.record {
             Some(Record::Object(object)) => Some(object),
@@ -36,4 +32,17 @@ impl Base {
         let all = core::iter::successors(first, |(name, _)| self.store.skim(Excluded(name)));
         all.map(|(name, record)| Entry { name, record })
     }
+}
+
+/// [`Store::skim`] for a store that finds a name only by reading its record.
+pub fn read_first<S: Store + ?Sized>(
+    store: &S,
+    from: Bound<&RecordKey>,
+) -> Option<(RecordKey, Option<Record>)> {
+    let (name, record) = match from {
+        Included(name) => first_from(store, name.clone()),
+        Excluded(name) => store.next(Some(name)),
+        Unbounded => store.next(None),
+    }?;
+    Some((name, Some(record)))
 }

@@ -5,6 +5,7 @@
 
 use super::Base;
 use crate::ids::NodeId;
+use crate::policy::Flaw;
 use crate::store::{Durability, Record, RecordKey, Store};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +36,28 @@ impl Flag {
     }
 }
 
+/// The version of the layout whose cleanup has ended. A mere flag would become wrong if an earlier
+/// release took the disk through a change.
+const CLEANED: RecordKey = RecordKey::MarkOf(NodeId(u64::MAX));
+
 impl Base {
+    /// Whether the cleanup after the last change has ended (`change/leftovers.rs`).
+    pub(crate) fn is_clean(&self) -> bool {
+        !self.policy().has_flaw(Flaw::CleanupRepeated)
+            && self.store.get(&CLEANED) == Some(Record::Mark(self.rings.view.version))
+    }
+
+    pub(crate) fn set_clean(&mut self, is_clean: bool) {
+        let record = is_clean.then_some(Record::Mark(self.rings.view.version));
+        if self.policy().has_flaw(Flaw::CleanupRepeated) || self.store.get(&CLEANED) == record {
+            return;
+        }
+        match record {
+            Some(record) => self.store.put(CLEANED, record, Durability::Durable),
+            None => self.store.remove(&CLEANED, Durability::Durable),
+        }
+    }
+
     pub(super) fn is(&self, flag: Flag) -> bool {
         match flag {
             Flag::Unconfirmed => self.is_unconfirmed,

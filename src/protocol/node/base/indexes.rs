@@ -117,6 +117,8 @@ impl Base {
     /// then reuse a write id (a dot; museum bug A2). Without a counter, the next put starts a new
     /// epoch, which gives it unused ids.
     pub(crate) fn forget_counters_and_indexes(&mut self) {
+        // A released hint may be back, for a node that no longer owns its key.
+        self.set_clean(false);
         self.sweep_from(RecordKey::Counter(Key::default()));
     }
 

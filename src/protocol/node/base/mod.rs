@@ -4,7 +4,7 @@
 
 mod copies;
 mod counts;
-pub(super) mod entries;
+pub(crate) mod entries;
 mod flags;
 mod indexes;
 pub(crate) mod levels;
@@ -16,7 +16,7 @@ mod transition;
 
 pub(crate) use copies::Place;
 pub use flags::Flag;
-pub(crate) use recovery::{Recovery, Trust};
+pub(crate) use recovery::{Evidence, Recovery, Trust};
 pub(crate) use rings::Rings;
 pub use rings::suffice;
 pub(crate) use transition::{Course, Transition};

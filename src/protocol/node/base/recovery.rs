@@ -3,14 +3,14 @@
 //! | state | begins | ends | meanwhile, the node |
 //! |---|---|---|---|
 //! | [`Trust::Waits`] | at a restart | when all neighbours have answered, or after a timeout | handles only rollback counters |
-//! | [`Trust::Doubts`] | after that timeout | when all have answered, or the disk proves old | exchanges no copies with a silent neighbour |
-//! | unconfirmed | [`Recovery::DiskLost`] | [`Recovery::Confirmed`] | serves no request; after reaping, takes no copy |
+//! | [`Trust::Doubts`] | after that timeout, or at a restart without neighbours | when all have answered, the disk proves old, or an ordinary change leaves no silent neighbour | exchanges no copies with a silent neighbour |
+//! | unconfirmed | [`Recovery::DiskLost`], [`Recovery::HeardOfReaping`] | [`Recovery::Confirmed`] | serves no request; after reaping, takes no copy |
 //! | fetches all | after a lost disk or a missed change | when it has merged all owners' copies | has no copy that counts (`counts.rs`) |
 //! | unfetched | [`Recovery::PassedOver`] | [`Recovery::CleanedUp`] | drops no copy, but hands it to all owners |
 //! | former member | when a layout lacks it | when it joins again | serves no request; after reaping, sends no hint |
 //!
 //! The first two exclude each other, and a crash ends them (`marks.rs`). The others are on disk, and
-//! combine freely.
+//! combine freely. The checker asserts the last column in each step (`models/cluster_model/recovery.rs`).
 
 use super::{Base, Flag};
 use crate::policy::Flaw;
@@ -25,6 +25,38 @@ pub(crate) enum Trust {
     Doubts,
     /// The node knows what its disk is, though some neighbour may still have to answer.
     Knows,
+}
+
+/// An event that changes the [`Trust`].
+#[derive(Clone, Copy)]
+pub(crate) enum Evidence {
+    AllAnswered,
+    Timeout,
+    OldDisk,
+    /// An ordinary change gives no reason to hold copies back from the new neighbours.
+    OnlyNewNeighbours,
+}
+
+impl Trust {
+    /// Any start but a restart already treats the disk as new or as restored.
+    pub(crate) fn at_start(is_restart: bool, has_neighbours: bool) -> Trust {
+        match (is_restart, has_neighbours) {
+            (false, _) => Trust::Knows,
+            (true, true) => Trust::Waits,
+            (true, false) => Trust::Doubts,
+        }
+    }
+
+    /// Returns whether the state has changed.
+    pub(crate) fn weigh(&mut self, evidence: Evidence) -> bool {
+        *self = match (*self, evidence) {
+            (Trust::Waits, Evidence::Timeout) => Trust::Doubts,
+            (Trust::Waits, Evidence::AllAnswered | Evidence::OldDisk) => Trust::Knows,
+            (Trust::Doubts, Evidence::OnlyNewNeighbours | Evidence::OldDisk) => Trust::Knows,
+            _ => return false,
+        };
+        true
+    }
 }
 
 /// An event that changes the durable states.
@@ -58,7 +90,8 @@ impl Base {
             Recovery::DiskLost | Recovery::HeardOfReaping => {}
             Recovery::Confirmed => {
                 // The new owners may have fetched from the lost disk, and do not fetch again.
-                if !self.may_serve() && self.membership().is_some_and(|it| it.change().is_some()) {
+                if !self.is_confirmed() && self.membership().is_some_and(|it| it.change().is_some())
+                {
                     self.undergo(Recovery::PassedOver);
                 }
                 self.set_flag(Flag::Unconfirmed, false);
@@ -69,13 +102,13 @@ impl Base {
     }
 
     /// Whether a member may coordinate requests, obey commands, and confirm another's layout.
-    pub(crate) fn may_serve(&self) -> bool {
+    pub(crate) fn is_confirmed(&self) -> bool {
         !self.is(Flag::Unconfirmed)
     }
 
     /// After reaping, the sender may be a removed node that holds deleted values (museum bug B13).
     pub(crate) fn may_take_copies(&self) -> bool {
-        self.may_serve()
+        self.is_confirmed()
             || !self.may_have_reaped()
             || self.policy().has_flaw(Flaw::RefillsFromAnyMember)
     }

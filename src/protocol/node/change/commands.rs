@@ -28,7 +28,7 @@ pub(crate) fn check(base: &Base, command: &Command) -> Result<Option<Membership>
     if confirmation::is_guess(base, command) {
         return Ok(None);
     }
-    if (base.fetches_all() && !waits_for_the_dead(base)) || !base.may_serve() {
+    if (base.fetches_all() && !waits_for_the_dead(base)) || !base.is_confirmed() {
         return Err(CommandError::LostDisk);
     }
     match command {

@@ -44,5 +44,5 @@ impl Change {
 }
 
 pub(super) fn is_guess(base: &Base, command: &Command) -> bool {
-    !base.may_serve() && *command == Command::confirm(base.id)
+    !base.is_confirmed() && *command == Command::confirm(base.id)
 }

@@ -15,7 +15,7 @@ use crate::door::{Delay, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::limits;
 use crate::membership::{Membership, Phase};
-use crate::node::base::{Base, Place, Recovery, entries::Entry};
+use crate::node::base::{Base, Place, Recovery};
 use crate::policy::{Flaw, Wrong};
 use crate::store::{Durability, RecordKey};
 use alloc::collections::BTreeSet;
@@ -47,7 +47,7 @@ pub(crate) fn before_news(base: &mut Base, mine: &Membership, news: &Membership)
 /// with a full disk hands off each batch before it begins the next.
 pub(crate) fn waits_for_room(base: &Base) -> bool {
     let is_deliverable = |home| {
-        base.hints_of(home).next().is_some_and(|(key, _)| owners_to_be(base, &key).contains(&home))
+        base.first_hint_for(home).is_some_and(|key| owners_to_be(base, &key).contains(&home))
             && !base.suspects.contains(&home)
     };
     base.config.settings().handoff && base.store.is_full() && base.homes().any(is_deliverable)
@@ -71,11 +71,15 @@ impl Change {
             base.set(Timer::Settle, Delay::Settle);
         }
         self.settling = first;
-        self.forget_unfetched(base);
+        self.record_end(base);
     }
 
-    /// The node may drop copies again once the cleanup has ended, unless the next change has begun.
-    fn forget_unfetched(&self, base: &mut Base) {
+    /// Records that the cleanup has ended. The node may then drop copies again, unless the next change has begun.
+    fn record_end(&self, base: &mut Base) {
+        let view = base.rings.view;
+        if self.settling.is_none() && view.phase == Phase::Settled && view.version > 0 {
+            base.set_clean(true);
+        }
         let has_ended =
             base.membership().is_some_and(|it| it.version() > 0 && it.change().is_none());
         if has_ended && self.settling.is_none() {
@@ -99,7 +103,7 @@ impl Change {
         if self.settling.is_some() {
             base.set(Timer::Settle, Delay::Settle);
         }
-        self.forget_unfetched(base);
+        self.record_end(base);
         true
     }
 
@@ -129,18 +133,15 @@ impl Change {
         first: &RecordKey,
         is_being_put: impl Fn(&Key) -> bool,
     ) -> Vec<Key> {
-        let batch =
-            Vec::from_iter(entries(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1));
-        // A store that cannot skim has read the whole batch by now, and would read its rest again.
-        let may_end_early = !batch.iter().any(Entry::is_read);
-        let mut names = Vec::from_iter(batch.into_iter().map(|it| it.name));
+        let mut names =
+            Vec::from_iter(names(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1));
         if names.len() > base.config.batch(limits::SETTLE_BATCH) {
             self.settling = names.pop();
         }
         let mut again = Vec::new();
         let mut bytes = 0;
         for name in names {
-            if may_end_early && bytes >= limits::BATCH_BYTES {
+            if bytes >= limits::BATCH_BYTES {
                 self.settling = Some(name);
                 break;
             }
@@ -161,7 +162,9 @@ impl Change {
 /// object. On a leaving node while data moves, it is the first hint.
 fn begins_at(base: &Base) -> Option<RecordKey> {
     match base.rings.view.phase {
-        Phase::Settled if base.rings.view.version > 0 => Some(RecordKey::Object(Key::default())),
+        Phase::Settled if base.rings.view.version > 0 && !base.is_clean() => {
+            Some(RecordKey::Object(Key::default()))
+        }
         Phase::Moving if base.is_leaving() => Some(first_hint()),
         _ => None,
     }
@@ -171,14 +174,11 @@ pub(super) fn names<'a>(
     base: &'a Base,
     first: &RecordKey,
 ) -> impl Iterator<Item = RecordKey> + use<'a> {
-    entries(base, first).map(|it| it.name)
-}
-
-fn entries<'a>(base: &'a Base, first: &RecordKey) -> impl Iterator<Item = Entry> + use<'a> {
     let hints = if let RecordKey::Object(_) = first { first_hint() } else { first.clone() };
     let objects = base.entries_from(first).take_while(|it| matches!(it.name, RecordKey::Object(_)));
     objects
         .chain(base.entries_from(&hints).take_while(|it| matches!(it.name, RecordKey::Hint { .. })))
+        .map(|it| it.name)
 }
 
 fn first_hint() -> RecordKey {

@@ -15,6 +15,7 @@ use crate::quorum::{Score, Standing, Tally, Target};
 use crate::ring::Replication;
 use crate::versions::Object;
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -54,13 +55,13 @@ impl Coordinator<'_> {
             ask(self.base, id, &get.key, targets);
         }
         self.base.set(Timer::Request(id), Delay::Request);
-        self.advance_get(id, get);
+        self.advance_get(id, Box::new(get));
     }
 
     pub(super) fn get_copy(
         &mut self,
         id: RequestId,
-        mut get: Get,
+        mut get: Box<Get>,
         from: NodeId,
         object: Option<Object>,
     ) {
@@ -75,7 +76,13 @@ impl Coordinator<'_> {
 
     /// Handles a replica's refusal to serve a get. `stores` is true if the replica still accepts
     /// writes, and can therefore take part in blocking read repair.
-    pub(super) fn get_refused(&mut self, id: RequestId, mut get: Get, from: NodeId, stores: bool) {
+    pub(super) fn get_refused(
+        &mut self,
+        id: RequestId,
+        mut get: Box<Get>,
+        from: NodeId,
+        stores: bool,
+    ) {
         get.tally.refuse(from);
         if let Stage::Confirming { holders, .. } = &mut get.stage
             && !stores
@@ -86,7 +93,7 @@ impl Coordinator<'_> {
     }
 
     /// Advances the get as far as the received copies allow.
-    fn advance_get(&mut self, id: RequestId, mut get: Get) {
+    fn advance_get(&mut self, id: RequestId, mut get: Box<Get>) {
         if let Stage::Reading = get.stage {
             let score = get.score(self.base);
             match (score.standing, self.base.config.settings().read_repair) {
@@ -121,7 +128,7 @@ impl Coordinator<'_> {
     }
 
     /// Handles the timeout of a get. A sloppy get tries more fallbacks, if any are left.
-    pub(super) fn get_timed_out(&mut self, id: RequestId, mut get: Get) {
+    pub(super) fn get_timed_out(&mut self, id: RequestId, mut get: Box<Get>) {
         let tally = match &get.stage {
             Stage::Reading if get.quorum.is_sloppy() => {
                 let others = self.base.turn_to_others(&mut get.tally, Some(&get.key));

@@ -19,6 +19,7 @@ use crate::message::{Answer, AnyLayout, Operation, Refusal, Request};
 use crate::policy::Flaw;
 use crate::quorum::{Score, Target};
 use crate::versions::Object;
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +38,7 @@ pub(crate) struct Requests {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum Pending {
     Put(put::Put),
-    Get(get::Get),
+    Get(Box<get::Get>),
     Forward(forward::Forward),
 }
 
@@ -143,7 +144,7 @@ impl Coordinator<'_> {
         if has_left || !rings.contains(self.base.id) {
             return Some(Refusal::NotAMember);
         }
-        if !self.base.may_serve() {
+        if !self.base.is_confirmed() {
             return Some(Refusal::UNCONFIRMED);
         }
         if request.key.0.len() > limits::MAX_KEY_BYTES {

@@ -130,7 +130,7 @@ fn a_former_member_that_joins_on_a_new_disk_continues_above_its_old_counters() {
     stages(&usual())[..2].iter().for_each(|stage| drop(town.tell(2, 0, stage)));
     let effects = town.hear_here(2, 0, AnyLayout::KnownMark { life, mark: 7 }.into());
     assert!(!notes(&effects).contains(&Note::OldDisk));
-    assert_eq!(sent(&effects), [(0, AnyLayout::Marked { mark: 8 }.into())]);
+    assert_eq!(sent(&effects), [(0, AnyLayout::Marked { mark: 7 + (1 << 20) }.into())]);
 }
 
 #[test]
@@ -144,4 +144,37 @@ fn a_right_guess_costs_no_hints_in_the_next_change() {
     pass_stages(&mut scene);
     scene.town.tell(0, 1, &scene.moved);
     assert_eq!(notes(&scene.town.fire(0, Timer::Settle)), [Note::Dropped]);
+}
+
+#[test]
+fn a_late_counter_of_a_lost_disk_does_not_make_the_new_one_a_backup() {
+    let mut town = Town::new((2, 1, 2), 2, 2);
+    town.lose_disk(0);
+    for (life, mark) in [(Incarnation(77), 7), (Incarnation(78), 20)] {
+        town.restart(0);
+        town.take(0, Input::Verify { life, latest: BEFORE });
+        let effects = town.hear_here(0, 1, AnyLayout::KnownMark { life, mark }.into());
+        assert!(!notes(&effects).contains(&Note::OldDisk) && !town.node(0).is_checking());
+        town.gossip(0, 1);
+        assert!(!town.node(0).is_unconfirmed());
+    }
+}
+
+/// With reaping, the cleanup visits even the keys that the node keeps.
+#[test]
+fn a_cleanup_that_has_ended_begins_again_only_after_the_next_change() {
+    let town = Town::founded_on(layout(2, 2), (1, 2), 3, Settings { reap: true, ..PLAIN });
+    let mut known = Membership::clone(&town.founding());
+    let mut scene = Scene { town, ..usual() };
+    scene.replicate(0, 1, None);
+    for address in ["here", "there"] {
+        let next = known.current().readdress(NodeId(1), address.into()).unwrap();
+        known = known.propose(next).advance().advance().advance();
+        scene.town.tell(0, 1, &known);
+        scene.town.restart(0);
+        assert!(scene.town.node(0).is_settling());
+        scene.town.fire(0, Timer::Settle);
+        scene.town.restart(0);
+        assert!(!scene.town.node(0).is_settling());
+    }
 }

@@ -12,6 +12,7 @@ use dynamo_protocol::store::{Record, RecordKey, Store};
 use dynamo_protocol::versions::{Dot, Incarnation};
 use std::sync::Arc;
 
+const LEAP: u64 = 1 << 20;
 const LIFE: Incarnation = Incarnation(9);
 const LATEST: ClientId = ClientId(1 << 40);
 
@@ -71,10 +72,10 @@ fn a_neighbour_that_knows_a_higher_mark_gives_an_old_disk_away() {
     let mut n0 = restarted(used());
     let effects = n0.hear(2, knows(7));
     assert!(effects.contains(&Effect::Note(Note::OldDisk)));
-    assert_eq!(sent(&effects), [(2, marked(8))]);
+    assert_eq!(sent(&effects), [(2, marked(7 + LEAP))]);
     assert!(n0.node.is_refilling() && !n0.node.is_verifying());
     assert_eq!((n0.values(), life(&n0)), (vec!["a".into()], LIFE));
-    assert_eq!(sent(&n0.hear(3, knows(9))), [(3, marked(10))], "a new life may know less");
+    assert_eq!(sent(&n0.hear(3, knows(9))), [(3, marked(9 + LEAP))], "a new life may know less");
     assert_eq!(n0.hear(2, knows(7)), ignored(Ignored::Stale));
 }
 
@@ -141,7 +142,7 @@ fn a_neighbour_that_missed_a_new_disk_does_not_take_it_for_old() {
     let mut n0 = restarted(n0.node.store().crashed());
     let effects = n0.hear(3, knows(5));
     assert!(!effects.contains(&Effect::Note(Note::OldDisk)));
-    assert_eq!(sent(&effects), [(3, marked(6))]);
+    assert_eq!(sent(&effects), [(3, marked(5 + LEAP))]);
 }
 
 /// n0 raises its rollback counters and restarts while some neighbours have not yet answered its
@@ -209,8 +210,8 @@ fn a_new_life_serves_at_once_and_takes_higher_marks() {
     assert!(!n0.node.is_verifying());
     let effects = n0.hear(1, knows(7));
     assert!(!effects.contains(&Effect::Note(Note::OldDisk)), "it knows that already");
-    assert_eq!(sent(&effects), [(1, marked(8))]);
-    assert_eq!(sent(&n0.hear(2, knows(9))), [(2, marked(10))]);
+    assert_eq!(sent(&effects), [(1, marked(7 + LEAP))]);
+    assert_eq!(sent(&n0.hear(2, knows(9))), [(2, marked(9 + LEAP))]);
     // After later restarts, the node does not treat its disk as an old backup.
     let mut n0 = restarted(n0.node.store().crashed());
     assert!(!n0.hear(1, knows(8)).contains(&Effect::Note(Note::OldDisk)));

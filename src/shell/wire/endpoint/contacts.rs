@@ -1,4 +1,4 @@
-//! What an endpoint knows of the process at each address.
+//! The contacts of an endpoint: the identity and the wire features of the process at each address.
 
 use super::Endpoint;
 use super::stamps::Identity;
