@@ -240,7 +240,7 @@ fn the_checker_goes_on_from_a_step_of_real_nodes() {
     // missed the put.
     let (code, text) = go_on(&last, "bag", "0");
     assert_eq!(code, Some(1), "{text}");
-    assert!(text.contains("regular is refuted after"), "{text}");
+    assert!(text.contains("regular is refuted:"), "{text}");
     assert!(text.contains("v1 is pears"), "{text}");
     let (code, text) = go_on("3", "bag", "0");
     assert_eq!(code, Some(64), "{text}");

@@ -24,7 +24,7 @@ fn ask(verb: &str, flags: &str) -> (i32, String, String) {
 
 #[test]
 fn with_a_bound_the_check_of_a_join_ends() {
-    let (code, output, errors) = ask("check", "--delays 1");
+    let (code, output, errors) = ask("check", "--delays 1 --verbose");
     assert_eq!(code, 0, "{errors}");
     assert!(output.contains("holds with up to 1 delay"), "{output}");
     assert!(errors.contains("no violation in any run with up to 1 delay, for k"), "{errors}");

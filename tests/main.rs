@@ -1,6 +1,7 @@
 //! Tests of the command and of real clusters. They are one test binary, to save link time.
 
 mod answers_cli;
+mod asking;
 mod audit;
 mod audit_answers;
 mod balancer;

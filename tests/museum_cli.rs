@@ -21,7 +21,7 @@ fn the_exhibit_can_be_printed_as_a_scenario() {
     std::fs::write(&file, out(&dynamo_with(&["museum", "D2", "--print"]))).unwrap();
     let checked = dynamo_with(&["check", file.to_str().unwrap()]);
     assert_eq!(checked.status.code(), Some(0), "{}", out(&checked));
-    assert!(out(&checked).contains("now false: no-lost-write"), "{}", out(&checked));
+    assert!(out(&checked).contains("no-lost-write is refuted:"), "{}", out(&checked));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use dynamo_models::trace::{TraceFile, replay_on_core};
 use rand::{SeedableRng as _, seq::IndexedRandom as _};
 
 /// `scripts` is like `put k,get k|get k`, and `;` separates the other lines.
-fn parse(cluster: &str, scripts: &str, rest: &str) -> Result<Scenario, ScenarioError> {
+pub(crate) fn parse(cluster: &str, scripts: &str, rest: &str) -> Result<Scenario, ScenarioError> {
     let script = |it: &str| format!("[[client]]\nsteps = {:?}\n", Vec::from_iter(it.split(',')));
     let clients = String::from_iter(scripts.split('|').map(script));
     let cluster = format!("cluster = {{ {cluster}, anti-entropy = 'off', partitions = 16 }}");
@@ -20,11 +20,11 @@ fn parse(cluster: &str, scripts: &str, rest: &str) -> Result<Scenario, ScenarioE
     )
 }
 
-fn check(cluster: &str, scripts: &str, rest: &str) -> Report {
+pub(crate) fn check(cluster: &str, scripts: &str, rest: &str) -> Report {
     Check::new(&parse(cluster, scripts, rest).unwrap()).run().unwrap()
 }
 
-fn is_possible(cluster: &str, scripts: &str, rest: &str, outcome: &str) -> bool {
+pub(crate) fn is_possible(cluster: &str, scripts: &str, rest: &str, outcome: &str) -> bool {
     let report = check(cluster, scripts, &format!("{rest};outcomes.'{outcome}' = 'possible'"));
     assert_ne!(report.outcome(), Outcome::Inconclusive);
     report.outcome() == Outcome::AsExpected

@@ -3,8 +3,10 @@
 use super::question::Goal;
 use super::reach::mechanisms;
 use super::{Finding, Outcome, OutcomeVerdict, Report, Status, with_delays};
+use crate::cluster_model::internal::{cause, unnoticed_crash};
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Mechanism, Property, Sought};
+use crate::scenario::internal::{self, in_words, sought_line};
+use crate::scenario::{ClientOutcome, Mechanism, Property, Sought};
 use crate::trace::Trace;
 use dynamo_protocol::words::listed;
 use std::fmt;
@@ -21,8 +23,13 @@ pub struct Conclusion {
     pub run: Option<Trace>,
     /// Whether the verdict is the expected one.
     pub outcome: Outcome,
-    /// Sentences on the placements and gaps of a verdict without a run, or on how far a search came.
+    /// The remarks, and sentences on placements, gaps, or how far a search came.
     pub caveats: Vec<String>,
+    /// Sentences on what the user may have meant otherwise.
+    remarks: Vec<String>,
+    /// What the verdict says, in plain words.
+    words: String,
+    line: Option<&'static ClientOutcome>,
     /// Why nothing in the scenario could have met the goal.
     empty: Option<String>,
     /// The runs for which a verdict without a run is true.
@@ -81,6 +88,29 @@ impl Conclusion {
         text
     }
 
+    /// The verdict as a sentence, such as `Possible: the get c0.2 finds nothing.`
+    pub fn answer(&self) -> String {
+        let mut text = match (self.line, self.status) {
+            (Some(_), _) => self.claim(),
+            (None, Status::Holds) => format!("{} {}", self.name, self.claim()),
+            (None, _) => format!("{} is {}", self.name, self.claim()),
+        };
+        if self.line.is_some() {
+            text[..1].make_ascii_uppercase();
+        }
+        match (&self.empty, self.line) {
+            (Some(why), None) => format!("{text}, but {why}."),
+            (Some(why), Some(_)) => format!("{text}: {}. This is EMPTY: {why}.", self.words),
+            (None, _) if self.words.is_empty() => text + ".",
+            (None, _) => format!("{text}: {}.", self.words),
+        }
+    }
+
+    /// One sentence on how the run breaks the property, or comes to the outcome.
+    pub fn cause(&self) -> Option<String> {
+        Some(cause(self.run.as_ref().filter(|_| self.goal.has_flag())?, self.line))
+    }
+
     /// Whether the verdict is good news. `None` if it is inconclusive or empty.
     pub fn is_good(&self) -> Option<bool> {
         let is_good = match (self.goal, self.status) {
@@ -100,8 +130,17 @@ impl fmt::Display for Conclusion {
 
 /// The caveats of `all`, each once.
 pub fn caveats(all: &[Conclusion]) -> Vec<String> {
+    each_once(all.iter().flat_map(|it| &it.caveats))
+}
+
+/// The caveats on what the user may have meant otherwise.
+pub fn remarks(all: &[Conclusion]) -> Vec<String> {
+    each_once(all.iter().flat_map(|it| &it.remarks))
+}
+
+fn each_once<'a>(all: impl Iterator<Item = &'a String>) -> Vec<String> {
     let mut distinct = Vec::new();
-    for caveat in all.iter().flat_map(|it| &it.caveats) {
+    for caveat in all {
         if !distinct.contains(caveat) {
             distinct.push(caveat.clone());
         }
@@ -140,8 +179,31 @@ impl Report {
         } else {
             name.into()
         };
-        let (caveats, scope) = Default::default();
-        let mut it = Conclusion { goal, name, status, run, outcome, caveats, empty: None, scope };
+        let scenario = self.model.scenario();
+        let line = sought_line(scenario);
+        let words = match (goal, status) {
+            (Goal::Violation(property), Status::Holds | Status::Refuted) => {
+                let [holds, refuted] = super::gist::gist(property, scenario);
+                if status == Status::Holds { holds } else { refuted }
+            }
+            _ => line.map(|it| in_words(it, scenario)).unwrap_or_default(),
+        };
+        let mut remarks = internal::remarks(scenario);
+        remarks.extend(run.as_ref().and_then(unnoticed_crash));
+        let (caveats, scope) = (remarks.clone(), String::new());
+        let mut it = Conclusion {
+            goal,
+            name,
+            status,
+            run,
+            outcome,
+            caveats,
+            remarks,
+            words,
+            line,
+            empty: None,
+            scope,
+        };
         if status == Status::Inconclusive {
             it.caveats.push(format!(
                 "The search is inconclusive, {} came first.",

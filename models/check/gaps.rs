@@ -43,11 +43,17 @@ impl Gap {
         let faults = &scenario.faults;
         let may = |fault| faults.left(Default::default())[fault] > 0;
         let has_peers = scenario.cluster.nodes > 1;
-        let restarts = may(Fault::Crash) || may(Fault::DiskLoss);
-        let is_silent = restarts || may(Fault::Partition) || may(Fault::OneWayPartition);
+        let crashes = may(Fault::Crash) || may(Fault::DiskLoss);
+        let splits = may(Fault::Partition) || may(Fault::OneWayPartition);
+        // The nodes of `down` return after the last answer, so only a property sees that.
+        let has_properties = !scenario.expect.is_empty() && scenario.sought().is_none();
+        let restarts =
+            crashes || (has_properties && !crate::scenario::internal::Down::of(faults).is_none());
+        let is_silent = restarts || splits;
         let forgets = may(Fault::DiskLoss) || (faults.restored_disks && restarts);
         match self {
-            Gap::Heartbeats | Gap::LateMessages => has_peers && is_silent,
+            Gap::Heartbeats => has_peers && (crashes || splits),
+            Gap::LateMessages => has_peers && is_silent,
             Gap::DiskCheck => restarts && !faults.has(FaultMode::DiskCheck),
             Gap::Confirmation => forgets && scenario.membership.is_none(),
             Gap::Repeats => has_peers && (is_silent || may(Fault::Drop) || may(Fault::Timeout)),

@@ -3,7 +3,7 @@
 use super::{Report, with_delays};
 use crate::cluster_model::Kind;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::internal::{Task::Command, Task::Request, written};
+use crate::scenario::internal::{Down, Task::Command, Task::Request, is_calm, written};
 use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, Versioning};
 
 const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
@@ -25,7 +25,7 @@ impl Report {
             true => (", then one read of any key at any node", String::new()),
             false => {
                 let steps = joined(&scenario.setup, ", ");
-                ("", format!(", after a setup that was not varied ({steps})"))
+                ("", format!(", after a fixed setup ({steps})"))
             }
         };
         let past = match past {
@@ -37,7 +37,7 @@ impl Report {
             counted(scenario.cluster.nodes.into(), "node"),
             counted(self.model.plan().keys().len(), "key"),
             counted(scenario.clients.len(), "client"),
-            counted(operations, "operation"),
+            counted(operations, if taken > 0 { "further operation" } else { "operation" }),
             self.possible_faults(),
             scenario.delays().map_or_else(String::new, |it| format!(", runs {}", with_delays(it))),
             scenario.membership.as_ref().map_or_else(String::new, possible_changes),
@@ -48,7 +48,11 @@ impl Report {
 
     fn possible_faults(&self) -> String {
         let faults = self.model.scenario().faults;
-        let mut text = self.budgets_left();
+        let mut text = match Down::of(&faults) {
+            down if down.is_none() => String::new(),
+            down => format!("{down} known to be down until the clients have finished,  "),
+        };
+        text += &self.budgets_left();
         text += match (faults.restored_disks, faults.unnoticed) {
             (false, _) => "",
             (true, false) => ", a crash may take a disk back to an earlier state",
@@ -83,7 +87,7 @@ impl Report {
         let left = faults.left(spent);
         let in_all = faults.total.map(|total| total.saturating_sub(spent.total()));
         match in_all.filter(|&in_all| in_all < left.total()) {
-            _ if left.total() == 0 && !spent.is_none() => "no further faults".into(),
+            _ if left.total() == 0 && !is_calm(&faults) => "no further faults".into(),
             _ if left.total() == 0 => "no faults".into(),
             Some(in_all) => {
                 format!("at most {left}, {} in all", counted(in_all.into(), "fault"))

@@ -6,10 +6,11 @@ use super::record::{End, Record};
 use super::{Check, Method, Report};
 use std::time::Duration;
 
-pub use super::conclusion::{Conclusion, caveats, of_outcome};
+pub use super::conclusion::{Conclusion, caveats, of_outcome, remarks};
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
+pub use crate::analyses::promises::scope::without_forwarding;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
     report.conclusions()

@@ -27,6 +27,7 @@ pub mod find;
 mod finder;
 mod findings;
 mod gaps;
+mod gist;
 mod header;
 #[doc(hidden)]
 pub mod internal;

@@ -6,6 +6,7 @@ use super::question::{Goal, Question};
 use super::{Check, CheckError, Deadline, Finding, Method, Outcome, Report, Status, Verdict};
 use crate::cluster_model::ModelError;
 use crate::cluster_model::internal::{model_like, sample_outcomes};
+use crate::scenario::internal::OPEN;
 use crate::scenario::{ClientOutcome, OutcomeClaim, Sought};
 use crate::trace::Trace;
 use std::collections::BTreeSet;
@@ -69,7 +70,7 @@ impl OutcomeVerdict {
     pub fn outcome(&self) -> Outcome {
         match self.finding.status {
             Status::Inconclusive => Outcome::Inconclusive,
-            _ if self.name() == self.claim.expected() => Outcome::AsExpected,
+            _ if [self.name(), OPEN].contains(&self.claim.expected()) => Outcome::AsExpected,
             _ => Outcome::Different,
         }
     }

@@ -1,10 +1,13 @@
 //! The models of a scenario, one for each distinct position of its keys on the ring (*placement*).
 
 use super::Report;
-use crate::cluster_model::internal::{model_like, only_placement, placement_of_run};
+use crate::cluster_model::internal::{
+    has_placements, model_like, only_placement, placement_of_run,
+};
 use crate::cluster_model::numbers::counted;
 use crate::cluster_model::placements::{Placements, has_changes};
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
+use crate::scenario::internal::Down;
 use crate::scenario::{Scenario, Sought, Switch};
 
 #[derive(Clone, Debug)]
@@ -84,11 +87,13 @@ impl Report {
     /// The part of [`Report::bounds`] that says how many placements were checked.
     pub(super) fn placements(&self) -> String {
         let scenario = self.model.scenario();
-        let count = self.placed.models.len() / (1 + scenario.with_other_clocks().count());
+        let count = self.placed.models.len()
+            / (1 + scenario.with_other_clocks().count())
+            / (1 + Down::other_choices(scenario).len());
         let keys = if scenario.keys().len() > 1 { "keys" } else { "key" };
         let order = if has_changes(scenario) { " (the owners of each in one order)" } else { "" };
         match self.placed.missed {
-            _ if self.model.placement().is_none() => String::new(),
+            _ if !has_placements(scenario) => String::new(),
             _ if scenario.pins_keys() => ", keys pinned to one placement".into(),
             0 => format!(", {} of the {keys} on the ring{order}", counted(count, "placement")),
             more => format!(", only {count} of {} or more placements{order}", count + more),

@@ -91,7 +91,7 @@ impl ClusterModel {
         let pinned = |node: &u8| next.contact.is_none_or(|contact| contact == *node);
         let what = self.request(state, client, step).to_string();
         let nodes = (0..self.scenario().cluster.nodes).filter(pinned).map(|id| NodeId(id.into()));
-        if self.faults_last() && nodes.clone().all(|node| state.up(node).is_none()) {
+        if nodes.clone().all(|node| self.stays_down(node) && state.up(node).is_none()) {
             actions.extend(nodes.clone().next().map(|node| Action::GiveUp { client, node }));
         }
         for node in nodes.filter(|node| state.up(*node).is_some()) {
@@ -108,7 +108,7 @@ impl ClusterModel {
     fn final_reads(&self, state: &State, actions: &mut Vec<Action>) {
         let reader = &state.run.clients[self.plan().clients()];
         let unused = reader.done == 0 && reader.waiting.is_none();
-        if !unused || self.seeks_outcome() || !self.setup().is_empty() || !self.has_ended(state) {
+        if !unused || self.seeks_outcome() || !self.has_final_read() || !self.has_ended(state) {
             return;
         }
         for key in self.plan().keys() {
@@ -116,6 +116,10 @@ impl ClusterModel {
                 actions.push(Action::FinalRead { key: key.clone(), node: node.id() });
             }
         }
+    }
+
+    pub(crate) fn has_final_read(&self) -> bool {
+        self.scenario().setup.is_empty() || self.setup().is_empty()
     }
 
     /// Whether all clients have finished their requests, and no message is in flight.

@@ -5,7 +5,7 @@ use crate::client::Answered;
 use crate::placements::has_changes;
 use crate::{Action, ClusterModel, Kind, Premise, State};
 use dynamo_protocol::membership::Phase;
-use dynamo_scenario::internal::{Task, waits, written};
+use dynamo_scenario::internal::{Down, Task, waits, written};
 use dynamo_scenario::{Durability, Edit, Fault, FaultMode, Mechanism, Property, Scenario};
 use std::collections::BTreeSet;
 
@@ -115,7 +115,10 @@ const SWITCHES: [Switch; 9] = [
         absence: "no change reaches the stage \"moving\"",
     },
     Switch {
-        is_on: |it| it.faults.has(FaultMode::Lasting) && has_changes(it),
+        is_on: |it| {
+            (it.faults.has(FaultMode::Lasting) || !Down::of(&it.faults).is_none())
+                && has_changes(it)
+        },
         kind: Kind::Order,
         mechanism: None,
         takes_effect: |model, step| {
@@ -123,7 +126,7 @@ const SWITCHES: [Switch; 9] = [
             model.has_steps_left(&step.after.run)
                 && nodes.any(|it| it.view().phase != Phase::Settled || it.view().version > 0)
         },
-        absence: "no data moves before the clients have finished (if a member is dead, a change needs `down`)",
+        absence: "no data moves before the clients have finished (if a member is dead, a change needs the command `down`)",
     },
 ];
 

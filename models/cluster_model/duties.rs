@@ -30,7 +30,7 @@ impl ClusterModel {
     }
 
     fn owes_final_read(&self) -> bool {
-        !self.scenario().cluster.anti_entropy && self.setup().is_empty()
+        !self.scenario().cluster.anti_entropy && self.has_final_read()
     }
 
     pub(crate) fn duty_of<'a>(

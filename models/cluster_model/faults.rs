@@ -126,6 +126,7 @@ impl ClusterModel {
     pub(crate) fn can_matter(&self, state: &State, node: NodeId, timer: Timer) -> bool {
         let is_free = !state.network.iter().any(|envelope| is_held_back(node, timer, envelope));
         match (timer, peer_of(timer)) {
+            (Timer::Retry(peer), _) if self.stays_suspected(state, peer) => false,
             (Timer::Gossip(peer), _) if !self.begins_gossips(node, peer) => false,
             (_, Some(peer)) if !self.only_asks(state.host(node), timer, peer) => is_free,
             (_, Some(peer)) if state.up(peer).is_none() || state.is_cut_off(node, peer) => false,
@@ -167,7 +168,7 @@ impl ClusterModel {
     pub(crate) fn verify(&self, state: &State) -> Option<Event> {
         self.faults()
             .has(FaultMode::DiskCheck)
-            .then(|| Event::Verify(next_incarnation(state), latest_session(state)))
+            .then(|| Event::Verify(next_incarnation(self, state), latest_session(state)))
     }
 
     /// Whether the node is still sending its new rollback counter to a neighbour. Neighbours use
@@ -185,9 +186,10 @@ impl ClusterModel {
         let disk = state.host(node).disk();
         // Each new identity (incarnation) of a node needs a unique number, so count the faults that
         // can create one. Lost disks always count. Crashes count too if they can restore a backup.
-        let restored = if disk.goes_back() { state.spent[Fault::Crash] } else { 0 };
+        let crashes = state.spent[Fault::Crash] + u8::from(self.down().has(node.0));
+        let restored = if disk.goes_back() { crashes } else { 0 };
         let incarnation = match self.faults().has(FaultMode::DiskCheck) {
-            true => next_incarnation(state),
+            true => next_incarnation(self, state),
             false => Incarnation(u64::from(state.spent[Fault::DiskLoss] + restored)),
         };
         match disk.next(None) {
@@ -244,8 +246,8 @@ pub(crate) fn is_rollback_check(message: &Message) -> bool {
 /// Returns an unused number for a node's new identity (incarnation): the total number of faults so
 /// far. All faults count, because any restart may need a new identity if a disk can be rolled back
 /// unnoticed.
-fn next_incarnation(state: &State) -> Incarnation {
-    Incarnation(u64::from(state.spent.total()))
+fn next_incarnation(model: &ClusterModel, state: &State) -> Incarnation {
+    Incarnation(u64::from(state.spent.total()) + u64::from(!model.down().is_none()))
 }
 
 /// Returns the highest id among the client sessions that have sent a request.

@@ -56,6 +56,9 @@ impl ClusterModel {
 
     /// The fault that `action` spends in `state`. A suspicion beyond its budget is a correct one.
     pub(crate) fn cost(&self, state: &State, action: &Action) -> Option<Fault> {
+        if self.is_part_of_down(&state.run, action) {
+            return None;
+        }
         action.fault().filter(|it| *it != Fault::Suspicion || self.has_suspicions_left(state))
     }
 

@@ -13,6 +13,7 @@ pub use crate::reductions::bounded::external::{
     BEYOND_THE_BOUND, DelayBound, Delayed, WithinBound,
 };
 pub use crate::refinement::{check_comparable, uncompared};
+pub use crate::trace::cause::{cause, unnoticed_crash};
 pub use crate::waits::waits_for_a_change;
 
 /// The model of `scenario`, which may differ from that of `model` only in its placement, its clocks and
@@ -76,7 +77,7 @@ pub fn only_placement(model: &ClusterModel) -> Option<String> {
     if scenario.pins_keys() || scenario.keys().iter().any(|it| dynamo_scenario::stem(it) != *it) {
         return Some(format!("This is with pinned keys: {}.", model.owners()));
     }
-    let advice = "`keys = \"anywhere\"` in [search] tries the other placements";
+    let advice = "`keys = \"anywhere\"` in [search] tries all placements";
     crate::placements::has_default_placement(scenario)
         .then(|| format!("This is only for {}; {advice}.", model.owners()))
 }
@@ -86,8 +87,13 @@ pub fn placement_of_run(model: &ClusterModel) -> Option<String> {
     let clocks = if model.scenario().has_skew() { ", and the clocks of this run" } else { "" };
     let has_others =
         model.placement().is_some() || crate::placements::has_default_placement(model.scenario());
-    (has_others || !clocks.is_empty())
-        .then(|| format!("This is only for {}{clocks}.", model.owners()))
+    (has_others || !clocks.is_empty()).then(|| {
+        format!("This is only for {}{clocks}.", model.placement().unwrap_or_else(|| model.owners()))
+    })
+}
+
+pub fn has_placements(scenario: &Scenario) -> bool {
+    crate::placements::has_placements(scenario)
 }
 
 /// The reverse of [`ClusterModel::continued`].

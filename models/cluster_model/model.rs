@@ -79,7 +79,7 @@ pub enum ModelError {
     Config(#[from] Problem),
     /// A step of the scenario's `setup` is impossible, or waits for a phase that never comes.
     #[error(
-        "step `{0}` of the setup cannot happen at that point: check the steps before it, and that `[faults]` allows each fault"
+        "step `{0}` of the setup cannot happen at that point: check the steps before it, that `[faults]` allows each fault, and that it needs no node that is down"
     )]
     Setup(String),
     /// The scenario's `[past]` puts a write on a node where the protocol would never store it.
@@ -113,6 +113,7 @@ impl ClusterModel {
         variant: Variant,
     ) -> Result<ClusterModel, ModelError> {
         scenario.check_carts()?;
+        dynamo_scenario::internal::Down::check(scenario)?;
         let config = config(scenario, &dynamo_scenario::stem(scenario.keys()[0]).into())?;
         ClusterModel::configured(scenario, variant, config.into())
     }
@@ -143,7 +144,7 @@ impl ClusterModel {
         };
         model.check_past(&model.founded())?;
         model.setup = Arc::new(model.follow_setup()?);
-        model.starts_in_fault = model.faults_last() && model.initial().has_open_fault();
+        model.starts_in_fault = model.has_lasting_faults() && model.initial().has_open_fault();
         Ok(model)
     }
 
@@ -243,7 +244,7 @@ impl ClusterModel {
     /// All actions that are possible at a state, in a fixed order.
     pub fn actions(&self, state: &State) -> Vec<Action> {
         let mut actions = self.actions_in_setup(state);
-        self.let_faults_last(&state.run, &mut actions, crate::Kind::of);
+        self.let_faults_last(&state.run, &mut actions, |it| (crate::Kind::of(it), it.befalls()));
         actions
     }
 

@@ -17,13 +17,14 @@
 //! `available-*` it must also preserve which nodes share a zone. With several keys, a placement
 //! has a list for each key, and one renaming must fit them all.
 //!
-//! With skewed clocks, each placement is checked once for each kind of skew.
+//! With skewed clocks, each placement is checked once for each kind of skew. With `down`, it is checked
+//! once for each choice of nodes.
 
 use crate::internal::model_like;
 use crate::{ClusterModel, ModelError};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::ring::{Position, PreferenceList, Ring};
-use dynamo_scenario::internal::tries_keys_anywhere;
+use dynamo_scenario::internal::{Down, tries_keys_anywhere};
 use dynamo_scenario::{Durability, Move, Placement, Property, Scenario, SetupStep, stem};
 use std::collections::BTreeSet;
 
@@ -83,6 +84,8 @@ impl Placements {
         let skewed = all.scenarios.iter().flat_map(Scenario::with_other_clocks);
         let skewed = Vec::from_iter(skewed.filter(|it| ClusterModel::new(it).is_ok()));
         all.scenarios.extend(skewed);
+        let choices = Vec::from_iter(all.scenarios.iter().flat_map(Down::other_choices));
+        all.scenarios.extend(choices);
         Ok(all)
     }
 
@@ -196,7 +199,7 @@ pub fn has_changes(scenario: &Scenario) -> bool {
     orders.flat_map(|order| &order.what).any(Move::is_planned)
 }
 
-fn has_placements(scenario: &Scenario) -> bool {
+pub(crate) fn has_placements(scenario: &Scenario) -> bool {
     is_uneven(scenario)
         || has_changes(scenario)
         || scenario.keys().len() > 1
@@ -223,7 +226,8 @@ fn names_matter(scenario: &Scenario) -> bool {
 /// list: the first owner, and the first fallback.
 fn owners(scenario: &Scenario, list: PreferenceList<'_>) -> Vec<NodeId> {
     let has_task = first_owner_has_task(scenario, list.primaries());
-    let may_stand_in = scenario.asks_sloppily() && !scenario.faults.budgets.is_none();
+    let has_faults = !scenario.faults.budgets.is_none() || !Down::of(&scenario.faults).is_none();
+    let may_stand_in = scenario.asks_sloppily() && has_faults;
     let mut nodes = list.primaries().to_vec();
     nodes.sort_unstable();
     nodes.extend(list.all().next().filter(|_| has_task));
@@ -271,7 +275,9 @@ fn names_all(scenario: &Scenario) -> bool {
 fn is_named(scenario: &Scenario, node: NodeId) -> bool {
     let contacts = scenario.clients.iter().flatten().filter_map(|step| step.contact);
     let stopped = scenario.setup.iter().filter_map(stopped_node);
-    names_all(scenario) || contacts.chain(stopped).any(|it| u64::from(it) == node.0)
+    names_all(scenario)
+        || Down::of(&scenario.faults).names(node.0)
+        || contacts.chain(stopped).any(|it| u64::from(it) == node.0)
 }
 
 /// Whether the order of the owners has an effect, and that of the other nodes. It can decide which owner
@@ -324,8 +330,11 @@ fn shape(scenario: &Scenario, list: impl Iterator<Item = NodeId>, has_zones: boo
 impl ClusterModel {
     /// Describes which nodes store each key, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`.
     /// Zones are in brackets. In a change it gives the old and the new owners, as in
-    /// `k on n0 n1 -> n2 n0`. Returns `None` for one key without zones, weights or changes.
+    /// `k on n0 n1 -> n2 n0`. Returns `None` for one key without zones, weights, changes or `down`.
     pub fn placement(&self) -> Option<String> {
+        if !self.down().is_none() {
+            return Some(format!("{}, with {} down", self.owners(), self.down().chosen()));
+        }
         has_placements(self.scenario()).then(|| self.owners())
     }
 

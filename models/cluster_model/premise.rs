@@ -95,7 +95,7 @@ impl ClusterModel {
                 scripts().any(|mut ops| ops.any(first) && ops.any(then))
             };
             let (get, writes) = (|op| op == Op::Get, plan.puts_of(key).len());
-            let is_read = self.setup().is_empty() || scripts().flatten().any(get);
+            let is_read = self.has_final_read() || scripts().flatten().any(get);
             let replaces = self.is_register()
                 || !scenario.past.is_empty()
                 || follows(get, |op| matches!(op, Op::Put | Op::Delete));

@@ -1,12 +1,12 @@
 //! Evaluates `refines`: gives each step of a node to the refinement check of `models/proofs/`, and to
-//! the invariant of `work.rs`.
+//! the invariants of `recovery.rs` and `work.rs`.
 //!
 //! The check depends on only one node's step. So it adds no data to the model's states, and its
 //! result is cached together with that step.
 
 use crate::driver::Driver;
 use crate::memo::{Event, Handled};
-use crate::{Action, ClusterModel, Host, State, work};
+use crate::{Action, ClusterModel, Host, State, recovery, work};
 use dynamo_proofs::internal::Reaping;
 use dynamo_proofs::refinement::{Outside, Step};
 use dynamo_protocol::ids::NodeId;
@@ -19,7 +19,7 @@ use dynamo_scenario::{Problem, Property, Scenario};
 pub(crate) type Deviation = std::sync::Arc<str>;
 
 /// The feature that keeps the scenario's steps from the comparison with the proved models. Only their
-/// timers and their votes on tombstones are then checked.
+/// timers, their recovery and their votes on tombstones are then checked.
 pub fn uncompared(scenario: &Scenario) -> Option<Outside> {
     let has_own_model = |it: &Outside| match it {
         Outside::Reaping | Outside::LayoutChange => true,
@@ -76,8 +76,19 @@ impl ClusterModel {
         event: &Event,
         handled: &Handled,
     ) -> Option<Deviation> {
+        let mut all = Vec::new();
+        if let (Some(before), Some(after)) = (before.up(), handled.host.up())
+            && let [input] = &event.inputs()[..]
+            && let Some(breach) =
+                (recovery::Step { before, input, effects: &handled.effects, after }).breach()
+        {
+            all.push(breach.to_string());
+        }
         if let Some(it) = self.compare(before, event, handled) {
-            return Some(format!("is not one of models/proofs/{}.ivy: {it}", it.model()).into());
+            all.push(format!("is not one of models/proofs/{}.ivy: {it}", it.model()));
+        }
+        if !all.is_empty() {
+            return Some(all.join(", and ").into());
         }
         let work = work::abandoned(before, &handled.host, self.plan().keys())?;
         Some(format!("leaves {work} without a timer, and without a reason to wait").into())

@@ -29,8 +29,13 @@ impl ClusterModel {
     pub(crate) fn follow_setup(&self) -> Result<Vec<Action>, ModelError> {
         let mut run =
             SetupRun { model: self, state: self.founded(), actions: Vec::new(), late: Vec::new() };
+        for node in self.down().nodes() {
+            run.go(Action::Crash(NodeId(node)));
+        }
+        run.notice();
         for step in &self.scenario().setup {
             run.take(step).ok_or_else(|| ModelError::Setup(step.to_string()))?;
+            run.notice();
         }
         Ok(run.actions)
     }
@@ -52,12 +57,21 @@ impl SetupRun<'_> {
                 let backups = backups.filter(|(_, host)| host.disk().has_buffered());
                 let possible = possible.chain(backups.map(|(node, _)| Action::Flush(node)));
                 let action = { possible }.find(is_it)?;
+                if matches!(action, Action::Recover(node) if self.model.down().has(node.0)) {
+                    return None;
+                }
                 self.go(action)?;
                 self.calm(late, &|_| false)?;
                 self.late = self.state.network.iter().map(|sent| content(sent)).collect();
                 Some(())
             }
             SetupStep::Until(phase) => self.change_until(*phase),
+        }
+    }
+
+    fn notice(&mut self) {
+        for action in self.model.notices(&self.state) {
+            self.go(action);
         }
     }
 

@@ -7,6 +7,7 @@
 use crate::state::{Host, Run};
 use crate::{Action, ClusterModel, Kind, State};
 use dynamo_judge::internal::notes;
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_scenario::internal::{Task, changes_up_to, waits};
 use dynamo_scenario::{FaultMode, Scenario, Schedule};
@@ -41,8 +42,13 @@ impl ClusterModel {
         !waits(self.scenario()).is_empty()
     }
 
-    pub(crate) fn faults_last(&self) -> bool {
-        self.faults().has(FaultMode::Lasting)
+    pub(crate) fn has_lasting_faults(&self) -> bool {
+        self.faults().has(FaultMode::Lasting) || !self.down().is_none()
+    }
+
+    /// Whether `node`, once it is down, stays so until the clients have finished.
+    pub(crate) fn stays_down(&self, node: NodeId) -> bool {
+        self.faults().has(FaultMode::Lasting) || self.down().has(node.0)
     }
 
     /// Whether all has ended that `task` waits for.
@@ -85,11 +91,20 @@ impl ClusterModel {
     }
 
     /// Removes the actions that end a lasting fault.
-    pub(crate) fn let_faults_last<A>(&self, run: &Run, actions: &mut Vec<A>, kind: fn(&A) -> Kind) {
-        if self.faults_last()
-            && (self.has_steps_left(run) || actions.iter().any(|it| kind(it) == Kind::Order))
+    pub(crate) fn let_faults_last<A>(
+        &self,
+        run: &Run,
+        actions: &mut Vec<A>,
+        parts: fn(&A) -> (Kind, Option<NodeId>),
+    ) {
+        if self.has_lasting_faults()
+            && (self.has_steps_left(run) || actions.iter().any(|it| parts(it).0 == Kind::Order))
         {
-            actions.retain(|it| !matches!(kind(it), Kind::Recover | Kind::Heal | Kind::MakeRoom));
+            actions.retain(|it| match parts(it) {
+                (Kind::Recover, Some(node)) => !self.stays_down(node),
+                (Kind::Heal | Kind::MakeRoom, _) => !self.faults().has(FaultMode::Lasting),
+                _ => true,
+            });
         }
     }
 
@@ -103,7 +118,7 @@ impl ClusterModel {
             waits(self.scenario()).iter().any(is_for_a_change)
                 && !self.is_due(next, &state.run, state.ended_changes())
         };
-        self.faults_last() && state.has_open_fault() && (0..self.plan().clients()).any(waits)
+        self.has_lasting_faults() && state.has_open_fault() && (0..self.plan().clients()).any(waits)
     }
 
     /// Whether `client` may take its next step, as far as the other clients decide it. In a sequential

@@ -9,6 +9,9 @@ use std::sync::Mutex;
 /// The most lines of `[outcomes]`. Each takes a search of its own.
 pub const MAX_OUTCOMES: usize = 256;
 
+/// Stands for the expected verdict if the user does not guess.
+pub const OPEN: &str = "?";
+
 /// One line of `[outcomes]`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
@@ -17,8 +20,9 @@ pub struct OutcomeClaim {
     pub outcome: ClientOutcome,
     /// The answers as text.
     pub name: String,
-    /// True for `possible`, and false for `never`.
+    /// False only for `never`.
     pub is_possible: bool,
+    is_open: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -39,34 +43,46 @@ pub enum Sought {
 }
 
 impl OutcomeClaim {
-    /// `possible` or `never`.
+    fn new(outcome: ClientOutcome, is_possible: bool) -> OutcomeClaim {
+        OutcomeClaim { name: outcome.to_string(), outcome, is_possible, is_open: false }
+    }
+
+    /// `possible`, `never`, or `?` if either is right.
     pub fn expected(&self) -> &'static str {
-        if self.is_possible { "possible" } else { "never" }
+        match self.is_possible {
+            true if self.is_open => OPEN,
+            true => "possible",
+            false => "never",
+        }
     }
 }
 
 pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
     let Some(table) = root.table("[outcomes]")? else { return Ok(()) };
-    let mut lines: Vec<(ClientOutcome, bool)> = Vec::new();
+    let mut lines: Vec<OutcomeClaim> = Vec::new();
     for (text, offset, value) in table.entries() {
         let fail = |problem| root.source.problem_at(offset, problem);
         let outcome = ClientOutcome::parse(text, scenario).map_err(fail)?;
-        if lines.iter().any(|(earlier, _)| *earlier == outcome) {
+        if lines.iter().any(|earlier| earlier.outcome == outcome) {
             return Err(fail(Problem::new(
                 format!("`{outcome}` is there twice"),
                 "remove one line",
             )));
         }
         lines.push(match value.get_ref().as_str() {
-            Some(word @ ("possible" | "never")) => (outcome, word == "possible"),
-            Some("impossible") => {
-                return Err(fail(Problem::new("verdict `impossible` is unknown", "write `never`")));
+            Some(word @ ("possible" | "never")) => OutcomeClaim::new(outcome, word == "possible"),
+            Some(OPEN) => OutcomeClaim { is_open: true, ..OutcomeClaim::new(outcome, true) },
+            Some(word @ ("impossible" | "not possible")) => {
+                return Err(fail(Problem::new(
+                    format!("verdict `{word}` is unknown"),
+                    "write `never`",
+                )));
             }
             Some("always") => {
                 let help = "ask for the opposite, as in \"c0.1 != stored\" = \"never\"";
                 return Err(fail(Problem::new("verdict `always` is unknown", help)));
             }
-            Some(word) => return Err(fail(unknown("verdict", word, &["possible", "never"]))),
+            Some(word) => return Err(fail(unknown("verdict", word, &["possible", "never", OPEN]))),
             None => return Err(fail(wrong_type(text, value, "write \"possible\" or \"never\""))),
         });
     }
@@ -76,7 +92,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
             table.problem(Problem::new(format!("[outcomes] has {} lines", lines.len()), help))
         );
     }
-    scenario.set_outcomes(lines);
+    scenario.set_claims(lines);
     Ok(())
 }
 
@@ -95,13 +111,12 @@ impl Scenario {
 
     /// Replaces the lines of `[outcomes]`. Each has whether it is expected to be possible.
     pub fn set_outcomes(&mut self, lines: impl IntoIterator<Item = (ClientOutcome, bool)>) {
+        self.set_claims(lines.into_iter().map(|it| OutcomeClaim::new(it.0, it.1)).collect());
+    }
+
+    fn set_claims(&mut self, lines: Vec<OutcomeClaim>) {
         static TABLES: Mutex<BTreeSet<&[OutcomeClaim]>> = Mutex::new(BTreeSet::new());
-        let claim = |(outcome, is_possible): (ClientOutcome, bool)| OutcomeClaim {
-            name: outcome.to_string(),
-            outcome,
-            is_possible,
-        };
-        let lines = super::scope::interned(&TABLES, lines.into_iter().map(claim).collect());
+        let lines = super::scope::interned(&TABLES, lines);
         *self.claims_mut() = Claims { lines, sought: None };
     }
 

@@ -47,11 +47,20 @@ pub(super) fn is_implied(key: &str, value: &Given) -> bool {
     IMPLIED.iter().any(|&(known, implied)| key == known && *value == implied.into())
 }
 
+pub(super) fn check_size(nodes: i64) -> Result<(), Problem> {
+    between("nodes", nodes, 1, MAX_NODES.into()).map_err(|mut problem| {
+        if nodes > 0 {
+            problem.help += ", or ask `dynamo promises`, which answers for larger clusters";
+        }
+        problem
+    })
+}
+
 impl Cluster {
     /// Validates the cluster. The parser does this already; call it only for a cluster that is
     /// built in code.
     pub fn check(&self) -> Result<(), Problem> {
-        between("nodes", self.nodes.into(), 1, MAX_NODES.into())?;
+        check_size(self.nodes.into())?;
         self.settings.check(Some(self.nodes.into())).map_err(|bad| bad.problem)
     }
 

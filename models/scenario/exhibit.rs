@@ -71,14 +71,19 @@ impl Museum {
     /// Parses the file of one known bug, and adds the bug to this collection. `file` is the file
     /// name for error messages.
     pub fn add(&mut self, text: &str, file: &str) -> Result<(), ScenarioError> {
-        parse::document(text, file, |root| {
-            let about = root.required_table("[exhibit]")?;
-            match about.get("enumeration") {
-                None => self.worlds.push(exhibit(root, &about)?),
-                Some(_) => self.cases.push(enumerated(root, &about)?),
-            }
-            Ok(())
-        })
+        parse::document(
+            text,
+            file,
+            |_| {},
+            |root| {
+                let about = root.required_table("[exhibit]")?;
+                match about.get("enumeration") {
+                    None => self.worlds.push(exhibit(root, &about)?),
+                    Some(_) => self.cases.push(enumerated(root, &about)?),
+                }
+                Ok(())
+            },
+        )
     }
 
     pub fn bugs(&self) -> impl Iterator<Item = &str> {

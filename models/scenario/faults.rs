@@ -2,8 +2,9 @@
 //!
 //! These types are released and cannot grow. A new fault goes into `modes.rs`.
 
+use super::down::{self, Down};
 use super::zones::{self, ZoneFaults};
-use super::{Cluster, FaultMode, MAX_BUDGET, Problem};
+use super::{Cluster, FaultMode, MAX_BUDGET, MAX_NODES, Problem};
 use dynamo_protocol::named;
 use dynamo_protocol::words::listed;
 use serde::{Deserialize, Serialize};
@@ -121,7 +122,7 @@ impl Fault {
 }
 
 pub(super) const KEYS: &[&str] = &{
-    let mut keys = ["total"; Fault::ALL.len() + FaultMode::ALL.len() + 4];
+    let mut keys = ["total"; Fault::ALL.len() + FaultMode::ALL.len() + 5];
     let mut place = 0;
     while place < Fault::ALL.len() {
         keys[place] = Fault::ALL[place].budget();
@@ -130,9 +131,10 @@ pub(super) const KEYS: &[&str] = &{
     keys[place] = "restored-disks";
     keys[place + 1] = zones::CUTS;
     keys[place + 2] = zones::LOSS;
+    keys[place + 3] = down::KEY;
     let mut mode = 0;
     while mode < FaultMode::ALL.len() {
-        keys[place + 3 + mode] = FaultMode::ALL[mode].name();
+        keys[place + 4 + mode] = FaultMode::ALL[mode].name();
         mode += 1;
     }
     keys
@@ -307,6 +309,11 @@ impl Faults {
     }
 }
 
+/// Whether no run has a fault.
+pub fn is_calm(faults: &Faults) -> bool {
+    faults.left(FaultCounts::default()).is_none() && Down::of(faults).is_none()
+}
+
 /// Parses budgets such as `crashes=1,drops=2,total=2`.
 impl FromStr for Faults {
     type Err = Problem;
@@ -318,12 +325,20 @@ impl FromStr for Faults {
             let (key, count) = part
                 .split_once('=')
                 .ok_or_else(|| Problem::new(format!("`{part}` is not a fault budget"), example))?;
+            if key == down::KEY {
+                let nodes = count.parse().ok().filter(|it| *it < MAX_NODES);
+                let help = "write a number below that of the nodes";
+                let nodes =
+                    nodes.ok_or_else(|| Problem::new(format!("down is `{count}`"), help))?;
+                faults.zones.scope.down = Down::any(nodes);
+                continue;
+            }
             let budgeted = Fault::ALL.iter().find(|fault| fault.is_called(key));
             let budget = match (budgeted, key) {
                 (Some(&fault), _) => &mut faults.budgets[fault],
                 (None, "total") => faults.total.insert(0),
                 (None, _) => {
-                    let help = format!("use {} or total", Fault::budgets());
+                    let help = format!("use {}, down or total", Fault::budgets());
                     return Err(Problem::new(format!("fault `{key}` is unknown"), help));
                 }
             };

@@ -123,7 +123,9 @@ impl Kind {
             _ => scenario.faults,
         };
         let may = |fault| faults[fault] > 0;
-        let goes_down = may(Fault::Crash) || may(Fault::DiskLoss);
+        let goes_down = !scenario.faults.zones.scope.down.is_none()
+            || may(Fault::Crash)
+            || may(Fault::DiskLoss);
         let splits = may(Fault::Partition) || may(Fault::OneWayPartition);
         let loses = goes_down || may(Fault::Drop) || splits || may(Fault::FullDisk);
         let suspects = loses || may(Fault::Timeout) || may(Fault::Suspicion) || changes;

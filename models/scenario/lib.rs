@@ -48,6 +48,7 @@
 //!
 //! [faults]                     # total budgets
 //! crashes = 1                  # a key for each [`Fault`]
+//! # down = 2                   # any two nodes are down until the clients have finished
 //! # total = 2                  # of all kinds together
 //! # restored-disks = "on"      # a crash takes a disk back to any earlier state, as a backup does; "unnoticed": the node
 //!                              # is not told, and the backup is from the founding or a `flush` of the setup
@@ -61,13 +62,13 @@
 //! # keys = "pinned"            # the keys stay where their names hash to
 //!
 //! # [outcomes]                 # answers that clients can get ([`ClientOutcome`])
-//! # "c0.3 = none" = "never"    # or "possible"
+//! # "c0.3 = none" = "never"    # or "possible", or "?"
 //!
 //! [expect]                     # without it every property is checked
 //! no-lost-write = "holds"      # or "refuted"
 //! ```
 //!
-//! Only `format`, `title`, `n`, `r`, `w` and one client are required. [`Settings::new`] has the
+//! Only `format`, `n`, `r`, `w` and one client are required. [`Settings::new`] has the
 //! defaults of `[cluster]`: quorums are sloppy and anti-entropy is on. `schedule`, `tier` and `f`
 //! have the defaults shown above. A budget is 0 unless it is given. [`Mechanism`] has the names for
 //! `reaches`.
@@ -82,6 +83,7 @@ mod clocks;
 mod cluster;
 mod compat;
 mod condition;
+mod down;
 mod error;
 mod exhibit;
 mod expiry;
@@ -91,9 +93,12 @@ mod files;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
-    pub use crate::claims::{MAX_OUTCOMES, sought_line};
-    pub use crate::outcome::{contradicts, tells_failures_apart, widened};
+    pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
+    pub use crate::down::Down;
+    pub use crate::faults::is_calm;
+    pub use crate::outcome::{contradicts, in_words, names_request, tells_failures_apart, widened};
     pub use crate::parse::SCHEMA;
+    pub use crate::remarks::remarks;
     pub use crate::scope::{Obstacles, obstacles, tries_keys_anywhere};
 }
 mod kind;
@@ -109,8 +114,10 @@ mod past;
 mod placement;
 mod print;
 mod proof;
+mod remarks;
 mod scope;
 mod setup;
+mod spelling;
 mod steps;
 mod table;
 mod zones;
@@ -240,11 +247,11 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// Whether the search starts from a new, empty cluster: the scenario has no `setup` and no
-    /// `[past]`.
+    /// Whether the search starts from a new, empty cluster: the scenario has no `setup`, `[past]`
+    /// or `down`.
     #[doc(hidden)]
     pub fn begins_empty(&self) -> bool {
-        self.setup.is_empty() && self.past.is_empty()
+        self.setup.is_empty() && self.past.is_empty() && down::Down::of(&self.faults).is_none()
     }
 
     /// Whether any request may use a sloppy quorum. This includes the extra reads that the checker
@@ -265,7 +272,7 @@ impl Scenario {
 
     /// Parses a scenario. `file` is the file name for error messages.
     pub fn parse(text: &str, file: &str) -> Result<Self, ScenarioError> {
-        parse::document(text, file, |root| {
+        parse::document(text, file, spelling::normalise, |root| {
             root.only(parse::ROOT_KEYS)?;
             parse::of_root(root, None)
         })

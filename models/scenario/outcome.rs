@@ -147,6 +147,37 @@ pub fn widened(line: &ClientOutcome) -> ClientOutcome {
     wider
 }
 
+/// Whether `line` says anything about this client and step.
+pub fn names_request(line: &ClientOutcome, request: (usize, usize)) -> bool {
+    line.tests().any(|it| it.0 == request)
+}
+
+/// `line` as a clause, such as `the get c0.2 finds nothing`.
+pub fn in_words(line: &ClientOutcome, scenario: &Scenario) -> String {
+    let mut parts = Vec::new();
+    for (request, relation, ending) in BTreeSet::from_iter(line.tests()) {
+        let op = match scenario.clients[request.0][request.1].op {
+            Op::PutBlind => Op::Put,
+            op => op,
+        };
+        let values = ending.to_string().replace('|', " beside ").replace("deleted", "a tombstone");
+        let (is, is_not) = match ending {
+            Ending::Stored => ("succeeds", "fails"),
+            Ending::None => ("finds nothing", "fails or finds a value"),
+            Ending::Values(..) if relation == Relation::Has => ("returns at least {values}", ""),
+            Ending::Values(..) => ("returns {values}", "fails or returns anything but {values}"),
+            Ending::Failed => ("fails", "succeeds"),
+            Ending::Refused => ("is refused", "is not refused"),
+            Ending::TimedOut => ("times out", "does not time out"),
+            Ending::Unanswered => ("gets no answer", "gets an answer"),
+        };
+        let verb = if relation == Relation::IsNot { is_not } else { is };
+        parts.push(format!("the {op} {} {}", name(request), verb.replace("{values}", &values)));
+    }
+    parts.extend(line.conditions.iter().map(|it| format!("the condition `{it}` is met")));
+    dynamo_protocol::words::listed(parts, ", and ")
+}
+
 fn name((client, index): (usize, usize)) -> String {
     format!("c{client}.{}", index + 1)
 }
@@ -199,9 +230,12 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
             known => format!("write `none`, `failed`, or siblings joined by `|` out of {known}"),
         }));
     };
-    if siblings.iter().any(|it| *it != siblings[0])
-        && scenario.cluster.versioning == Versioning::LastWriterWins
-    {
+    if (1..siblings.len()).any(|place| siblings[..place].contains(&siblings[place])) {
+        return Err(wrong(
+            "name each sibling once; the property `bounded-siblings` asks whether one put can make two",
+        ));
+    }
+    if siblings.len() > 1 && scenario.cluster.versioning == Versioning::LastWriterWins {
         return Err(wrong(
             "`|` joins siblings, and last-writer-wins has none; for \"or\", write two lines",
         ));

@@ -65,11 +65,13 @@ pub const SCHEMA: &[(&str, &[&str])] = &[
 pub(super) fn document<T>(
     text: &str,
     file: &str,
+    prepare: fn(&mut DeTable<'_>),
     read: impl FnOnce(&Table<'_>) -> Result<T, ScenarioError>,
 ) -> Result<T, ScenarioError> {
     super::limits::check_size(text.len(), file)?;
     let source = Source { file, text, schema: SCHEMA };
-    let document = DeTable::parse(text).map_err(|error| source.not_toml(&error))?;
+    let mut document = DeTable::parse(text).map_err(|error| source.not_toml(&error))?;
+    prepare(document.get_mut());
     read(&Table::root(source, document.get_ref()))
 }
 
@@ -81,7 +83,7 @@ pub(super) fn of_root<'t>(
     above: Option<&Table<'t>>,
 ) -> Result<Scenario, ScenarioError> {
     check_format(root)?;
-    let title = title(root)?;
+    let title = if root.get("title").is_some() { title(root)? } else { "Untitled".into() };
     let (cluster, placement) = cluster(root, above)?;
     let mut scenario = Scenario {
         title,
@@ -106,10 +108,12 @@ pub(super) fn of_root<'t>(
     zones::read(root, &mut scenario)?;
     scope::read(root, &mut scenario)?;
     scenario.past = past::read(root, &scenario)?;
+    super::down::read(root, &mut scenario)?;
+    super::remarks::read(root, &mut scenario)?;
     after::read(root, &mut scenario)?;
     scenario.reaches = reaches(root, &scenario)?;
     super::claims::read(root, &mut scenario)?;
-    scenario.expect = expect(root, &scenario)?;
+    scenario.expect = expect(root, &mut scenario)?;
     Ok(scenario)
 }
 
@@ -164,6 +168,9 @@ fn cluster<'t>(
         let settings = Settings::read(nodes.map(u32::from), |key| table.given(key));
         settings.map_err(|bad| table.problem_with(bad.key.unwrap_or_default(), bad.problem))
     };
+    if let Some(nodes) = table.integer("nodes")? {
+        super::cluster::check_size(nodes).map_err(|it| table.problem_with("nodes", it))?;
+    }
     let (nodes, settings) = match table.bounded("nodes", 1, MAX_NODES)? {
         Some(nodes) => (nodes, read(Some(nodes))?),
         None => {
@@ -334,7 +341,7 @@ fn reaches(root: &Table<'_>, scenario: &Scenario) -> Result<Vec<Mechanism>, Scen
 
 fn expect(
     root: &Table<'_>,
-    scenario: &Scenario,
+    scenario: &mut Scenario,
 ) -> Result<Vec<(Property, Option<Expectation>)>, ScenarioError> {
     let Some(table) = root.table("[expect]")? else {
         let asks_only_outcomes = !scenario.outcomes().is_empty() && scenario.reaches.is_empty();
@@ -344,6 +351,11 @@ fn expect(
     for (name, offset, value) in table.entries() {
         let property: Property =
             name.parse().map_err(|problem| root.source.problem_at(offset, problem))?;
+        if value.get_ref().as_str() == Some(super::claims::OPEN) {
+            scenario.faults.zones.scope.open |= 1 << property as u32;
+            expect.push((property, None));
+            continue;
+        }
         let help = "write \"holds\" or \"refuted\"";
         let verdict = value.get_ref().as_str().ok_or_else(|| wrong_type(name, value, help));
         let verdict = verdict.and_then(str::parse);

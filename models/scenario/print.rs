@@ -195,7 +195,10 @@ fn faults(scenario: &Scenario) -> Vec<Line> {
     // Omit newer kinds of fault whose budget is 0, so that earlier versions can read the file.
     let is_printed = |fault: &&Fault| Fault::USUAL.contains(fault) || faults[**fault] > 0;
     let budgets = Fault::ALL.iter().filter(is_printed).map(budget);
-    head.chain(budgets).chain(restored).chain(modes).chain(lost).chain(total).collect()
+    let down = Some(faults.zones.scope.down).filter(|it| !it.is_none());
+    let down =
+        down.map(|it| line(format!("down = {}", it.value()), "until the clients have finished"));
+    head.chain(budgets).chain(down).chain(restored).chain(modes).chain(lost).chain(total).collect()
 }
 
 fn expiry(scenario: &Scenario) -> Vec<Line> {
@@ -217,7 +220,9 @@ fn outcomes(scenario: &Scenario) -> Vec<Line> {
 /// file without this table gets the default list of properties.
 fn expect(scenario: &Scenario) -> Vec<Line> {
     let expected = scenario.expect.iter().filter_map(|&(property, verdict)| {
-        let text = format!("{property} = \"{}\"", verdict?);
+        let is_open = scenario.faults.zones.scope.open >> property as u32 & 1 == 1;
+        let verdict = verdict.map(|it| it.name()).or(is_open.then_some(super::claims::OPEN))?;
+        let text = format!("{property} = \"{verdict}\"");
         Some(line(text, property.meaning()))
     });
     under(plain("[expect]"), expected)

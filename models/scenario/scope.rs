@@ -7,7 +7,7 @@ use super::claims::Claims;
 use super::clocks::{self, Clocks};
 use super::limits::between;
 use super::table::Table;
-use super::{FaultMode, MAX_BUDGET, Problem, Scenario, ScenarioError};
+use super::{Fault, FaultMode, MAX_BUDGET, Problem, Scenario, ScenarioError};
 use dynamo_protocol::named;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -22,6 +22,10 @@ pub(crate) struct Scope {
     has_old_numbering: bool,
     claims: Claims,
     pub(super) waits: super::after::Waits,
+    pub(super) down: super::down::Down,
+    pub(super) spelled: super::remarks::Spelled,
+    /// One bit for each property that `[expect]` asks with a question mark.
+    pub(super) open: u32,
     /// One bit for each mode of `modes.rs`.
     pub(super) modes: u32,
 }
@@ -65,6 +69,10 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
         has_old_numbering: _,
         // An outcome has its own model, without symmetry.
         claims: _,
+        // These change only the output.
+        spelled: _,
+        open: _,
+        down,
         waits,
         modes,
     } = scenario.faults.zones.scope;
@@ -72,10 +80,15 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
     let lasting = scenario.faults.has(FaultMode::Lasting).then_some("lasting faults");
     let other_mode =
         (modes & !(1 << FaultMode::Lasting as u32) != 0).then_some("special mode of a fault");
+    let down = (!down.is_none()).then_some("`down`");
+    let ending =
+        [Fault::Crash, Fault::DiskLoss, Fault::Partition, Fault::OneWayPartition, Fault::FullDisk];
+    let is_mixed =
+        down.is_some() && lasting.is_none() && ending.iter().any(|it| scenario.faults[*it] > 0);
     Obstacles {
-        to_abstraction: other_mode,
+        to_abstraction: other_mode.or(is_mixed.then_some("`down` beside faults that end")),
         to_symmetry: after.or(other_mode),
-        to_plain_actors: after.or(lasting).or(other_mode),
+        to_plain_actors: after.or(lasting).or(down).or(other_mode),
         to_removing_steps: after,
     }
 }

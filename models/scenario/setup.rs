@@ -58,12 +58,11 @@ impl FromStr for SetupStep {
             return Ok(SetupStep::Until(*phase));
         }
         let bad = || {
-            let help = "write `order 0`, `gossip 0-1`, `moving` or another step of a setup";
+            let help = "write a step such as `call 0`, `crash 2`, `recover 2`, `exchange 0-1` (repair), `order 0` or `moving`";
             Problem::new(format!("step `{text}` of the setup is not understood"), help)
         };
-        let bare =
-            |word: &str| Vec::from_iter(word.split('-').map(super::steps::node_number)).join("-");
-        let text = Vec::from_iter(text.split(' ').map(bare)).join(" ");
+
+        let text = Vec::from_iter(text.split(' ').map(usual)).join(" ");
         let text = text.as_str();
         let number = |text: &str| text.parse::<u8>().map_err(|_| bad());
         let (action, late) = text.split_once(" late ").unwrap_or((text, ""));
@@ -76,6 +75,20 @@ impl FromStr for SetupStep {
         let step = SetupStep::Once { kind, of: number(of)?, towards: number(towards)?, late };
         if is_late && step.to_string() == text { Ok(step) } else { Err(bad()) }
     }
+}
+
+/// The usual spelling of a word: `crash` for `kill`, and `0-1` for `c0-n1`.
+fn usual(word: &str) -> String {
+    match word {
+        "kill" | "stop" => "crash".into(),
+        "restart" | "start" => "recover".into(),
+        "repair" => "exchange".into(),
+        _ => Vec::from_iter(word.split('-').map(without_letter)).join("-"),
+    }
+}
+
+fn without_letter(name: &str) -> &str {
+    name.strip_prefix(['n', 'c', 'o']).filter(|it| it.parse::<u8>().is_ok()).unwrap_or(name)
 }
 
 pub(super) fn read(root: &Table<'_>) -> Result<Vec<SetupStep>, ScenarioError> {

@@ -38,7 +38,17 @@ impl<'t> Source<'t> {
                 "write `key = value` lines under `[table]` headers, and commas between the items of a list"
             }
         };
-        let problem = Problem::new(format!("the text is not TOML, {message}"), help);
+        let wrong = self.text.get(offset..).and_then(|it| it.lines().next()).unwrap_or_default();
+        let problem = match wrong
+            .chars()
+            .take_while(|it| !matches!(it, '#' | '"'))
+            .find_map(super::spelling::look_alike)
+        {
+            Some(name) => {
+                Problem::new(format!("the line has {name}"), "replace it by the plain character")
+            }
+            None => Problem::new(format!("the text is not TOML, {message}"), help),
+        };
         let end = offset.min(self.text.trim_end().len());
         let before = String::from_utf8_lossy(&self.text.as_bytes()[..end]);
         let column = 1 + before.chars().rev().take_while(|&c| c != '\n').count();

@@ -6,8 +6,9 @@ use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status
 use dynamo_models::cluster_model::internal::uncompared;
 use dynamo_models::scenario::{Museum, Property, Scenario};
 use dynamo_protocol::door::{Effect, Input, Note, Timer};
-use dynamo_protocol::ids::{ClientId, NodeId};
-use dynamo_protocol::message::{Answer, Replicas};
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas, SameLayout};
+use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -103,6 +104,7 @@ fn a_bug_of_a_change_or_a_removal_is_refused_by_the_guard_against_it() {
         ("E6", "changes.ivy", "`old_quorum` forbids acknowledge"),
         ("E7", "agreement.ivy", "`confirmed` forbids advance"),
         ("E14", "handover.ivy", "`hints_for_all` forbids drop"),
+        ("E14", "handover.ivy", "drops an unfetched copy"),
         ("E15", "changes.ivy", "leads to confirmed(n0)"),
     ] {
         let exhibit = museum.worlds.iter().find(|it| it.bug == bug).unwrap();
@@ -158,6 +160,77 @@ fn each_kind_of_work_needs_its_timer() {
         }));
         assert!(why.contains(work) && why.contains("without a timer"), "{why}");
     }
+}
+
+#[test]
+fn a_recovering_node_must_keep_to_its_table() {
+    let check_disk = "[faults] crashes=1 timeouts=1 disk-check='on'";
+    let cases: [(&str, Forgery, &str); 5] = [
+        (
+            check_disk,
+            |node, _| node.is_verifying().then(|| copy_from(node)),
+            "waits for its neighbours",
+        ),
+        (
+            check_disk,
+            |node, input| {
+                (stored(input).is_some() && node.is_checking() && !node.is_verifying())
+                    .then(|| copy_from(node))
+            },
+            "in doubt",
+        ),
+        (
+            "[faults] disk-losses=1 [membership]",
+            |node, input| stored(input).filter(|_| node.is_unconfirmed()),
+            "unconfirmed",
+        ),
+        (
+            "[faults] disk-losses=1",
+            |node, input| {
+                (node.is_refilling()
+                    && matches!(
+                        input,
+                        Input::Peer { message: Message::SameLayout(SameLayout::Read { .. }), .. }
+                    ))
+                .then(|| copy_from(node))
+            },
+            "before the node has fetched",
+        ),
+        (
+            "[membership] founders=2",
+            |node, input| stored(input).filter(|_| !node.is_member()),
+            "not a member",
+        ),
+    ];
+    for (rest, forge, breach) in cases {
+        let scenario =
+            asking_refines(&crate::verdicts::scenario("", "nodes=3 n=2 r=1 w=1", "get k", rest));
+        let why = why_refuted(Check::new(&scenario).variant(move |node, input| {
+            let forged = forge(node, &input);
+            let mut effects = node.handle(input);
+            effects.0.extend(forged);
+            effects
+        }));
+        assert!(why.contains(breach), "{why}");
+    }
+}
+
+/// A further effect of an input, given the node before it.
+type Forgery = fn(&Node, &Input) -> Option<Effect>;
+
+fn copy_from(node: &Node) -> Effect {
+    let id = RequestId { client: ClientId(99), sequence: 1 };
+    let copy = AnyLayout::Copy { id, object: Some(node.settings().versioning.empty_object()) };
+    Effect::Send {
+        to: NodeId(u64::from(node.id().0 == 0)),
+        view: node.view(),
+        message: copy.into(),
+    }
+}
+
+fn stored(input: &Input) -> Option<Effect> {
+    let Input::Client { request, .. } = input else { return None };
+    Some(Effect::Reply { id: request.id, answer: Answer::Stored { replicas: Replicas::default() } })
 }
 
 #[test]

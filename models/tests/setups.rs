@@ -59,7 +59,7 @@ fn a_setup_is_printed_as_it_is_read_and_named_with_the_verdict() {
     let report =
         check(&scenario, &Options::from(limits), &mut |_| true).expect("it can be checked");
     let steps = setup.replace('"', "");
-    assert!(report.bounds().ends_with(&format!("after a setup that was not varied ({steps})")));
+    assert!(report.bounds().ends_with(&format!("after a fixed setup ({steps})")));
 }
 
 #[test]

@@ -115,6 +115,7 @@ pub(crate) fn list(all: &[Conclusion], link: &dyn Fn(&Conclusion) -> Option<Quer
                 li class=(class(it)) data-property=[it.property()] data-mechanism=[it.mechanisms().first()]
                     data-goal=(it.name) data-verdict=(it.word()) {
                     p { b { (it.heading()) ":" } " " (it.meaning()) }
+                    @if let Some(cause) = it.cause() { p { (cause) } }
                     @if let Some((run, link)) = it.run.as_ref().zip(link(it)) {
                         p.next {
                             a.go href={ "#" (link) } data-steps=(run.steps.len() - run.model.setup().len()) { "Watch the run" }

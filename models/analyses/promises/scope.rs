@@ -66,3 +66,10 @@ impl Answer {
         !self.excluded().iter().any(|it| it.is_in(scenario))
     }
 }
+
+/// The answer for a store with strict quorums that stamps a write before it forwards it. There, a node
+/// that does not own the key changes no answer.
+pub fn without_forwarding(mut answer: Answer) -> Answer {
+    answer.terms.conditions.retain(|it| *it != super::Condition::FewNodes);
+    Answer { forwards: false, ..answer }
+}

@@ -1,16 +1,15 @@
 //! Formats a cluster's guarantees as plain sentences, for `dynamo promises` and `dynamo web`.
 
 pub use super::bounds::{bounds, bounds_of_searches, not_covered};
+pub use super::tolerance::down;
 
 use super::{
-    Condition, Explored, LARGEST_SEARCHED, Promise, Remedy, Source, Terms, changes, enough_nodes,
-    explored, is_searchable, may_be_down, may_be_down_by_rule, needs_fault, proved, settled,
-    smallest,
+    Condition, Explored, Promise, Remedy, Source, Terms, changes, enough_nodes, explored,
+    is_searchable, needs_fault, proved, settled, smallest,
 };
-use crate::check::CheckError;
 use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Property, Quorum, Settings};
+use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Quorum, Settings};
 use crate::search::{Limits, Progress};
 use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
@@ -37,6 +36,8 @@ pub struct Answer {
     /// guarantee holds.
     pub terms: Terms,
     pub(super) cluster: Cluster,
+    /// See `without_forwarding` in `scope.rs`.
+    pub(super) forwards: bool,
 }
 
 /// The maximum number of faults per run that an answer can consider.
@@ -126,7 +127,18 @@ impl Answer {
             promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
         let is_example = is_example || is_partial;
         let (terms, cluster, remedies) = (Terms::of(cluster, promise, most), *cluster, Vec::new());
-        Answer { promise, most, broken_by, is_example, source, states, remedies, terms, cluster }
+        Answer {
+            promise,
+            most,
+            broken_by,
+            is_example,
+            source,
+            states,
+            remedies,
+            terms,
+            cluster,
+            forwards: true,
+        }
     }
 
     /// Whether the guarantee holds in runs with at most `self.most` faults. Returns `None` if the
@@ -161,6 +173,7 @@ impl Answer {
         let given = |key: &str| remedy.changes.iter().find(|it| it.0 == key).map(|it| it.1.clone());
         let settings = self.cluster.settings.with(None, given).unwrap_or(self.cluster.settings);
         let mut terms = Terms::of(&Cluster { settings, ..self.cluster }, self.promise, self.most);
+        terms.conditions.retain(|it| self.forwards || *it != Condition::FewNodes);
         let still = conditions(self.promise, &remedy.broken_by);
         let text = match (remedy.broken_by.is_empty(), remedy.is_example) {
             (true, _) if terms.conditions.is_empty() => return changes,
@@ -394,50 +407,4 @@ pub fn flags(cluster: &Cluster) -> String {
     let is_usual = nodes == enough_nodes(cluster);
     let nodes = if is_usual { String::new() } else { format!(" --nodes {nodes}") };
     format!("--n {n} --r {r} --w {w}{others}{nodes}")
-}
-
-/// A sentence that says how many nodes may be down while requests are still answered.
-///
-/// # Errors
-/// The cluster's settings are invalid.
-pub fn down(
-    cluster: &Cluster,
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<String, CheckError> {
-    // Search only small clusters. For larger ones a search takes too long, so use a formula.
-    let is_small = cluster.nodes <= LARGEST_SEARCHED + 1;
-    let mut spare = |requests| match is_small {
-        true => may_be_down(cluster, requests, limits, report),
-        false => Ok(Some(may_be_down_by_rule(cluster, requests))),
-    };
-    let (puts, gets) = (spare(Property::AvailableWrites)?, spare(Property::AvailableReads)?);
-    let (Some(puts), Some(gets)) = (puts, gets) else {
-        return Ok("A limit came before it was known how many nodes may be down.".into());
-    };
-    let nodes = cluster.nodes;
-    let count = |count: u8| match count {
-        0 => "every node is up".to_string(),
-        1 => "any one node is down".to_string(),
-        count => format!("any {count} nodes are down"),
-    };
-    let answered = match puts == gets {
-        true => format!("writes and reads are answered while {}", count(puts)),
-        false => format!("writes are answered while {}, reads while {}", count(puts), count(gets)),
-    };
-    Ok(match nodes {
-        1 => format!("In a cluster of one node, {answered}."),
-        _ => {
-            let strict = if cluster.quorum == Quorum::Sloppy && nodes > cluster.n {
-                "strict quorums, or "
-            } else {
-                ""
-            };
-            let fewer = match puts + gets {
-                0 => String::new(),
-                _ => format!(" With {strict}a higher r or w, fewer may be down."),
-            };
-            format!("In a cluster of {nodes} nodes, {answered}.{fewer}")
-        }
-    })
 }

@@ -64,7 +64,8 @@ impl Packed {
         let ask = || self.ask(&mut caches.actions, state, &ClusterModel::partitions);
         let list = caches.partitions.answer(scene.faults, ask);
         caches.actions.copy(list, actions);
-        self.model.let_faults_last(&scene.run, actions, |it| it.kind);
+        self.model
+            .let_faults_last(&scene.run, actions, |it| (it.kind, Some(NodeId(it.node.into()))));
         if state.network.is_empty() && self.model.scenario().expiry.is_on() {
             let mut expiries = Vec::new();
             self.model.expiries(&self.unpack(state), &mut expiries);

@@ -282,7 +282,7 @@ impl Space for Packed {
         let is_quiet = state.network.iter().all(|it| is_outside(it.from()) || is_outside(it.to()));
         match is_quiet
             || !self.model.prunes()
-            || (self.model.faults_last() && self.model.has_waits())
+            || (self.model.has_lasting_faults() && self.model.has_waits())
         {
             true => self.model.goal(&self.unpack(state)),
             false => Goal::Missed,

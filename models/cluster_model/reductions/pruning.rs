@@ -109,7 +109,7 @@ impl ClusterModel {
 
     /// Whether delivering the message would leave its receiver unchanged, and would send only
     /// messages that `allowed` accepts. One change is ignored: the receiver may stop suspecting the
-    /// sender. Its retry timer can do that at any time anyway.
+    /// sender. Its retry timer can do that at any time anyway, except for a node of `down`.
     fn sends_only(
         &self,
         state: &State,
@@ -121,7 +121,8 @@ impl ClusterModel {
         let Some(after) = self.handled(host, &event) else { return true };
         let is_retried = || {
             let retried = self.fired(host, retry).filter(|_| host.timers.contains(&retry));
-            retried.is_some_and(|retried| retried.host == after.host)
+            !self.down().has(envelope.from.0)
+                && retried.is_some_and(|retried| retried.host == after.host)
         };
         (after.host == *host || is_retried()) && !replies(&after) && after.sent.iter().all(allowed)
     }

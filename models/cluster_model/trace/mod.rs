@@ -17,6 +17,7 @@
 
 mod ahead;
 mod bug;
+pub(crate) mod cause;
 mod clients;
 pub mod event;
 pub mod json;
@@ -226,7 +227,9 @@ impl Trace {
         }
         let events = event::events(&self.model, before, &after, did);
         let mut text = action.to_string();
-        if action.is_fault() && after.spent == before.spent {
+        if self.model.is_part_of_down(&before.run, &action) && step < self.model.setup().len() {
+            text = text.replace("FAULT ", "");
+        } else if action.is_fault() && after.spent == before.spent {
             // A correct suspicion.
             text = text.replace("FAULT ", "");
             self.model = self.model.clone().with_heartbeats();

@@ -219,7 +219,7 @@ impl Trace {
     }
 
     /// A clause that names the `returned` write which has removed a `missing` one from a copy.
-    fn replacement(&self, missing: Puts, returned: Puts) -> Option<String> {
+    pub(super) fn replacement(&self, missing: Puts, returned: Puts) -> Option<String> {
         let held = |host: &Host| {
             objects(host.disk())
                 .fold(Puts::default(), |all, (_, it)| all.with(self.model.puts_in(it)))
@@ -241,7 +241,7 @@ impl Trace {
     }
 
     /// The key that a client has just read, as an index into the plan's keys.
-    fn key_read(&self, before: &State, client: usize, action: &Action) -> Option<usize> {
+    pub(super) fn key_read(&self, before: &State, client: usize, action: &Action) -> Option<usize> {
         let plan = self.model.plan();
         let script = &before.run.clients[client];
         match (&script.waiting, action) {
@@ -251,7 +251,7 @@ impl Trace {
         }
     }
 
-    fn names(&self, puts: Puts) -> String {
+    pub(super) fn names(&self, puts: Puts) -> String {
         let names: Vec<String> = puts.iter().map(|put| self.model.plan().put_name(put)).collect();
         names.join(", ")
     }

@@ -150,11 +150,11 @@ fn values_of_the_wrong_kind_or_name() {
             "handoff = \"yes\"",
             "10: handoff `yes` is unknown: use `on` or `off`",
         ),
-        ("reap = \"on\"", "reap = true", "13: reap is a boolean: write a text in double quotes"),
+        ("reap = \"on\"", "reap = 1.5", "13: reap is a float: write a text in double quotes"),
         (
             "\"one-durable\"",
-            "\"one_durable\"",
-            "12: durability `one_durable` is unknown: did you mean `one-durable`?",
+            "\"onedurable\"",
+            "12: durability `onedurable` is unknown: did you mean `one-durable`?",
         ),
         (
             "\"one-durable\"",

@@ -19,7 +19,12 @@ fn limit(at: &str, past: &str, line: usize, message: &str) {
 #[test]
 fn sizes_have_limits() {
     let nodes = |count: u8| edited("nodes = 3", &format!("nodes = {count}"));
-    limit(&nodes(MAX_NODES), &nodes(MAX_NODES + 1), 8, "nodes is 8: set nodes between 1 and 7");
+    limit(
+        &nodes(MAX_NODES),
+        &nodes(MAX_NODES + 1),
+        8,
+        "nodes is 8: set nodes between 1 and 7, or ask `dynamo promises`, which answers for larger clusters",
+    );
     let f = |count: u8| edited("f = 2", &format!("f = {count}"));
     limit(&f(3), &f(4), 5, "f is 4");
     for (line, kind) in
@@ -99,7 +104,10 @@ fn a_cluster_from_elsewhere_is_checked_with_the_same_words() {
     }
     assert_eq!(message(clocked), "clock-limit is 0: set clock-limit between 1 and 255");
     clocked = Cluster { nodes: 8, ..three(2, 2) };
-    assert_eq!(message(clocked), "nodes is 8: set nodes between 1 and 7");
+    assert_eq!(
+        message(clocked),
+        "nodes is 8: set nodes between 1 and 7, or ask `dynamo promises`, which answers for larger clusters"
+    );
 }
 
 #[test]

@@ -20,12 +20,11 @@ fn values_of_the_wrong_kind_or_name() {
         r#"
 format = 1 ⇒ format = 2 ⇒ 1: format is 2; this dynamo reads format 1: use a newer dynamo
 format = 1 ⇒ format = 0 ⇒ 1: format is 0; this dynamo reads format 1: write `format = 1`
-format = 1 ⇒ format = "1" ⇒ 1: format is a string: write a whole number
+format = 1 ⇒ format = "one" ⇒ 1: format is a string: write a whole number
 format = 1⏎ ⇒  ⇒ 1: the file has no `format`: add `format = 1`
 "Two clients on one key" ⇒ " " ⇒ 2: title is empty: write one line of 1 to 100 characters
 clients on ⇒ clients\non ⇒ 2: title is more than one line of plain text: write one line of 1 to 100 characters
 "Two clients on one key" ⇒ [] ⇒ 2: title is an array: write a text in double quotes
-title = "Two clients on one key"⏎ ⇒  ⇒ 1: the file has no `title`: add `title = "..."`
 "sequential" ⇒ "concurent" ⇒ 3: schedule `concurent` is unknown: did you mean `concurrent`?
 "sequential" ⇒ "random" ⇒ 3: schedule `random` is unknown: use `concurrent` or `sequential`
 "long" ⇒ true ⇒ 4: tier is a boolean: write a text in double quotes
@@ -34,11 +33,11 @@ f = 2 ⇒ f = 4 ⇒ 5: f is 4: set f between 0 and 3
 "contacts are free" ⇒ 7 ⇒ 6: note is an integer: write a text in double quotes
 "strict" ⇒ "slopy" ⇒ 12: quorum `slopy` is unknown: did you mean `sloppy`?
 "strict" ⇒ "loose" ⇒ 12: quorum `loose` is unknown: use `strict` or `sloppy`
-"vector-clock" ⇒ "vector_clocks" ⇒ 13: versioning `vector_clocks` is unknown: did you mean `vector-clock`?
+"vector-clock" ⇒ "vector_clocks" ⇒ 13: versioning `vector-clocks` is unknown: did you mean `vector-clock`?
 "vector-clock" ⇒ "dvv" ⇒ 13: versioning `dvv` is unknown: use `dotted`, `vector-clock` or `last-writer-wins`
 "vector-clock" ⇒ "dotted" ⇒ 14: clock-limit truncates vector clocks, but versioning is `dotted`: remove clock-limit or set versioning to `vector-clock`
 versioning = "vector-clock"⏎ ⇒  ⇒ 13: clock-limit truncates vector clocks, but versioning is `dotted`: remove clock-limit or set versioning to `vector-clock`
-"blocking" ⇒ "Blocking!" ⇒ 15: read-repair `Blocking!` is unknown: did you mean `blocking`?
+"blocking" ⇒ "Blocking!" ⇒ 15: read-repair `blocking!` is unknown: did you mean `blocking`?
 "holds" ⇒ "hold" ⇒ 29: verdict `hold` is unknown: did you mean `holds`?
 "holds" ⇒ true ⇒ 29: no-lost-write is a boolean: write "holds" or "refuted"
 crashes = 1 ⇒ crashes = [1] ⇒ 24: crashes is an array: write a whole number
@@ -57,7 +56,7 @@ r = 2 ⇒ r = 4 ⇒ 10: r is 4 but n is 3; a read cannot wait for more replicas 
 r = 2 ⇒ r = 0 ⇒ 10: r is 0: set r between 1 and 3
 r = 2 ⇒ r = -1 ⇒ 10: r is -1: set r between 1 and 3
 r = 2 ⇒ r = 2.5 ⇒ 10: r is a float: write a whole number
-r = 2 ⇒ r = "2" ⇒ 10: r is a string: write a whole number, `one`, `quorum` or `all`
+r = 2 ⇒ r = "most" ⇒ 10: r is a string: write a whole number, `one`, `quorum` or `all`
 r = 2 ⇒ r = 99999999999999999999 ⇒ 10: r is 9223372036854775807 but n is 3; a read cannot wait for more replicas than there are: set r to at most 3
 r = 2⏎ ⇒  ⇒ 7: [cluster] has no `r`: add `r = 3`
 w = 2 ⇒ w = 4 ⇒ 11: w is 4 but n is 3; a write cannot wait for more replicas than there are: set w to at most 3
@@ -72,14 +71,13 @@ w = 2 ⇒ w = 0x0 ⇒ 11: w is 0: set w between 1 and 3
 fn unknown_keys_with_what_was_meant() {
     check(
         r#"
-read-repair ⇒ read_repair ⇒ 15: key `read_repair` is unknown in [cluster]: did you mean `read-repair`?
 read-repair ⇒ readrepair ⇒ 15: key `readrepair` is unknown in [cluster]: did you mean `read-repair`?
 read-repair ⇒ antientropy ⇒ 15: key `antientropy` is unknown in [cluster]: did you mean `anti-entropy`?
 read-repair ⇒ reaches ⇒ 15: key `reaches` is unknown in [cluster]: it belongs at the top of the file, above the first table
 schedule ⇒ shedule ⇒ 3: key `shedule` is unknown in the file: did you mean `schedule`?
 crashes = 1 ⇒ crash = 1 ⇒ 24: key `crash` is unknown in [faults]: did you mean `crashes`?
-drops = 2 ⇒ losses = 2 ⇒ 25: key `losses` is unknown in [faults]: use `crashes`, `drops`, `duplicates`, `timeouts`, `disk-losses`, `partitions`, `full-disks`, `repeated-puts`, `one-way-partitions`, `lost-answers`, `suspicions`, `restored-disks`, `zone-cuts`, `zone-loss`, `disk-check`, `skewed-clocks`, `lasting` or `total`
-drops = 2 ⇒ disk_losses = 2 ⇒ 25: key `disk_losses` is unknown in [faults]: did you mean `disk-losses`?
+drops = 2 ⇒ losses = 2 ⇒ 25: key `losses` is unknown in [faults]: use `crashes`, `drops`, `duplicates`, `timeouts`, `disk-losses`, `partitions`, `full-disks`, `repeated-puts`, `one-way-partitions`, `lost-answers`, `suspicions`, `restored-disks`, `zone-cuts`, `zone-loss`, `down`, `disk-check`, `skewed-clocks`, `lasting` or `total`
+drops = 2 ⇒ disklosses = 2 ⇒ 25: key `disklosses` is unknown in [faults]: did you mean `disk-losses`?
 drops = 2 ⇒ partition = 2 ⇒ 25: key `partition` is unknown in [faults]: did you mean `partitions`?
 drops = 2 ⇒ reap = "on" ⇒ 25: key `reap` is unknown in [faults]: it belongs in [cluster]
 drops = 2 ⇒ f = 2 ⇒ 25: key `f` is unknown in [faults]: it belongs at the top of the file, above the first table
@@ -106,7 +104,7 @@ fn bad_steps() {
         r#"
 delete k ⇒ put ⇒ 21: step `put` names no key: write `put KEY` or `put KEY@NODE`
 delete k ⇒ gett k ⇒ 21: operation `gett` is unknown: did you mean `get`?
-delete k ⇒ put_blind k ⇒ 21: operation `put_blind` is unknown: did you mean `put-blind`?
+delete k ⇒ putblind k ⇒ 21: operation `putblind` is unknown: did you mean `put-blind`?
 delete k ⇒ increment k ⇒ 21: operation `increment` is unknown: use `get`, `put`, `put-blind` or `delete`
 delete k ⇒   ⇒ 21: a step is empty: write an operation and a key, such as `get k`
 delete k ⇒ get k @1 ⇒ 21: step `get k @1` has a space before the `@`: write `get KEY@NODE`

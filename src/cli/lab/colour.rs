@@ -11,13 +11,12 @@ const UNKNOWN: Style = AnsiColor::Yellow.on_default().bold();
 const CHANGED: Style = AnsiColor::Cyan.on_default();
 
 /// Line prefixes that are printed in colour, each with its style.
-const MARKS: [(&str, Style); 8] = [
+const MARKS: [(&str, Style); 7] = [
     ("Yes ", GOOD),
     ("No  ", BAD),
     ("?   ", UNKNOWN),
-    ("Holds", GOOD),
-    ("Refuted", BAD),
-    ("Not as expected", BAD),
+    ("Never", CHANGED),
+    ("Possible", CHANGED),
     ("Inconclusive", UNKNOWN),
     ("FAULT", UNKNOWN),
 ];
@@ -31,6 +30,11 @@ pub(super) fn say_findings(text: &str) -> anyhow::Result<()> {
 }
 
 fn coloured(line: &str) -> String {
+    for (verdict, style) in [(" holds:", GOOD), (" is refuted:", BAD)] {
+        if line.contains(verdict) {
+            return line.replacen(verdict, &format!("{style}{verdict}{style:#}"), 1);
+        }
+    }
     let rest = line.trim_start_matches(|char: char| char.is_ascii_digit() || char == ' ');
     let start = line.len() - rest.len();
     let mark = MARKS.iter().find(|(mark, _)| rest.starts_with(mark));

@@ -3,7 +3,10 @@
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use dynamo_lab::report::suite::FOLDER;
+use dynamo_lab::report::suite::Named;
 use dynamo_lab::report::topics::TOPICS;
+use dynamo_models::check::CheckError;
+use dynamo_models::cluster_model::ModelError;
 use dynamo_models::scenario::Scenario;
 use dynamo_protocol::names::nearest;
 use std::path::{Path, PathBuf};
@@ -96,4 +99,16 @@ fn in_suite(name: &Path) -> anyhow::Result<Vec<PathBuf>> {
         None => "`dynamo check --list` lists them".into(),
     };
     Err(anyhow!("there is no scenario, topic or file called {called}: {help}"))
+}
+
+/// Adds the scenario's name to `error`, or its file and line if the setup is wrong.
+pub(super) fn located(error: CheckError, named: &Named) -> anyhow::Error {
+    let mut place = named.name.clone();
+    if let (CheckError::Model(ModelError::Setup(_)), Some(file)) = (&error, &named.file)
+        && let Ok(text) = std::fs::read_to_string(file)
+        && let Some(line) = text.lines().position(|it| it.trim_start().starts_with("setup"))
+    {
+        place = format!("{}:{}", file.display(), line + 1);
+    }
+    anyhow::Error::from(error).context(place)
 }

@@ -54,7 +54,7 @@ impl AbstractState {
 impl Abstraction {
     /// Whether no fault may end yet.
     pub(super) fn faults_last(&self, state: &AbstractState) -> bool {
-        self.model().faults_last()
+        self.model().has_lasting_faults()
             && self.model().has_steps_left(&self.real.parts.scenes[state.real.scene].run)
     }
 

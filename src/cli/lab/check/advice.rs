@@ -7,8 +7,10 @@ use dynamo_models::check::internal::QUICK_EFFORT;
 use dynamo_models::check::{Gap, Report, Status};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
+use dynamo_models::scenario::internal::is_calm;
 use dynamo_models::scenario::{Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario};
 use dynamo_protocol::names::unknown;
+use dynamo_protocol::words::listed;
 use std::str::FromStr;
 
 /// After a check of more states, a further fault needs a bound on delays.
@@ -39,6 +41,24 @@ impl WithArg {
 
     pub(in crate::lab) fn apply(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         Ok(self.with.iter().try_for_each(|extra| extra.add_to(scenario))?)
+    }
+
+    /// Says how many properties the additions break.
+    pub(super) fn effect(&self, report: &Report) -> String {
+        let words = |extra: &Extra| match extra {
+            Extra::Fault(fault) => format!("an added {}", fault.words().one),
+            other => other.name().into(),
+        };
+        let count =
+            |verdict| report.judgements.iter().filter(|it| it.verdict.name() == verdict).count();
+        let (broken, kept) = (count("refuted"), count("holds"));
+        let ending = |count| if count == 1 { "s" } else { "" };
+        format!(
+            "With {}, {broken} of the properties break{}, and {kept} survive{}.",
+            listed(self.with.iter().map(words), " and "),
+            ending(broken),
+            ending(kept)
+        )
     }
 
     /// The flag as it was given, after a space.
@@ -128,7 +148,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     }
     let holds =
         report.findings().any(|it| matches!(it.status, Status::Holds | Status::Unreachable));
-    let (is_calm, is_from_flags) = (scenario.faults.budgets.is_none(), args.paths.is_empty());
+    let (is_calm, is_from_flags) = (is_calm(&scenario.faults), args.paths.is_empty());
     let wider = |extra: Extra| {
         let mut wider = scenario.clone();
         extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
@@ -145,9 +165,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
         (false, _) => Gap::of(scenario).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
     };
     let print = (is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml"));
-    lines.truncate(MAX_NEXT - print.iter().len());
+    lines.truncate(if args.verbose { MAX_NEXT - print.iter().len() } else { 1 });
     lines.extend(print);
-    (!lines.is_empty()).then(|| format!("Next:\n  {}", lines.join("\n  ")))
+    (!lines.is_empty()).then(|| format!("Next: {}", lines.join("\n      ")))
 }
 
 /// Says how to make a change with a crash smaller.

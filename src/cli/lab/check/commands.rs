@@ -2,6 +2,7 @@
 
 use super::{CheckArgs, Encoding};
 use dynamo_lab::report::suite::Named;
+use dynamo_models::check::internal::Conclusion;
 use dynamo_models::scenario::Property;
 
 pub(super) fn this_and(options: &str) -> String {
@@ -37,10 +38,13 @@ fn changes(args: &CheckArgs) -> String {
     format!("{encoding}{}{delays}", args.question.with.words())
 }
 
-/// Returns a command line that prints a run with `outcome`.
-pub(super) fn outcome(args: &CheckArgs, named: &Named, outcome: &str) -> String {
+/// Returns a command line that prints the run of a verdict.
+pub(super) fn run(args: &CheckArgs, named: &Named, one: &Conclusion) -> String {
+    if let Some(property) = one.property() {
+        return steps(args, named, property);
+    }
     let scenario = named.argument().unwrap_or_default();
-    format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(outcome), changes(args))
+    format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(&one.name), changes(args))
 }
 
 fn this_without(flags: &[&str]) -> String {

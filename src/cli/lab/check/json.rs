@@ -76,6 +76,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
         "no-abstraction": report.no_abstraction,
         "refinement": report.refinement().to_string(),
         "bounds": report.bounds(),
+        "remarks": dynamo_models::scenario::internal::remarks(scenario),
         "fairness": report.fairness(),
         "never-happens": report.never_happens(),
         "excluded": report.excluded(),
@@ -102,7 +103,10 @@ pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
         let odd = judgements.iter().filter(|one| one.outcome() != Outcome::AsExpected);
         let odd = odd.map(|one| format!("{}: {}", one.property, one.verdict.name()));
         let unreached = list("unreached").into_iter().map(|name| format!("{name} is not reached"));
-        let outcomes = list("outcomes").into_iter().filter(|it| it["verdict"] != it["expected"]);
+        let outcomes = list("outcomes").into_iter().filter(|it| {
+            it["verdict"] == "inconclusive"
+                || (it["expected"].is_string() && it["verdict"] != it["expected"])
+        });
         let outcomes = outcomes.map(|it| format!("{}: {}", it["name"], it["verdict"]));
         let odd: Vec<String> = odd.chain(unreached).chain(outcomes).collect();
         if !odd.is_empty() {

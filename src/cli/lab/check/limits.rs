@@ -3,32 +3,75 @@
 use super::CheckArgs;
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::names;
-use dynamo_models::check::{Report, Verdict};
+use dynamo_models::check::{Gap, Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
+use dynamo_models::scenario::internal::Down;
 use dynamo_models::scenario::{FaultMode, Property, Scenario};
 use dynamo_models::search::Progress;
 
 pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
-    let (header, is_from_flags) = (report.header(), args.paths.is_empty());
-    let is_shown = |label: &str| match label.trim_end() {
-        "cluster" | "bounds" | "clocks" | "stamps" => true,
-        "client" | "note" | "" if is_from_flags => true,
-        _ => args.verbose,
-    };
-    let mut lines = vec![match args.verbose {
-        true => "The scenario:".to_string(),
-        false => "What was checked, and nothing else (--verbose lists the rest):".into(),
-    }];
-    for line in header.lines().skip(1) {
+    if args.verbose || args.coverage { whole(args, report) } else { brief(args, report) }
+}
+
+fn brief(args: &CheckArgs, report: &Report) -> String {
+    let scenario = report.model.scenario();
+    let bounds = report.bounds();
+    let (nodes, rest) = bounds.split_once(", ").expect("the nodes come first");
+    let mut text = format!(
+        "Checked only: {}{}; {rest}.",
+        scenario.cluster.line(nodes),
+        scenario.placement.unusual()
+    );
+    if scenario.delays().is_some() {
+        text += " A delay is a late message or timer.";
+    }
+    if !report.gaps().is_empty() {
+        text += &format!(
+            " Not fully checked: {}.",
+            Vec::from_iter(Gap::of(scenario).filter_map(gap)).join(", ")
+        );
+    }
+    let mut lines = vec![paragraph("  ", &text).split_off(2)];
+    lines.extend(rows(report, |label| match label {
+        "clocks" | "stamps" => true,
+        "client" | "note" | "" => args.paths.is_empty(),
+        _ => false,
+    }));
+    lines.extend(waiting(scenario));
+    lines.join("\n")
+}
+
+fn gap(gap: Gap) -> Option<&'static str> {
+    Some(match gap {
+        Gap::OtherInputs => return None,
+        Gap::Heartbeats => "heartbeats",
+        Gap::LateMessages => "early timeouts",
+        Gap::DiskCheck => "disk checks",
+        Gap::Repeats => "resends",
+        Gap::Confirmation => "layout checks",
+        other => other.what(),
+    })
+}
+
+/// The rows of the report's header with these labels.
+fn rows(report: &Report, is_shown: impl Fn(&str) -> bool) -> Vec<String> {
+    let mut lines = Vec::new();
+    for line in report.header().lines().skip(1) {
         // In a note of several lines, only the first line has a label.
         let is_label = |label: &str| label.ends_with(' ') && !label.trim_end().contains(' ');
         let labelled = line.split_at_checked(10).filter(|(label, _)| is_label(label));
         let (label, text) = labelled.unwrap_or(("", line));
-        lines.extend(is_shown(label).then(|| paragraph(&format!("  {label:10}"), text)));
+        lines.extend(is_shown(label.trim_end()).then(|| paragraph(&format!("  {label:10}"), text)));
     }
+    lines
+}
+
+fn whole(args: &CheckArgs, report: &Report) -> String {
+    let mut lines = vec!["The scenario:".to_string()];
+    lines.extend(rows(report, |_| true));
     lines.extend(tolerance(report));
     lines.extend(waiting(report.model.scenario()));
-    let gaps = if args.verbose { report.not_covered() } else { report.gaps() };
+    let gaps = report.not_covered();
     if !gaps.is_empty() {
         let text = format!("real nodes do more under these faults: {}", gaps.join("; "));
         lines.push(paragraph("  gaps      ", &text));
@@ -51,7 +94,7 @@ pub(super) fn never_happens(report: &Report) -> Option<String> {
 fn waiting(scenario: &Scenario) -> Option<String> {
     let mut text =
         "in a run whose change never ends, a step that waits for it has no answer".to_string();
-    if scenario.faults.has(FaultMode::Lasting)
+    if (scenario.faults.has(FaultMode::Lasting) || !Down::of(&scenario.faults).is_none())
         && scenario.expect.iter().any(|it| it.0.is_about_convergence())
     {
         text += "; if a fault lasts meanwhile, convergence is not checked in that run";

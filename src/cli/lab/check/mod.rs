@@ -1,8 +1,10 @@
 //! `dynamo check`: explores scenarios and prints the verdicts.
 
 mod advice;
+mod answer;
 pub(super) mod commands;
 mod delays;
+mod details;
 mod early;
 mod engine;
 mod generated;
@@ -18,7 +20,6 @@ mod shrink;
 mod storage;
 mod summary;
 mod table;
-mod verdicts;
 
 pub(super) use advice::WithArg;
 pub(super) use delays::DelaysArg;
@@ -104,7 +105,7 @@ pub(crate) struct CheckArgs {
     /// List all answers that the clients of one scenario can get, and check no property
     #[arg(long, conflicts_with_all = ["property", "table", "coverage", "engine", "encoding", "checkpoint", "spill", "shard"])]
     outcomes: bool,
-    /// For one scenario, also print all its parts and limits, each search, and whole counterexamples
+    /// For one scenario, also print all its parts and limits, and how each verdict was reached
     #[arg(long)]
     verbose: bool,
     /// Whether the command line is not that of `dynamo check`, so that advice cannot extend it.
@@ -256,13 +257,16 @@ pub(super) fn check_all<'a>(
             return None;
         }
         let meter = meters.start(&named.name);
-        let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
+        let early = early::Lines::new((args, named), &meters, scenarios.len());
+        let show = |progress: &Progress| {
+            early.print_if_due();
+            meter.show(progress) && !failed.load(Ordering::Relaxed)
+        };
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
         let check = args.for_suite(check, named);
-        let checked =
-            early::announced(check, (args, named), &meters, scenarios.len()).progress(show).run();
+        let checked = early.announcing(check).progress(show).run();
         meter.finish();
-        let checked = checked.with_context(|| named.name.clone()).and_then(|report| {
+        let checked = checked.map_err(|it| scenarios::located(it, named)).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {
                 tell.lock().expect("no thread panics here")(named, &report)?;
             }
@@ -368,7 +372,7 @@ impl CheckArgs {
         let mut text = self.question.assumption().unwrap_or_default();
         text.extend(self.table.then(|| table::text(reports) + "\n"));
         text += &match reports {
-            [checked] if asked == 1 => verdicts::text(self, checked, elapsed),
+            [checked] if asked == 1 => answer::text(self, checked, elapsed),
             _ => summary::text(self, reports, asked, elapsed, tried),
         };
         text.extend(self.about_memory(reports));

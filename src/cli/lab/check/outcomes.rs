@@ -1,20 +1,20 @@
 //! Prints the verdicts on `[outcomes]`, and the list of `--outcomes`.
 
 use super::progress::Meters;
-use super::{CheckArgs, advice, commands, json, limits};
+use super::{CheckArgs, advice, json, limits};
 use crate::lab::columns::paragraph;
 use crate::lab::{is_interrupted, judged, say};
 use dynamo_lab::report::suite::Named;
-use dynamo_models::check::internal::{limits_left, of_outcome, placement_caveat};
+use dynamo_models::check::internal::{limits_left, placement_caveat};
 use dynamo_models::check::{
     Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, Status, with_delays,
 };
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::cluster_model::numbers::counted;
-use dynamo_models::scenario::internal::{MAX_OUTCOMES, Task, widened, written};
+use dynamo_models::scenario::internal::{MAX_OUTCOMES, OPEN, Task, remarks, widened, written};
 use dynamo_models::scenario::{ClientOutcome, Op, Scenario, Versioning};
 use dynamo_models::search::Limits;
-use dynamo_models::trace::{TraceFile, text};
+use dynamo_models::trace::TraceFile;
 use serde_json::{Value, json};
 use std::process::ExitCode;
 
@@ -72,6 +72,7 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     );
     parts.extend((!list.is_complete).then(|| how_far("no other outcome", &list.search).join("\n")));
     parts.extend(limits::never_happens(report));
+    parts.extend(remarks(scenario));
     parts.extend(advice::text(args, report));
     parts.push(limits::text(args, report));
     parts.retain(|it| !it.is_empty());
@@ -91,9 +92,9 @@ pub(super) fn requests(scenario: &Scenario) -> String {
             let task = Task::Request(client, index);
             format!("{task} is {}{value}", written(scenario, task))
         });
-        paragraph("  ", &Vec::from_iter(steps).join(", "))
+        Vec::from_iter(steps).join(", ")
     });
-    format!("Requests:\n{}", Vec::from_iter(scripts).join("\n"))
+    paragraph("Requests: ", &Vec::from_iter(scripts).join("; "))
 }
 
 /// A sentence that counts the verdicts.
@@ -111,28 +112,13 @@ pub(super) fn headline<'a>(
     })
 }
 
-/// One verdict, with the command that shows its run.
-pub(super) fn block(args: &CheckArgs, named: &Named, one: &OutcomeVerdict) -> String {
-    let (name, is_different) = (&one.claim.name, one.outcome() == Outcome::Different);
-    let expected =
-        if is_different { format!("; expected: {}", one.claim.expected()) } else { String::new() };
-    let mut lines = vec![format!("  {}: {name}{expected}", of_outcome(one).claim())];
-    match one.finding.status {
-        // `dynamo trace` has no `--without`.
-        Status::Reached if !args.without.is_empty() => {
-            lines.extend(one.finding.trace.as_ref().map(text::brief))
-        }
-        Status::Reached => lines.push(format!("    {}", commands::outcome(args, named, name))),
-        Status::Inconclusive => lines.extend(how_far("not", &one.search)),
-        _ => {
-            let report = &one.search.report;
-            let empty = report.missing_premise(report.judgements[0].property);
-            lines.extend(empty.map(|why| paragraph("    EMPTY: ", &why)));
-            let larger = larger(one).map(|it| format!("`=` names all siblings. This does happen: {it}. To ask for one sibling, write `has`."));
-            lines.extend(larger.map(|text| paragraph("    ", &text)));
-        }
-    }
-    lines.join("\n")
+/// A remark on a "never" that a further sibling turns into "possible".
+pub(super) fn about_siblings(one: &OutcomeVerdict) -> Option<String> {
+    let text = format!(
+        "`=` names all siblings. This does happen: {}. To ask for one sibling, write `has`.",
+        larger(one)?
+    );
+    Some(paragraph("    ", &text))
 }
 
 /// Answers that differ from those of a "never" only by further siblings, and that do happen.
@@ -152,14 +138,14 @@ fn larger(one: &OutcomeVerdict) -> Option<ClientOutcome> {
     Some(answers)
 }
 
-fn how_far(what: &str, search: &OutcomeSearch) -> Vec<String> {
+pub(super) fn how_far(what: &str, search: &OutcomeSearch) -> Vec<String> {
     let cleared = search.cleared().into_iter().filter(|it| !it.is_empty());
     cleared.map(|it| format!("    {it}").replace("no violation", what)).collect()
 }
 
 pub(super) fn json(report: &Report) -> Value {
     let object = |one: &OutcomeVerdict| {
-        let mut object = json!({ "name": one.claim.name, "verdict": one.name(), "expected": one.claim.expected() });
+        let mut object = json!({ "name": one.claim.name, "verdict": one.name(), "expected": Some(one.claim.expected()).filter(|it| *it != OPEN) });
         add_search(&mut object, &one.search);
         object["larger"] = larger(one).map(|it| it.to_string()).into();
         if let Some(run) = &one.finding.trace {

@@ -40,7 +40,7 @@ pub(crate) struct Question {
     /// Check only this property; may be repeated. If exactly one property is refuted, its
     /// counterexample is shown
     #[arg(long, value_name = "PROPERTY")]
-    property: Vec<Property>,
+    pub(super) property: Vec<Property>,
     #[command(flatten)]
     pub(super) bound: DelaysArg,
     #[command(flatten)]
@@ -231,7 +231,10 @@ fn zones(members: &[Member]) -> Vec<String> {
 }
 
 fn faults_help() -> String {
-    format!("Budgets of faults, as in crashes=1,drops=1 (of {} and total)", Fault::budgets())
+    format!(
+        "Budgets of faults, as in crashes=1,drops=1 (of {} and total). With down=2, any two nodes are down throughout",
+        Fault::budgets()
+    )
 }
 
 /// Parses `512MiB`; a bare number is bytes.

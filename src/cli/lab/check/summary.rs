@@ -1,17 +1,19 @@
 //! Prints a summary of many scenarios. It lists the unexpected verdicts, then one line for each
 //! folder of scenarios (topic), and then suggests a next command.
 
+use super::answer::{unreached, verdict, way_to_see};
+use super::details::unjudged;
 use super::generated::Tried;
-use super::verdicts::{block, unjudged, unreached};
 use super::{CheckArgs, commands, outcomes};
 use crate::lab::columns::{self, paragraph};
 use comfy_table::presets;
 use dynamo_lab::report::suite::Checked;
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_lab::report::topics::{TOPICS, Topic};
-use dynamo_models::check::internal::some_placements;
-use dynamo_models::check::{Outcome, Verdict, with_delays};
+use dynamo_models::check::internal::{conclusions, some_placements};
+use dynamo_models::check::{Outcome, Report, Verdict, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
+use dynamo_models::scenario::internal::OPEN;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -40,7 +42,7 @@ pub(super) fn text(
     if !open.is_empty() {
         parts.push(open.join("\n"));
     }
-    if parts.len() > 1 {
+    if parts.len() > 1 && tally.all() > 0 {
         parts.push(format!("In all, {}.", tally.sentence()));
     }
     parts.extend(outcomes::headline(reports.iter().flat_map(|(_, it)| it.outcomes())));
@@ -105,17 +107,28 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
 /// Describes what was unexpected in a scenario: wrong verdicts, and required protocol events
 /// (mechanisms) that no run reached. Returns `None` if everything was as expected.
 fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
-    let different = report.judgements.iter().filter(|one| one.outcome() == Outcome::Different);
-    let mut lines: Vec<String> =
-        different.map(|judgement| block(args, named, report, judgement)).collect();
-    let odd = report.outcomes().iter().filter(|one| one.outcome() != Outcome::AsExpected);
-    lines.extend(odd.map(|one| outcomes::block(args, named, one)));
+    if report.outcome() == Outcome::AsExpected && !has_questions(report) {
+        return None;
+    }
+    let mut lines = Vec::new();
+    for one in conclusions(report) {
+        let is_open = one.property().is_none()
+            && (one.outcome == Outcome::Inconclusive || has_questions(report));
+        if one.outcome == Outcome::Different || is_open {
+            lines.push(verdict(args, report, &one));
+            lines.extend(way_to_see(args, named, &one).map(|it| format!("    {it}")));
+        }
+    }
     if report.limited_by().is_none() {
         lines.extend(unreached(report));
     }
     let title = &report.model.scenario().title;
     let file = named.file.as_ref().map_or(String::new(), |file| format!("\n  {}", file.display()));
     (!lines.is_empty()).then(|| format!("{}: {title}{file}\n{}", named.name, lines.join("\n")))
+}
+
+fn has_questions(report: &Report) -> bool {
+    report.outcomes().iter().any(|it| it.claim.expected() == OPEN)
 }
 
 /// Lists the scenario's properties that are undecided because a limit or Ctrl-C stopped the search.

@@ -20,8 +20,8 @@ pub(super) enum Like {
 const CASSANDRA: &[&str] = &[
     "By default it acknowledges a write before it syncs (commitlog_sync: periodic), so this preset has --durability \
      buffered. A crash here is a power cut or a crash of the machine. For commitlog_sync: batch, add --durability durable.",
-    "Its client or first coordinator stamps a write. Ours stamps a forwarded put when it arrives. So this preset asks \
-     about N nodes, where no put is forwarded.",
+    "Its client or first coordinator stamps a write. Ours stamps a forwarded put when it arrives. So this preset leaves \
+     forwarded puts out. For our store with more than N nodes, ask without --like.",
     "It takes a clock as it is. Our coordinator raises a stamp above its own copy and above what the client has read, \
      so with skewed clocks a later write can lose there and win here.",
     "A read repairs only the replicas that it asked, and none at ONE. So this preset has blocking read repair only if R \

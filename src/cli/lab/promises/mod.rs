@@ -24,6 +24,7 @@ use dynamo_models::analyses::promises::{
     Promise, counterexample, deletes, enough_nodes, is_searchable, is_settled, smallest,
 };
 use dynamo_models::check::Outcome;
+use dynamo_models::check::internal::without_forwarding;
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::Found;
@@ -192,7 +193,7 @@ impl PromisesArgs {
                     .hidden(|| say_findings(&self.list(cluster, &answers[before..], &mut last)))?;
             }
         }
-        let down = down(cluster, self.limits(), &mut |_| !is_interrupted())?;
+        let down = down(&self.as_asked(cluster), self.limits(), &mut |_| !is_interrupted())?;
         let down = self.owners.qualify(down, cluster.n);
         let deletes = self.deletes(cluster)?;
         drop(meters);
@@ -227,13 +228,7 @@ impl PromisesArgs {
             || self.config.is_some()
             || self.like.is_some();
         let assumed = "This assumes sloppy quorums, as on a node. `dynamo check --n` assumes --quorum strict.\n";
-        let more = self.nodes.filter(|nodes| *nodes != cluster.nodes).map(|nodes| format!("The answers for {nodes} nodes are the same: Cassandra stamps a write before it forwards it.\nA condition on the number of nodes below applies only to our store.\n"));
-        format!(
-            "{}\n{}{}",
-            title(cluster),
-            more.unwrap_or_default(),
-            if is_chosen { "" } else { assumed }
-        )
+        format!("{}\n{}", title(&self.as_asked(cluster)), if is_chosen { "" } else { assumed })
     }
 
     /// Adapts `cluster` to the store that `--like` names, after the other flags have changed it.
@@ -241,6 +236,11 @@ impl PromisesArgs {
         let is_chosen = self.settings.keys().any(|key| key == "read-repair")
             || self.every.contains(&Every::ReadRepair);
         self.like.map_or(cluster, |like| like.adapted(cluster, is_chosen))
+    }
+
+    /// `cluster` with the nodes that [`Self::as_in_store`] has left out.
+    fn as_asked(&self, cluster: &Cluster) -> Cluster {
+        Cluster { nodes: self.nodes.unwrap_or(cluster.nodes), ..*cluster }
     }
 
     /// Decides whether deleted values stay deleted in the database that `--like` names, and
@@ -308,7 +308,7 @@ impl PromisesArgs {
             false => Answer::find_among(&has, cluster, promise, most, limits, &mut report)?,
         };
         meter.finish();
-        Ok(answer)
+        Ok(if self.as_asked(cluster) == *cluster { answer } else { without_forwarding(answer) })
     }
 
     /// Prints a run in which the promise breaks, step by step.
@@ -420,7 +420,7 @@ impl PromisesArgs {
             answers.iter().map(|answer| answer.json(&self.show(cluster, answer.promise)));
         json!({
             "cluster": cluster.settings,
-            "nodes": cluster.nodes,
+            "nodes": self.as_asked(cluster).nodes,
             "nodes-explored": smallest(*cluster).nodes,
             "promises": promises.collect::<Vec<_>>(),
             "nodes-down": down,

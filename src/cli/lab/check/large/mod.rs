@@ -118,17 +118,13 @@ impl Large {
             let mut reports = Vec::new();
             for named in scenarios {
                 let meter = meters.start(&named.name);
+                let early = early::Lines::new((args, named), &meters, scenarios.len());
                 let mut check =
                     Check::new(&named.scenario).options(&args.options()).on_disk(folder);
                 if let Some(team) = &mut team {
                     check = check.team(*team);
                 }
-                let check = early::announced(
-                    args.for_suite(args.with_effort(check), named),
-                    (args, named),
-                    &meters,
-                    scenarios.len(),
-                );
+                let check = early.announcing(args.for_suite(args.with_effort(check), named));
                 let report = check.progress(|progress| meter.show(progress)).run();
                 let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();

@@ -1,0 +1,57 @@
+//! Words of a file that mean something else in other stores. Each gets a line beside the answer.
+
+use super::table::Table;
+use super::{Scenario, ScenarioError};
+use std::hash::{Hash, Hasher};
+
+/// What the file has said. It changes no run, so all values are equal.
+#[derive(Clone, Copy, Debug, Default, Eq)]
+pub(crate) struct Spelled {
+    has_handoff: bool,
+    has_local_one: bool,
+}
+
+impl PartialEq for Spelled {
+    fn eq(&self, _: &Spelled) -> bool {
+        true
+    }
+}
+
+impl Hash for Spelled {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
+    let spelled = &mut scenario.faults.zones.scope.spelled;
+    let cluster = root.required_table("[cluster]")?;
+    spelled.has_handoff = cluster.get("handoff").is_some();
+    for size in ["r", "w"] {
+        spelled.has_local_one |= cluster.given(size) == Some("local-one".into());
+    }
+    for client in root.array("client", "")? {
+        for step in Table::of(root.source, "[[client]]", client)?.array("steps", "")? {
+            spelled.has_local_one |= root.source.text("a step", step)?.contains("=local-one");
+        }
+    }
+    Ok(())
+}
+
+/// One sentence for each such word.
+pub fn remarks(scenario: &Scenario) -> Vec<String> {
+    let Spelled { has_handoff, has_local_one } = scenario.faults.zones.scope.spelled;
+    let mut all = Vec::new();
+    if has_handoff
+        && scenario.cluster.handoff
+        && !scenario.asks_sloppily()
+        && !super::faults::is_calm(&scenario.faults)
+    {
+        all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\".".into());
+    }
+    if has_local_one && !scenario.placement.zones.is_empty() {
+        all.push(
+            "LOCAL_ONE is read as `one`: unlike in Cassandra, a replica in any zone may answer."
+                .into(),
+        );
+    }
+    all
+}

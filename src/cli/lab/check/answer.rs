@@ -1,0 +1,108 @@
+//! Prints the answer for one scenario: the verdicts with their causes, and then what limits them.
+
+use super::{CheckArgs, advice, commands, delays, details, limits, outcomes};
+use crate::lab::columns::paragraph;
+use dynamo_lab::report::suite::{Checked, Named, names};
+use dynamo_lab::report::tally::Tally;
+use dynamo_models::check::internal::{Conclusion, conclusions, placement_caveat, remarks};
+use dynamo_models::check::{Outcome, Report, Status, with_delays};
+use dynamo_models::cluster_model::internal::uncompared;
+use dynamo_models::scenario::Property;
+use dynamo_models::scenario::internal::is_calm;
+use dynamo_models::trace::text;
+use std::time::Duration;
+
+pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> String {
+    let (named, report) = checked;
+    let scenario = report.model.scenario();
+    let mut all = conclusions(report);
+    all.sort_by_key(|it| {
+        (it.outcome != Outcome::Different, it.property().is_some() && it.run.is_none())
+    });
+    let mut lines = vec![scenario.title.clone()];
+    lines.extend(headline(args, report));
+    lines.extend(all.iter().map(|it| verdict(args, report, it)));
+    lines.extend(unreached(report));
+    lines.extend(limits::never_happens(report));
+    lines.extend(remarks(&all).iter().chain(&placement_caveat(report)).map(|it| paragraph("", it)));
+    lines.extend(delays::text(report));
+    lines.extend(details::unjudged(args, scenario));
+    lines.extend((!report.outcomes().is_empty()).then(|| outcomes::requests(scenario)));
+    lines.push(limits::text(args, report));
+    let run = all.iter().find_map(|it| way_to_see(args, named, it));
+    let next = advice::text(args, report).filter(|_| {
+        run.is_none() || args.verbose || args.paths.is_empty() || report.limited_by().is_some()
+    });
+    lines.extend(run.into_iter().chain(next));
+    let mut parts = vec![lines.join("\n")];
+    parts.extend(details::paragraphs(args, checked, &all, elapsed));
+    parts.join("\n\n") + "\n"
+}
+
+/// Counts the verdicts on properties, and names the limit that came first.
+fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
+    let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
+    let mut sentences = Vec::new();
+    if tally.all() > 0 {
+        sentences.push(match (tally.different, tally.inconclusive) {
+            (0, 0) if args.question.with.is_empty() => format!("{}.", tally.sentence()),
+            (0, open) if open > 0 => {
+                format!("{open} of {} properties are inconclusive.", tally.all())
+            }
+            _ if !args.question.with.is_empty() => args.question.with.effect(report),
+            (different, _) => {
+                format!("{different} of {} properties are NOT as expected.", tally.all())
+            }
+        });
+    }
+    if tally.holding > 0 && is_calm(&report.model.scenario().faults) {
+        sentences.push("This is without faults.".into());
+    }
+    if let Some(limit) = report.limited_by() {
+        sentences.push(format!("The search is inconclusive, {limit} came first."));
+    }
+    (!sentences.is_empty()).then(|| paragraph("", &sentences.join(" ")))
+}
+
+/// One verdict with its cause.
+pub(super) fn verdict(args: &CheckArgs, report: &Report, one: &Conclusion) -> String {
+    let mut text = one.answer();
+    text.extend(one.cause().map(|cause| format!(" {cause}")));
+    if one.outcome == Outcome::Different && args.question.with.is_empty() {
+        text += " The file expects the opposite.";
+    }
+    let mut lines = vec![paragraph("    ", &text).split_off(2)];
+    if let Some(line) = report.outcomes().iter().find(|it| it.claim.name == one.name) {
+        match one.status {
+            Status::Inconclusive => lines.extend(outcomes::how_far("not", &line.search)),
+            _ => lines.extend(outcomes::about_siblings(line)),
+        }
+    }
+    lines.join("\n")
+}
+
+/// The command that prints the verdict's run, or the run itself if no command would or the user has asked for it.
+pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> Option<String> {
+    let run = one.run.as_ref()?;
+    let is_shown = match one.property() {
+        Some(Property::Refines) if uncompared(&named.scenario).is_some() => true,
+        Some(_) => args.question.property.len() == 1,
+        // `dynamo trace` has no `--without`.
+        None => !args.without.is_empty(),
+    };
+    Some(match is_shown {
+        true if args.verbose => format!("\n{}", text::text(run).trim_end()),
+        true => format!("\n{}", text::brief(run).trim_end()),
+        false => format!("See a run: {}", commands::run(args, named, one)),
+    })
+}
+
+/// Lists the mechanisms of `reaches` that no run has.
+pub(super) fn unreached(report: &Report) -> Option<String> {
+    let unreached = names(report.unreached());
+    let bound = report.model.scenario().delays().map(|it| format!(", {}", with_delays(it)));
+    let bound = bound.unwrap_or_default();
+    let text =
+        format!("{unreached}{bound}. The scenario demands it; without it, what holds says little.");
+    (!unreached.is_empty()).then(|| paragraph("  NOT REACHED: ", &text))
+}

@@ -1,0 +1,200 @@
+//! Nodes that are down, ordinary spellings, and the words of an answer.
+#![cfg(feature = "lab")]
+
+use crate::stories::{check, is_possible, parse};
+use dynamo_lab::replay::{Venue, replay};
+use dynamo_models::check::internal::{conclusions, remarks};
+use dynamo_models::check::{Check, Encoding, Method, Outcome};
+use dynamo_models::scenario::{Scenario, Switch};
+use dynamo_models::trace::{TraceFile, replay_on_core};
+
+const SEVEN: &str = "nodes = 7, n = 3, r = 2, w = 2, quorum = 'strict'";
+const THREE: &str = "nodes = 3, n = 2, r = 1, w = 1";
+
+#[test]
+fn a_put_survives_one_of_seven_nodes_down_but_not_two() {
+    for (down, verdict) in [("1", "never"), ("2", "possible"), ("[5, 6]", "never")] {
+        let rest = format!("faults.down = {down};outcomes.'c0.1 = failed' = '?'");
+        let scenario = parse(SEVEN, "put k", &rest).unwrap();
+        assert_eq!(Scenario::parse(&scenario.to_toml(), "t").unwrap(), scenario);
+        for encoding in [Encoding::Cluster, Encoding::Actor] {
+            let report = Check::new(&scenario).encoding(encoding).run().unwrap();
+            let one = &report.outcomes()[0];
+            assert_eq!((one.name(), report.outcome()), (verdict, Outcome::AsExpected));
+            assert_eq!(one.search.method(), Some(Method::Exhaustive));
+            assert_eq!(conclusions(&report)[0].caveats.is_empty(), down != "[5, 6]");
+            if let Some(run) = &one.finding.trace {
+                replay(
+                    &replay_on_core(&TraceFile::of(run)).unwrap(),
+                    Venue::Sim,
+                    "".as_ref(),
+                    &mut |_| (),
+                )
+                .unwrap();
+            }
+        }
+    }
+    let anywhere = "faults.down = ['n5', 'n6'];search.keys = 'anywhere'";
+    assert!(is_possible(SEVEN, "put k", anywhere, "c0.1 = failed"));
+}
+
+/// The expected answers come from counting the running replicas.
+#[test]
+fn a_put_fails_exactly_if_too_few_replicas_can_be_left() {
+    for (quorum, replicas) in [("strict", 3), ("sloppy", 4)] {
+        for (w, down) in (1..=3).flat_map(|w| (1..=3).map(move |down| (w, down))) {
+            let cluster = format!("nodes = 4, n = 3, r = 1, w = {w}, quorum = '{quorum}'");
+            let fails =
+                is_possible(&cluster, "put k", &format!("faults.down = {down}"), "c0.1 = failed");
+            assert_eq!(fails, replicas - down < w, "{cluster}, down = {down}");
+        }
+    }
+}
+
+#[test]
+fn down_leaves_the_other_faults_as_they_are() {
+    let cluster = "nodes = 3, n = 3, r = 2, w = 2";
+    for (more, returns) in
+        [("", false), (", crashes = 1", true), (", crashes = 1, lasting = true", false)]
+    {
+        let rest = format!("faults = {{ down = [2]{more} }}");
+        assert_eq!(
+            is_possible(cluster, "put k@0,put k@0", &rest, "c0.1 = failed, c0.2 = stored"),
+            returns
+        );
+        assert!(!is_possible(cluster, "put k w=all", &rest, "c0.1 = stored"));
+    }
+}
+
+#[test]
+fn the_nodes_of_down_return_and_need_their_hints() {
+    for (handoff, verdict) in [("on", "holds"), ("off", "refuted")] {
+        let rest =
+            format!("faults.down = 1;expect = {{ converges = '{verdict}', regular = 'refuted' }}");
+        let scenario = parse(
+            &format!("{THREE}, read-repair = 'off', handoff = '{handoff}'"),
+            "put k@2",
+            &rest,
+        )
+        .unwrap();
+        for reductions in [Switch::On, Switch::Off] {
+            let report = Check::new(&scenario).reductions(reductions).run().unwrap();
+            assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
+        }
+    }
+}
+
+#[test]
+fn ordinary_spellings_give_the_same_scenario() {
+    let plain = "format = 1\ntitle = 'Untitled'\nsetup = ['crash 2', 'call 0', 'recover 2']
+        cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off', zones = ['A', 'a', '1'] }
+        faults = { crashes = 1, lasting = 'on' }
+        client = [{ steps = ['put My_Key@0 w=quorum', 'get My_Key'] }]
+        outcomes.'c0.2 = none' = 'never'";
+    let other = "format = '1'\nsetup = ['KILL N2', 'call\u{a0}c0', 'restart  2']
+        Cluster = { nodes = '3', N = 3, R = '2', W = 2, quorum = 'STRICT', anti_entropy = false, zones = ['A', 'a', '1'] }
+        faults = { crashes = '1', lasting = true }
+        client = [{ steps = ['PUT My_Key@N0 W=QUORUM', 'Get My_Key'] }]
+        outcomes.'C0.2 = NONE' = 'Never'";
+    let scenario = Scenario::parse(other, "t").unwrap();
+    assert_eq!(scenario, Scenario::parse(plain, "t").unwrap());
+    assert_eq!(scenario.keys(), ["My_Key"]);
+    assert_eq!(scenario.placement.zones, ["A", "a", "1"]);
+}
+
+#[test]
+fn an_error_names_its_line_and_cause() {
+    for (cluster, rest, line, cause) in [
+        ("nodes = 9, n = 3, r = 2, w = 2", "", 3, "dynamo promises"),
+        ("n = 3, N = 2, r = 2, w = 2", "", 3, "`N`"),
+        (THREE, "faults.down = 3", 4, "between 0 and 2"),
+        (THREE, "faults.down = [0, 1, 2]", 4, "leave one running"),
+        (THREE, "faults.down = [1, 1]", 4, "twice"),
+        (THREE, "faults.down =\u{a0}1", 4, "no-break space"),
+        (THREE, "faults.down\u{a0}= 1", 4, "no-break space"),
+        (THREE, "note = \u{201c}a\u{201d}", 4, "curly quote"),
+        (THREE, "outcomes.'c0.2 = v1|v1' = '?'", 4, "bounded-siblings"),
+        (THREE, "outcomes.'c0.2 = v1' = 'not possible'", 4, "`never`"),
+    ] {
+        let error = parse(cluster, "put k,get k", rest).unwrap_err();
+        assert!(error.line == Some(line) && error.to_string().contains(cause), "{rest}: {error}");
+    }
+}
+
+#[test]
+fn a_word_with_another_meaning_gets_a_remark() {
+    let dead = "setup = ['crash 0'];faults = { crashes = 1, lasting = 'on' }";
+    for (settings, step, rest, remark) in [
+        (", quorum = 'strict', handoff = 'on'", "put k@0", dead, "no hints"),
+        (", handoff = 'on'", "put k@0", dead, ""),
+        (", zones = ['a', 'b', 'b']", "get k@0 r=LOCAL_ONE", "", "any zone"),
+        ("", "get k@0 r=LOCAL_ONE", "", ""),
+        ("", "put k@2", dead, "`down = 1`"),
+        ("", "put k@0", dead, ""),
+    ] {
+        let rest = format!("{rest};outcomes.'c0.1 = failed' = '?'");
+        let said =
+            remarks(&conclusions(&check(&format!("{THREE}{settings}"), step, &rest))).concat();
+        assert!(said.contains(remark) && said.is_empty() == remark.is_empty(), "{step}: {said}");
+    }
+}
+
+#[test]
+fn the_cause_is_that_of_the_run() {
+    for (cluster, steps, rest, line, cause) in [
+        (
+            THREE,
+            "put k@0,get k@1",
+            "",
+            "c0.2 = none",
+            "Without any fault, n1 answered before v1 reached it.",
+        ),
+        (
+            SEVEN,
+            "put k@2",
+            "faults.down = [0, 1]",
+            "c0.1 = failed",
+            "n0 and n1 were down, and only 1 of the 2 needed replicas answered.",
+        ),
+        (
+            "nodes = 1, n = 1, r = 1, w = 1, durability = 'buffered'",
+            "put k,get k",
+            "faults.crashes = 1",
+            "c0.1 = stored, c0.2 = none",
+            "n0 had crashed, and n0 answered without v1.",
+        ),
+    ] {
+        let report = check(cluster, steps, &format!("{rest};outcomes.'{line}' = '?'"));
+        assert_eq!(conclusions(&report)[0].cause().unwrap(), cause);
+    }
+}
+
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn each_story_of_the_manual_is_answered_in_twelve_lines() {
+    let page = include_str!("../docs/questions.md");
+    let (folder, suite) =
+        (tempfile::tempdir().unwrap(), crate::support::root().join("models/scenarios"));
+    let mut files = Vec::from_iter(
+        page.split('`')
+            .filter(|it| it.contains('-') && !it.contains(' '))
+            .filter_map(|it| Scenario::find(&suite, it).ok()),
+    );
+    files.sort();
+    files.dedup();
+    for (number, block) in page.split("```toml").skip(1).enumerate() {
+        let file = folder.path().join(format!("{number}.toml"));
+        std::fs::write(&file, block.split("```").next().unwrap()).unwrap();
+        files.push(file);
+    }
+    assert!(files.len() > 40);
+    for file in files {
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_dynamo"))
+            .arg("check")
+            .arg(file)
+            .output()
+            .unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert!(output.status.success() && text.lines().count() <= 12, "{text}");
+    }
+}
