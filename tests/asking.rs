@@ -107,6 +107,8 @@ fn an_error_names_its_line_and_cause() {
     for (cluster, rest, line, cause) in [
         ("nodes = 9, n = 3, r = 2, w = 2", "", 3, "dynamo promises"),
         ("n = 3, N = 2, r = 2, w = 2", "", 3, "`N`"),
+        (THREE, "setup = ['kill c0']", 4, "`recover 2`"),
+        (THREE, "\u{201c}a = b\u{201d} = 1", 4, "curly quote"),
         (THREE, "faults.down = 3", 4, "between 0 and 2"),
         (THREE, "faults.down = [0, 1, 2]", 4, "leave one running"),
         (THREE, "faults.down = [1, 1]", 4, "twice"),
@@ -161,7 +163,14 @@ fn the_cause_is_that_of_the_run() {
             "put k,get k",
             "faults.crashes = 1",
             "c0.1 = stored, c0.2 = none",
-            "n0 had crashed, and n0 answered without v1.",
+            "n0 had crashed and restarted, and n0 answered without v1.",
+        ),
+        (
+            THREE,
+            "put k@0,get k@1,get k@0",
+            "",
+            "c0.2 = none, c0.3 = v1",
+            "Without any fault, n1 answered before v1 reached it.",
         ),
     ] {
         let report = check(cluster, steps, &format!("{rest};outcomes.'{line}' = '?'"));
@@ -197,4 +206,34 @@ fn each_story_of_the_manual_is_answered_in_twelve_lines() {
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(output.status.success() && text.lines().count() <= 12, "{text}");
     }
+}
+
+#[test]
+fn availability_is_empty_beyond_f_nodes_down() {
+    for (down, is_good) in [(1, Some(true)), (2, None)] {
+        let report = check(
+            "nodes = 3, n = 3, r = 2, w = 2",
+            "get k",
+            &format!("faults.down = {down};expect.available-reads = '?'"),
+        );
+        assert_eq!(conclusions(&report)[0].is_good(), is_good);
+    }
+}
+
+#[test]
+fn the_path_of_the_readme_answers_what_was_asked() {
+    let ask = |line: &str| {
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_dynamo"))
+            .args(line.split(' '))
+            .output()
+            .unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    let (code, text) = ask("check defaults --with crash --property regular");
+    assert!(
+        code == Some(1) && text.contains("added crash, 1 of") && !text.contains("expect"),
+        "{text}"
+    );
+    let (_, text) = ask("promises --like cassandra-quorum --nodes 7");
+    assert!(text.contains("cluster of 7 nodes") && !text.contains("3 nodes"), "{text}");
 }

@@ -36,8 +36,8 @@ pub(super) fn gist(property: Property, scenario: &Scenario) -> [String; 2] {
             "the replicas become equal once faults and clients stop",
             "the replicas can stay different for ever",
         ],
-        P::AvailableWrites => ["a put can succeed with {f} down", "no put succeeds with {f} down"],
-        P::AvailableReads => ["a get can succeed with {f} down", "no get succeeds with {f} down"],
+        P::AvailableWrites => ["a put can succeed with {f} down", "{f} down can block puts"],
+        P::AvailableReads => ["a get can succeed with {f} down", "{f} down can block gets"],
         P::NoFalseFailure => {
             ["a request fails only after a fault", "a request fails without a new fault"]
         }

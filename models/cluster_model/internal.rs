@@ -112,7 +112,17 @@ pub fn decided_by_setup(models: &[ClusterModel], property: Property) -> Option<&
         it.seeks_outcome() && it.is_hopeless(&it.clone().with_history().initial())
     };
     if property == Property::NoFalseFailure && models.iter().all(|it| it.starts_in_fault) {
-        return Some("a lasting fault of the setup excuses every failure");
+        return Some(match models[0].down().is_none() {
+            true => "a lasting fault of the setup excuses every failure",
+            false => "`down` excuses every failure",
+        });
+    }
+    let is_beyond_f =
+        |it: &ClusterModel| !it.down().is_none() && it.sets_down(&it.initial()).is_empty();
+    if matches!(property, Property::AvailableWrites | Property::AvailableReads)
+        && models.iter().any(is_beyond_f)
+    {
+        return Some("it says nothing while more than `f` are down: raise `f` in the file");
     }
     models
         .iter()

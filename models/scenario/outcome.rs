@@ -230,7 +230,9 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
             known => format!("write `none`, `failed`, or siblings joined by `|` out of {known}"),
         }));
     };
-    if (1..siblings.len()).any(|place| siblings[..place].contains(&siblings[place])) {
+    let is_repeated =
+        |place: usize| !siblings[place].is_empty() && siblings[..place].contains(&siblings[place]);
+    if (1..siblings.len()).any(is_repeated) {
         return Err(wrong(
             "name each sibling once; the property `bounded-siblings` asks whether one put can make two",
         ));

@@ -36,6 +36,11 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     Ok(())
 }
 
+/// Records that a flag has named `handoff`.
+pub fn name_handoff(scenario: &mut Scenario) {
+    scenario.faults.zones.scope.spelled.has_handoff = true;
+}
+
 /// One sentence for each such word.
 pub fn remarks(scenario: &Scenario) -> Vec<String> {
     let Spelled { has_handoff, has_local_one } = scenario.faults.zones.scope.spelled;

@@ -62,7 +62,12 @@ impl FromStr for SetupStep {
             Problem::new(format!("step `{text}` of the setup is not understood"), help)
         };
 
-        let text = Vec::from_iter(text.split(' ').map(usual)).join(" ");
+        let letter = match text.split(' ').next() {
+            Some("call" | "repeat" | "lose-answer") => 'c',
+            Some("order") => 'o',
+            _ => 'n',
+        };
+        let text = Vec::from_iter(text.split(' ').map(|word| usual(word, letter))).join(" ");
         let text = text.as_str();
         let number = |text: &str| text.parse::<u8>().map_err(|_| bad());
         let (action, late) = text.split_once(" late ").unwrap_or((text, ""));
@@ -78,17 +83,17 @@ impl FromStr for SetupStep {
 }
 
 /// The usual spelling of a word: `crash` for `kill`, and `0-1` for `c0-n1`.
-fn usual(word: &str) -> String {
+fn usual(word: &str, letter: char) -> String {
     match word {
         "kill" | "stop" => "crash".into(),
         "restart" | "start" => "recover".into(),
         "repair" => "exchange".into(),
-        _ => Vec::from_iter(word.split('-').map(without_letter)).join("-"),
+        _ => Vec::from_iter(word.split('-').map(|name| without_letter(name, letter))).join("-"),
     }
 }
 
-fn without_letter(name: &str) -> &str {
-    name.strip_prefix(['n', 'c', 'o']).filter(|it| it.parse::<u8>().is_ok()).unwrap_or(name)
+fn without_letter(name: &str, letter: char) -> &str {
+    name.strip_prefix(['n', letter]).filter(|it| it.parse::<u8>().is_ok()).unwrap_or(name)
 }
 
 pub(super) fn read(root: &Table<'_>) -> Result<Vec<SetupStep>, ScenarioError> {

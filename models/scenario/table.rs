@@ -38,12 +38,12 @@ impl<'t> Source<'t> {
                 "write `key = value` lines under `[table]` headers, and commas between the items of a list"
             }
         };
-        let wrong = self.text.get(offset..).and_then(|it| it.lines().next()).unwrap_or_default();
-        let problem = match wrong
-            .chars()
-            .take_while(|it| !matches!(it, '#' | '"'))
-            .find_map(super::spelling::look_alike)
-        {
+        let line = self.text.get(..offset).and_then(|it| it.rfind('\n')).map_or(0, |it| it + 1);
+        let look_alike = |from: usize| {
+            let rest = self.text.get(from..)?.split(['\n', '#', '"', '\'']).next()?;
+            rest.chars().find_map(super::spelling::look_alike)
+        };
+        let problem = match look_alike(offset).or(look_alike(line)) {
             Some(name) => {
                 Problem::new(format!("the line has {name}"), "replace it by the plain character")
             }

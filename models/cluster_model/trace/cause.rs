@@ -62,6 +62,12 @@ impl Trace {
     fn faults(&self) -> Vec<String> {
         let down = self.model.down().chosen();
         let mut all = Vec::new();
+        let scenario = self.model.scenario();
+        if scenario.has_skew()
+            && (1..self.nodes() as u64).any(|it| scenario.skew(it) != scenario.skew(0))
+        {
+            all.push("the clocks disagreed".into());
+        }
         if !down.is_none() {
             all.push(format!(
                 "{down} {} down",
@@ -85,6 +91,9 @@ impl Trace {
         Some(match &step.action {
             Action::Crash(node) if step.after.host(*node).disk().is_older() => {
                 format!("{node} went back to a backup")
+            }
+            Action::Crash(node) if self.last().up(*node).is_some() => {
+                format!("{node} had crashed and restarted")
             }
             Action::Crash(node) => format!("{node} had crashed"),
             Action::Recover(node) if self.model.down().has(node.0) => format!("{node} came back"),
@@ -130,8 +139,9 @@ impl Trace {
         Some("the nodes never come to agree".into())
     }
 
-    /// Explains the last answer, among those that `line` names.
+    /// Explains the last answer. Among those that `line` names, a failure or a stale get comes first.
     fn last_answer(&self, line: Option<&ClientOutcome>) -> Option<String> {
+        let mut usual = None;
         for (place, step) in self.steps.iter().enumerate().rev() {
             let counts = |client: usize| {
                 let request = (client, self.before(place).run.clients[client].done.into());
@@ -146,11 +156,22 @@ impl Trace {
                 if let Event::Answers { node, client, answer } = event
                     && counts(*client)
                 {
-                    return self.answer_words(place, (*node, *client), answer);
+                    let words = self.answer_words(place, (*node, *client), answer);
+                    let is_usual = match answer {
+                        Answer::Stored { .. } => true,
+                        Answer::Found { .. } | Answer::NotFound { .. } => {
+                            self.missing(place, *client, self.model.returned(answer))?.is_empty()
+                        }
+                        _ => false,
+                    };
+                    if line.is_none() || !is_usual {
+                        return words;
+                    }
+                    usual = usual.or(words);
                 }
             }
         }
-        None
+        usual
     }
 
     fn answer_words(
@@ -172,9 +193,14 @@ impl Trace {
             Answer::TimedOut => {
                 let forward = self.flights.iter().rfind(|it| {
                     matches!(&it.message, Message::AnyLayout(AnyLayout::Forward(put)) if client_of(put.id.client) == client)
-                        && it.sent <= place
-                })?;
-                format!("{node} forwarded the put to {} and got no answer in time", forward.to)
+                        && (self.time_of_call(client, place)..=place).contains(&it.sent)
+                });
+                match forward {
+                    Some(it) => {
+                        format!("{node} forwarded the put to {} and got no answer in time", it.to)
+                    }
+                    None => format!("the request timed out at {node}"),
+                }
             }
             Answer::Refused(Refusal::LevelTooHigh) => {
                 format!("{node} found too few replicas for this level")
@@ -192,9 +218,8 @@ impl Trace {
         replicas: &Replicas,
         returned: Puts,
     ) -> Option<String> {
-        let (plan, ghost) = (self.model.plan(), &self.steps[place].after.run.ghost);
-        let key = self.key_read(self.before(place), client, &self.steps[place].action)?;
-        let missing = ghost.called.shared(plan.puts_of(key)).without(ghost.covered_by(returned));
+        let plan = self.model.plan();
+        let missing = self.missing(place, client, returned)?;
         if missing.is_empty() {
             return Some(match returned.len() {
                 0 => "before any write had begun".into(),
@@ -219,10 +244,23 @@ impl Trace {
         Some(format!("before {names} reached {}", if nodes.len() == 1 { "it" } else { "them" }))
     }
 
+    fn time_of_call(&self, client: usize, place: usize) -> usize {
+        let is_call = |it: &super::Step| it.client_call(self).is_some_and(|call| call.0 == client);
+        self.steps[..=place].iter().rposition(is_call).unwrap_or(place)
+    }
+
+    /// The writes that have begun, and that the answer in the step `place` does not reflect.
+    fn missing(&self, place: usize, client: usize, returned: Puts) -> Option<Puts> {
+        let ghost = &self.steps[place].after.run.ghost;
+        let key = self.key_read(self.before(place), client, &self.steps[place].action)?;
+        Some(
+            ghost.called.shared(self.model.plan().puts_of(key)).without(ghost.covered_by(returned)),
+        )
+    }
+
     /// The step in which `node` read its copy for the get that the step `place` answers.
     fn time_of_copy(&self, node: NodeId, client: usize, place: usize) -> usize {
-        let is_call = |it: &super::Step| it.client_call(self).is_some_and(|call| call.0 == client);
-        let call = self.steps[..=place].iter().rposition(is_call).unwrap_or(place);
+        let call = self.time_of_call(client, place);
         let copy = self.flights.iter().rfind(|it| {
             matches!(&it.message, Message::AnyLayout(AnyLayout::Copy { id, .. }) if client_of(id.client) == client)
                 && it.from == node

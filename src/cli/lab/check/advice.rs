@@ -3,8 +3,9 @@
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use clap::Args;
+use dynamo_lab::report::tally::Tally;
 use dynamo_models::check::internal::QUICK_EFFORT;
-use dynamo_models::check::{Gap, Report, Status};
+use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::scenario::internal::is_calm;
@@ -49,13 +50,18 @@ impl WithArg {
             Extra::Fault(fault) => format!("an added {}", fault.words().one),
             other => other.name().into(),
         };
-        let count =
-            |verdict| report.judgements.iter().filter(|it| it.verdict.name() == verdict).count();
-        let (broken, kept) = (count("refuted"), count("holds"));
+        let added = listed(self.with.iter().map(words), " and ");
+        let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
+        let broken =
+            report.judgements.iter().filter(|it| matches!(it.verdict, Verdict::Refuted(_))).count();
+        // Only a property that the file expects to hold is known to need the addition.
+        if tally.refuted + tally.on_purpose > 0 || broken != tally.different {
+            return format!("With {added}, {}.", tally.sentence());
+        }
+        let kept = tally.holding;
         let ending = |count| if count == 1 { "s" } else { "" };
         format!(
-            "With {}, {broken} of the properties break{}, and {kept} survive{}.",
-            listed(self.with.iter().map(words), " and "),
+            "With {added}, {broken} of the properties break{}, and {kept} survive{}.",
             ending(broken),
             ending(kept)
         )

@@ -12,7 +12,7 @@ use dynamo_models::check::{
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::internal::{MAX_OUTCOMES, OPEN, Task, remarks, widened, written};
-use dynamo_models::scenario::{ClientOutcome, Op, Scenario, Versioning};
+use dynamo_models::scenario::{ClientOutcome, Fault, Op, Scenario, Versioning};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::TraceFile;
 use serde_json::{Value, json};
@@ -20,6 +20,8 @@ use std::process::ExitCode;
 
 /// The states of the search for a larger answer. It only adds a remark, so it must be short.
 const LARGER_STATES: u64 = 100_000;
+
+const UNNOTICED: &str = "This includes the time before a crash is noticed. `down` in [faults] asks about the time after.";
 
 pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let [Named { name, scenario, .. }] = &args.scenarios()?[..] else {
@@ -73,6 +75,9 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     parts.extend((!list.is_complete).then(|| how_far("no other outcome", &list.search).join("\n")));
     parts.extend(limits::never_happens(report));
     parts.extend(remarks(scenario));
+    if scenario.faults[Fault::Crash] > 0 && all.iter().any(|it| it.contains("failed")) {
+        parts.push(UNNOTICED.into());
+    }
     parts.extend(advice::text(args, report));
     parts.push(limits::text(args, report));
     parts.retain(|it| !it.is_empty());

@@ -85,6 +85,9 @@ impl Question {
         }
         scenario.placement.zones = zoned.as_deref().map(zones).unwrap_or_default();
         let is_given = |setting| self.settings.keys().any(|key| key == setting);
+        if is_given("handoff") {
+            dynamo_models::scenario::internal::name_handoff(&mut scenario);
+        }
         let note = match (&self.config, zoned) {
             (Some(file), Some(members)) => format!(
                 " The settings and zones are those of {}. n0, n1, ... stand for {}. These include the owners \

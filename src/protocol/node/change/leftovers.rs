@@ -141,7 +141,8 @@ impl Change {
         let mut again = Vec::new();
         let mut bytes = 0;
         for name in names {
-            if bytes >= limits::BATCH_BYTES {
+            // The journals of earlier releases have whole batches.
+            if bytes >= limits::BATCH_BYTES && !base.policy().has_flaw(Flaw::CleanupRepeated) {
                 self.settling = Some(name);
                 break;
             }
