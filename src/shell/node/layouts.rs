@@ -4,6 +4,9 @@ use super::{Shell, chance, hosts};
 use crate::names::named;
 use dynamo_protocol::door::{Input, Timer};
 
+/// With fewer members, random gossip ends a stage within about a second.
+const MANY_MEMBERS: usize = 16;
+
 impl Shell {
     /// Gossips with one random peer if it is time to gossip.
     pub(super) fn gossip(&mut self) {
@@ -12,6 +15,21 @@ impl Shell {
         let pick = |count| ((chance(random) * count as f64) as usize).min(count - 1);
         if let Some(peer) = self.gossip.tick(self.now.at, change.is_some(), pick) {
             self.step(Input::Timer(Timer::Gossip(peer)));
+            self.ask_all_awaited();
+        }
+    }
+
+    /// A stage of a change ends when one node has heard all others. Random gossip alone takes n log n rounds for
+    /// that. So in every fourth round, about one node of a large cluster asks all that it still waits for.
+    fn ask_all_awaited(&mut self) {
+        let members = self.node.ring().nodes().len();
+        if members >= MANY_MEMBERS
+            && chance(&mut self.random) * 4.0 * (members as f64) < 1.0
+            && self.node.has_done()
+        {
+            for peer in self.node.awaited() {
+                self.step(Input::Timer(Timer::Gossip(peer)));
+            }
         }
     }
 

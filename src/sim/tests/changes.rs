@@ -164,3 +164,11 @@ fn a_former_member_hands_off_its_hints_once_its_stale_file_is_corrected() {
         |seed| safe_runs(&simulation, seed..seed + 1).counts.contains_key("stale-files");
     assert!((118..2_000).any(is_corrected));
 }
+
+#[test]
+fn a_change_of_sixty_nodes_ends_within_seconds_of_simulated_time() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = "nodes = 60\nsettle-ms = 3000\ncluster = { n = 3, r = 2, w = 2 }\nload.duration-ms = 500\nchanges = { founders = 59, every-ms = 50 }";
+    std::fs::write(&file, text).unwrap();
+    assert!(safe_runs(&Simulation::read(file.path()).unwrap(), 0..1).counts["changes-ended"] > 1);
+}

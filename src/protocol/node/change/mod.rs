@@ -77,7 +77,7 @@ impl Change {
     /// finished the current stage yet. `done` says whether this node has finished it.
     pub(super) fn next_stage(&self, base: &Base, done: bool) -> Option<Membership> {
         let awaited = &base.rings.awaited;
-        let others = awaited.iter().filter(|node| **node != base.id).count();
+        let others = awaited.len() - usize::from(awaited.contains(&base.id));
         let agreed = self.confirmed.len() >= others || base.policy().has(Wrong::CommitAtOnce);
         if !agreed || (awaited.contains(&base.id) && !done) {
             return None;
