@@ -86,11 +86,11 @@ fn the_checks_of_the_tutorial_are_short_and_their_advice_ends() {
         Vec::from_iter(page.split("```toml\n").skip(1).filter_map(|it| it.split("```").next()));
     let (dotted, safe) = (files[0].replace("versioning", "#"), files[1].replace("w = 1", "w = 2"));
     let mut followed = 0;
-    for (text, most) in [(files[0], 40), (&dotted, 15), (&safe, 30), (files[2], 30)] {
+    for text in [files[0], &dotted, &safe, files[2]] {
         let checked = ask("tutorial", text, &["check"]);
-        let said = out(&checked) + &String::from_utf8_lossy(&checked.stderr);
-        assert!(said.lines().count() <= most, "{said}");
-        for advice in said.lines().filter_map(|line| line.trim().strip_prefix("dynamo ")) {
+        let said = out(&checked);
+        assert!(said.lines().count() <= 12, "{said}");
+        for advice in said.lines().filter_map(|line| Some(line.split_once(": dynamo ")?.1)) {
             let (plain, quoted) = advice.split_once('\'').unwrap_or((advice, ""));
             let next = dynamo_with(&Vec::from_iter(
                 plain.split_whitespace().chain(quoted.strip_suffix('\'')),
@@ -102,7 +102,7 @@ fn the_checks_of_the_tutorial_are_short_and_their_advice_ends() {
             followed += 1;
         }
     }
-    assert!(followed >= 5, "{followed}");
+    assert_eq!(followed, 4);
 }
 
 #[test]

@@ -365,10 +365,11 @@ fn each_verdict_of_a_large_scenario_names_its_search() {
     assert_eq!(of("linearizable")["method"], "narrowed");
     assert_eq!(of("linearizable")["shortest"], false);
 
-    let (_, printed, early) = run(&[file]);
+    let (_, printed, early) = run(&[file, "--verbose"]);
     assert!(early.contains("converges holds, in the abstraction"), "{early}");
     assert!(
-        printed.contains("Holds, in an abstraction") && printed.contains("a shorter run may exist")
+        printed.contains("converges: holds, in the abstraction")
+            && printed.contains("A shorter run may exist")
     );
 }
 

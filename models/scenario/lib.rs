@@ -97,7 +97,7 @@ pub mod internal {
     pub use crate::down::Down;
     pub use crate::faults::is_calm;
     pub use crate::outcome::{contradicts, in_words, names_request, tells_failures_apart, widened};
-    pub use crate::parse::SCHEMA;
+    pub use crate::parse::{SCHEMA, UNTITLED};
     pub use crate::remarks::{name_handoff, remarks};
     pub use crate::scope::{Obstacles, obstacles, tries_keys_anywhere};
 }

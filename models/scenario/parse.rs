@@ -41,6 +41,10 @@ pub(super) const ROOT_KEYS: &[&str] = &[
     "outcomes",
     "expect",
 ];
+
+/// The title of a file that has none.
+pub const UNTITLED: &str = "Untitled";
+
 const CLIENT_KEYS: &[&str] = &["steps"];
 const MEMBERSHIP_KEYS: &[&str] = &["founders", "operators", "gossips"];
 
@@ -83,7 +87,7 @@ pub(super) fn of_root<'t>(
     above: Option<&Table<'t>>,
 ) -> Result<Scenario, ScenarioError> {
     check_format(root)?;
-    let title = if root.get("title").is_some() { title(root)? } else { "Untitled".into() };
+    let title = if root.get("title").is_some() { title(root)? } else { UNTITLED.into() };
     let (cluster, placement) = cluster(root, above)?;
     let mut scenario = Scenario {
         title,

@@ -46,13 +46,12 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
 
 /// The known bugs that the comparison with the proved model does not detect, grouped by the reason.
 /// The model describes their scenarios, but its theorems do not forbid the faulty behaviour.
-const ALLOWED: [(&str, &[&str]); 8] = [
+const ALLOWED: [(&str, &[&str]); 7] = [
     ("one request has two coordinators, which make two writes", &["A9", "A10"]),
     ("a put that was refused takes effect", &["C2"]),
     ("a repair or a removal never happens, or never ends", &["B5", "C8", "G1", "G2", "G4"]),
     ("a change or a split never ends", &["E20", "F3", "F8"]),
     ("a request fails although it could succeed", &["E21", "E22"]),
-    ("a former member brings a value back, but `reaping.ivy` has fixed members", &["B13"]),
     ("a sloppy put keeps fewer than W copies in a change", &["E18"]),
     ("the core is right, and the configuration does not promise it", &["C1", "C3", "C5"]),
 ];
@@ -74,7 +73,7 @@ fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
         println!("{}: {expected}", exhibit.bug);
         caught += usize::from(!is_allowed);
     }
-    assert!(caught >= 42, "{caught}");
+    assert!(caught >= 43, "{caught}");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use dynamo_models::check::internal::{Conclusion, conclusions, placement_caveat, 
 use dynamo_models::check::{Outcome, Report, Status, with_delays};
 use dynamo_models::cluster_model::internal::uncompared;
 use dynamo_models::scenario::Property;
-use dynamo_models::scenario::internal::is_calm;
+use dynamo_models::scenario::internal::{UNTITLED, is_calm};
 use dynamo_models::trace::text;
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     all.sort_by_key(|it| {
         (it.outcome != Outcome::Different, it.property().is_some() && it.run.is_none())
     });
-    let mut lines = vec![scenario.title.clone()];
+    let mut lines = Vec::from_iter((scenario.title != UNTITLED).then(|| scenario.title.clone()));
     lines.extend(headline(args, report));
     lines.extend(all.iter().map(|it| verdict(args, report, it)));
     lines.extend(unreached(report));

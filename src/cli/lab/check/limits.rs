@@ -22,6 +22,9 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
         scenario.cluster.line(nodes),
         scenario.placement.unusual()
     );
+    if scenario.levels().next().is_some() && report.outcomes().is_empty() {
+        text += " Requests set their own R or W.";
+    }
     if scenario.delays().is_some() {
         text += " A delay is a late message or timer.";
     }
@@ -92,14 +95,13 @@ pub(super) fn never_happens(report: &Report) -> Option<String> {
 }
 
 fn waiting(scenario: &Scenario) -> Option<String> {
-    let mut text =
-        "in a run whose change never ends, a step that waits for it has no answer".to_string();
+    let mut text = "If a change never ends, a step that waits for it has no answer".to_string();
     if (scenario.faults.has(FaultMode::Lasting) || !Down::of(&scenario.faults).is_none())
         && scenario.expect.iter().any(|it| it.0.is_about_convergence())
     {
         text += "; if a fault lasts meanwhile, convergence is not checked in that run";
     }
-    waits_for_a_change(scenario).then(|| paragraph("  after     ", &text))
+    waits_for_a_change(scenario).then(|| paragraph("", &(text + ".")))
 }
 
 /// The line for the setting `f`, if a property uses it.

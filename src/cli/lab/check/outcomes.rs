@@ -99,7 +99,14 @@ pub(super) fn requests(scenario: &Scenario) -> String {
         });
         Vec::from_iter(steps).join(", ")
     });
-    paragraph("Requests: ", &Vec::from_iter(scripts).join("; "))
+    let mut all = Vec::from_iter(scripts);
+    for (operator, orders) in scenario.membership.iter().flat_map(|it| &it.operators).enumerate() {
+        for task in (0..orders.len()).map(|index| Task::Command(operator, index)) {
+            all.push(format!("{task} is {}", written(scenario, task)));
+        }
+    }
+    // As in a trace, `@n2` shows that the number is a node.
+    paragraph("Requests: ", &all.join("; ").replace('@', "@n"))
 }
 
 /// A sentence that counts the verdicts.
