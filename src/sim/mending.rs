@@ -123,10 +123,13 @@ impl World {
 
     /// Whether all nodes are ready to talk to each other. That is so if no node suspects a peer,
     /// and every node has verified that its disk is not an old backup. Before then, nodes may drop
-    /// messages even on a reliable network.
+    /// messages even on a reliable network. No request may be open either, because its timeout would
+    /// begin a new suspicion.
     pub(super) fn are_in_touch(&self) -> bool {
         let mut nodes = self.members().map(Host::node);
-        nodes.all(|node| node.suspects().next().is_none() && !node.is_checking())
+        nodes.all(|node| {
+            node.suspects().count() + node.pending().count() == 0 && !node.is_checking()
+        })
     }
 
     /// After convergence, checks that each member answers a put and a get.

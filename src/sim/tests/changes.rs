@@ -172,3 +172,9 @@ fn a_change_of_sixty_nodes_ends_within_seconds_of_simulated_time() {
     std::fs::write(&file, text).unwrap();
     assert!(safe_runs(&Simulation::read(file.path()).unwrap(), 0..1).counts["changes-ended"] > 1);
 }
+
+/// In this run, a request from before the end of a partition times out after it.
+#[test]
+fn the_closing_test_waits_for_open_requests() {
+    safe_runs(&read("faults.toml"), 6_811..6_812);
+}
