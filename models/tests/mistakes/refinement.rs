@@ -302,7 +302,7 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
         // A crash or a timeout of the program does not count as a deviation from the proved model.
         let deviates = found
             .as_ref()
-            .is_some_and(|said| said.contains(".ivy") || said.contains("without a timer"));
+            .is_some_and(|said| said.contains(".ivy") || said.contains(": the last step "));
         if deviates == reason.is_some() || found.is_some() != deviates {
             unexpected.push(name);
         }
