@@ -47,7 +47,6 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "an-old-disk-lives-on",
             "a-disk-in-doubt-goes-on-with-its-names",
             "a-node-serves-before-its-neighbours-have-answered",
-            "a-disk-in-doubt-gives-its-copies-away",
             "marks-of-silent-neighbours-rise",
             "a-new-disk-is-taken-for-old",
             "who-cannot-answer-is-asked-for-ever",
