@@ -5,7 +5,7 @@ use crate::client::Answered;
 use crate::placements::has_changes;
 use crate::{Action, ClusterModel, Kind, Premise, State};
 use dynamo_protocol::membership::Phase;
-use dynamo_scenario::internal::{Down, Task, waits, written};
+use dynamo_scenario::internal::{Task, has_lasting_faults, waits, written};
 use dynamo_scenario::{Durability, Edit, Fault, FaultMode, Mechanism, Property, Scenario};
 use std::collections::BTreeSet;
 
@@ -115,10 +115,7 @@ const SWITCHES: [Switch; 9] = [
         absence: "no change reaches the stage \"moving\"",
     },
     Switch {
-        is_on: |it| {
-            (it.faults.has(FaultMode::Lasting) || !Down::of(&it.faults).is_none())
-                && has_changes(it)
-        },
+        is_on: |it| has_lasting_faults(&it.faults) && has_changes(it),
         kind: Kind::Order,
         mechanism: None,
         takes_effect: |model, step| {

@@ -9,7 +9,7 @@ use crate::{Action, ClusterModel, Kind, State};
 use dynamo_judge::internal::notes;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
-use dynamo_scenario::internal::{Task, changes_up_to, waits};
+use dynamo_scenario::internal::{Task, changes_up_to, has_lasting_faults, waits};
 use dynamo_scenario::{FaultMode, Scenario, Schedule};
 
 /// The number of changes that have ended at some node.
@@ -43,7 +43,7 @@ impl ClusterModel {
     }
 
     pub(crate) fn has_lasting_faults(&self) -> bool {
-        self.faults().has(FaultMode::Lasting) || !self.down().is_none()
+        has_lasting_faults(self.faults())
     }
 
     /// Whether `node`, once it is down, stays so until the clients have finished.

@@ -67,6 +67,22 @@ impl Down {
         others
     }
 
+    /// Takes one more member down.
+    pub fn add_one(scenario: &mut Scenario) -> Result<(), Problem> {
+        Down::check(scenario)?;
+        let down = &mut scenario.faults.zones.scope.down;
+        if down.is_named {
+            return Err(Problem::new(format!("down names {down}"), "add the node in the file"));
+        }
+        down.nodes = down.nodes << 1 | 1;
+        Down::check(scenario)
+    }
+
+    /// The size of the smallest cluster that has these nodes, and one that runs.
+    pub(super) fn least_nodes(self) -> u8 {
+        (u8::BITS - self.nodes.leading_zeros()).max(self.nodes.count_ones() + 1) as u8
+    }
+
     pub fn check(scenario: &Scenario) -> Result<(), Problem> {
         let (down, members) = (Down::of(&scenario.faults), scenario.founders());
         if down.is_none() {

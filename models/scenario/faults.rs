@@ -314,6 +314,12 @@ pub fn is_calm(faults: &Faults) -> bool {
     faults.left(FaultCounts::default()).is_none() && Down::of(faults).is_none()
 }
 
+/// Whether some fault lasts until the clients have finished.
+#[inline]
+pub fn has_lasting_faults(faults: &Faults) -> bool {
+    faults.has(FaultMode::Lasting) || !Down::of(faults).is_none()
+}
+
 /// Parses budgets such as `crashes=1,drops=2,total=2`.
 impl FromStr for Faults {
     type Err = Problem;
@@ -325,6 +331,7 @@ impl FromStr for Faults {
             let (key, count) = part
                 .split_once('=')
                 .ok_or_else(|| Problem::new(format!("`{part}` is not a fault budget"), example))?;
+            let key = &*super::spelling::plain(key);
             if key == down::KEY {
                 let nodes = count.parse().ok().filter(|it| *it < MAX_NODES);
                 let help = "write a number below that of the nodes";

@@ -95,11 +95,11 @@ pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
     pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
     pub use crate::down::Down;
-    pub use crate::faults::is_calm;
+    pub use crate::faults::{has_lasting_faults, is_calm};
     pub use crate::outcome::{contradicts, in_words, names_request, tells_failures_apart, widened};
     pub use crate::parse::{SCHEMA, UNTITLED};
     pub use crate::remarks::{name_handoff, remarks};
-    pub use crate::scope::{Obstacles, obstacles, tries_keys_anywhere};
+    pub use crate::scope::{Obstacles, has_questions, obstacles, tries_keys_anywhere};
 }
 mod kind;
 mod levels;

@@ -1,5 +1,6 @@
 //! The removable parts of a scenario. Leaving out parts makes a scenario small enough to check.
 
+use super::down::Down;
 use super::{Durability, Fault, Op, Problem, Property, Quorum, ReadRepair, Scenario};
 use dynamo_protocol::{named, names::unknown};
 use std::{fmt, str::FromStr};
@@ -51,7 +52,7 @@ impl Scenario {
     /// any part.
     #[doc(hidden)]
     pub fn parts(&self) -> Vec<Part> {
-        if !self.begins_empty() {
+        if !self.setup.is_empty() || !self.past.is_empty() {
             return Vec::new();
         }
         let steps = self
@@ -145,7 +146,8 @@ impl Feature {
             Feature::Node => {
                 let asked = steps.filter_map(|step| step.contact).max().map_or(0, |node| node + 1);
                 // Keep at least two nodes: a partition needs them.
-                let needed = cluster.n.max(asked).max(2);
+                let needed =
+                    cluster.n.max(asked).max(Down::of(&scenario.faults).least_nodes()).max(2);
                 let spare = cluster.nodes.saturating_sub(needed);
                 let is_fixed = scenario.membership.is_some() || scenario.refers_to_zones();
                 return if is_fixed { 0 } else { spare };
@@ -214,6 +216,7 @@ impl FromStr for Part {
     type Err = Problem;
 
     fn from_str(text: &str) -> Result<Part, Problem> {
+        let text = &*super::spelling::plain(text);
         let client = |text: &str| text.strip_prefix('c')?.parse().ok();
         let step = |text: &str| {
             let (of, number) = text.split_once('.')?;

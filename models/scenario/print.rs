@@ -220,7 +220,7 @@ fn outcomes(scenario: &Scenario) -> Vec<Line> {
 /// file without this table gets the default list of properties.
 fn expect(scenario: &Scenario) -> Vec<Line> {
     let expected = scenario.expect.iter().filter_map(|&(property, verdict)| {
-        let is_open = scenario.faults.zones.scope.open >> property as u32 & 1 == 1;
+        let is_open = super::scope::is_open(scenario, property);
         let verdict = verdict.map(|it| it.name()).or(is_open.then_some(super::claims::OPEN))?;
         let text = format!("{property} = \"{verdict}\"");
         Some(line(text, property.meaning()))

@@ -4,7 +4,7 @@ use super::table::Table;
 use super::{Scenario, ScenarioError};
 use std::hash::{Hash, Hasher};
 
-/// What the file has said. It changes no run, so all values are equal.
+/// The words of this kind that a file uses. They change no run, so all values are equal.
 #[derive(Clone, Copy, Debug, Default, Eq)]
 pub(crate) struct Spelled {
     has_handoff: bool,

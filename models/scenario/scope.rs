@@ -3,11 +3,11 @@
 //! [`Scenario`] and its tables are released with public fields only, so they cannot get a new one.
 //! The values are therefore stored in a private field of `faults.zones`. Methods hide it from other crates.
 
-use super::claims::Claims;
+use super::claims::{Claims, OPEN};
 use super::clocks::{self, Clocks};
 use super::limits::between;
 use super::table::Table;
-use super::{Fault, FaultMode, MAX_BUDGET, Problem, Scenario, ScenarioError};
+use super::{Fault, FaultMode, MAX_BUDGET, Problem, Property, Scenario, ScenarioError};
 use dynamo_protocol::named;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -91,6 +91,16 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
         to_plain_actors: after.or(lasting).or(down).or(other_mode),
         to_removing_steps: after,
     }
+}
+
+/// Whether the file asks for a property or an outcome with `"?"`.
+pub fn has_questions(scenario: &Scenario) -> bool {
+    scenario.expect.iter().any(|(property, _)| is_open(scenario, *property))
+        || scenario.outcomes().iter().any(|it| it.expected() == OPEN)
+}
+
+pub(super) fn is_open(scenario: &Scenario, property: Property) -> bool {
+    scenario.faults.zones.scope.open >> property as u32 & 1 == 1
 }
 
 /// Whether the file says `keys = "anywhere"`.

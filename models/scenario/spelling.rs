@@ -49,7 +49,7 @@ fn normalise_value(key: &str, value: &mut DeValue<'_>) {
     }
 }
 
-fn plain(text: &str) -> String {
+pub(super) fn plain(text: &str) -> String {
     Vec::from_iter(text.split_whitespace()).join(" ").to_lowercase().replace('_', "-")
 }
 

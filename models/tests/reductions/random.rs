@@ -2,6 +2,7 @@
 
 use super::world;
 use dynamo_models::cluster_model::ClusterModel;
+use dynamo_models::scenario::internal::Down;
 use dynamo_models::scenario::{Fault, Scenario};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -147,6 +148,22 @@ pub(super) fn story(seed: u64) -> Option<Scenario> {
     text.extend(budgets.iter().map(|(fault, times)| format!("{fault} = {times}\n")));
     let scenario = Scenario::parse(&text, "a story").unwrap_or_else(|error| panic!("{error}"));
     ClusterModel::new(&scenario).is_ok().then_some(scenario)
+}
+
+/// A scenario of any of these kinds, with one choice of nodes for `down`. `None` if that is impossible.
+pub(super) fn with_down(seed: u64) -> Option<Scenario> {
+    let rng = &mut Rng::seed_from_u64(!seed);
+    let mut first = match seed % 3 {
+        0 => scenario(seed / 3),
+        1 => operated(seed / 3),
+        _ => story(seed / 3)?,
+    };
+    for _ in 0..*[1, 1, 2].choose(rng)? {
+        Down::add_one(&mut first).ok()?;
+    }
+    let mut choices = Down::other_choices(&first);
+    choices.push(first);
+    choices.choose(rng).filter(|it| ClusterModel::new(it).is_ok()).cloned()
 }
 
 fn clients(rng: &mut Rng, nodes: u8, keys: &[&str]) -> String {

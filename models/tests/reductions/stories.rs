@@ -70,13 +70,23 @@ fn assert_covered(cluster: &str, clients: &str, rest: &str) {
 
 #[test]
 fn the_abstraction_misses_nothing_of_a_random_story() {
+    assert_sample_covered((0..).filter_map(random::story));
+}
+
+#[test]
+fn the_abstraction_misses_nothing_while_nodes_are_down() {
+    let all = (0..).filter_map(random::with_down);
+    assert_sample_covered(all.filter(|it| Abstraction::refusal(it).is_none()));
+}
+
+fn assert_sample_covered(scenarios: impl Iterator<Item = Scenario>) {
     let (wanted, most) = match (is_whole(), is_thorough()) {
         (true, _) => (1_000, 20_000),
         (_, true) => (100, 5_000),
         _ => (30, 3_000),
     };
     let mut compared = Compared::default();
-    for scenario in (0..).filter_map(random::story) {
+    for scenario in scenarios {
         compared.add(&scenario, most);
         if compared.scenarios == wanted {
             break;

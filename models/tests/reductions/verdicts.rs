@@ -37,9 +37,13 @@ struct Compared {
 
 impl Compared {
     fn compare(&mut self, name: &str, scenario: &Scenario, most_states: u64) {
-        if Abstraction::refusal(scenario).is_some() {
-            return;
+        if Abstraction::refusal(scenario).is_none() {
+            self.compare_any(name, scenario, most_states);
         }
+    }
+
+    /// Where the abstraction does not apply, this still tests the reductions of the full model.
+    fn compare_any(&mut self, name: &str, scenario: &Scenario, most_states: u64) {
         let limits = Limits { states: Some(most_states), ..Limits::default() };
         let mut unreduced = Vec::new();
         for model in passes(scenario).into_iter().filter(|model| model.asked().next().is_some()) {
@@ -116,6 +120,22 @@ fn no_verdict_differs_with_levels_zones_or_backups() {
     }
     println!("{seed} seeds: {compared:?}");
     assert!(compared.abstraction > 4 * compared.scenarios, "{compared:?}");
+}
+
+#[test]
+fn no_verdict_differs_while_nodes_are_down() {
+    let (mut compared, mut seed) = (Compared::default(), 0);
+    while compared.scenarios < if is_whole() { 300 } else { enough(80) } {
+        if let Some(scenario) = random::with_down(seed) {
+            compared.compare_any(&format!("seed {seed}"), &scenario, most_states().min(40_000));
+        }
+        seed += 1;
+    }
+    println!("{seed} seeds: {compared:?}");
+    assert!(
+        compared.abstraction > 2 * compared.scenarios && compared.exhaustive > 0,
+        "{compared:?}"
+    );
 }
 
 #[test]
