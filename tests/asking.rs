@@ -2,11 +2,13 @@
 #![cfg(feature = "lab")]
 
 use crate::stories::{check, is_possible, parse};
+use crate::support::{dynamo, dynamo_with, file, out};
 use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::check::internal::{conclusions, remarks};
 use dynamo_models::check::{Check, Encoding, Method, Outcome};
-use dynamo_models::scenario::{Scenario, Switch};
-use dynamo_models::trace::{TraceFile, replay_on_core};
+use dynamo_models::cluster_model::{ClusterModel, internal::cause};
+use dynamo_models::scenario::{Feature, Part, Property, Scenario, Switch};
+use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 
 const SEVEN: &str = "nodes = 7, n = 3, r = 2, w = 2, quorum = 'strict'";
 const THREE: &str = "nodes = 3, n = 2, r = 1, w = 1";
@@ -223,17 +225,69 @@ fn availability_is_empty_beyond_f_nodes_down() {
 #[test]
 fn the_path_of_the_readme_answers_what_was_asked() {
     let ask = |line: &str| {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_dynamo"))
-            .args(line.split(' '))
-            .output()
-            .unwrap();
-        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+        let output = dynamo(line);
+        (output.status.code(), out(&output))
     };
     let (code, text) = ask("check defaults --with crash --property regular");
     assert!(
         code == Some(1) && text.contains("added crash, 1 of") && !text.contains("expect"),
         "{text}"
     );
-    let (_, text) = ask("promises --like cassandra-quorum --nodes 7");
+    let (_, text) =
+        ask("check --n 3 --quorum STRICT --faults DOWN=1 --with Down --property regular");
+    assert!(text.contains("With one more node down,") && text.contains("any 2"), "{text}");
+    let (_, text) = ask("promises --like Cassandra-Quorum --nodes 7");
     assert!(text.contains("cluster of 7 nodes") && !text.contains("3 nodes"), "{text}");
+}
+
+/// Each key has one owner in each zone.
+#[test]
+fn a_put_survives_two_nodes_down_only_within_one_zone() {
+    let cluster =
+        "nodes = 6, n = 3, r = 2, w = 2, quorum = 'strict', zones = ['a', 'a', 'b', 'b', 'c', 'c']";
+    for (down, fails) in [("[0, 1]", false), ("[1, 3]", true), ("1", false), ("2", true)] {
+        let rest = format!("faults.down = {down}");
+        assert_eq!(is_possible(cluster, "put k", &rest, "c0.1 = failed"), fails, "{down}");
+    }
+}
+
+#[test]
+fn a_smaller_cluster_keeps_the_nodes_of_down_and_one_that_runs() {
+    for (down, spare) in [("1", 4), ("4", 2), ("[1, 4]", 2), ("[6]", 0)] {
+        let scenario = parse(SEVEN, "put k", &format!("faults.down = {down}")).unwrap();
+        let parts = scenario.parts();
+        assert_eq!(parts.iter().filter(|it| **it == Part::Feature(Feature::Node)).count(), spare);
+        Scenario::parse(&scenario.without(&parts).unwrap().to_toml(), "t").unwrap();
+    }
+}
+
+#[test]
+fn the_cause_of_unavailability_needs_no_long_search() {
+    for (nodes, words) in [(3, "With n0 down,"), (7, "For some choice")] {
+        let cluster = format!("nodes = {nodes}, n = 3, r = 1, w = 3, quorum = 'strict'");
+        let model = ClusterModel::new(&parse(&cluster, "put k", "").unwrap()).unwrap();
+        let said = cause(&Trace::new(&model, Some(Property::AvailableWrites), &[]), None);
+        assert!(said.starts_with(words), "{said}");
+    }
+}
+
+#[test]
+fn among_several_files_a_question_has_its_answer_and_remarks() {
+    let start = format!(
+        "format = 1\ncluster = {{ {THREE}, quorum = 'strict', handoff = 'on' }}
+        faults.down = [0]\nclient = [{{ steps = ['put k'] }}]\n"
+    );
+    let plain = file("asking-plain.toml", &format!("{start}expect.unique-dots = 'holds'"));
+    for (question, answer) in [
+        ("outcomes.'c0.1 = failed' = '?'", "Never: the put c0.1 fails."),
+        ("expect.no-lost-write = '?'", "no-lost-write holds"),
+    ] {
+        let open = file("asking-open.toml", &format!("{start}{question}"));
+        let output = dynamo_with(&["check", plain.to_str().unwrap(), open.to_str().unwrap()]);
+        let text = out(&output);
+        assert!(output.status.success() && !text.contains("expected"), "{text}");
+        for words in [answer, "keep no hints", "This is only for"] {
+            assert_eq!(text.matches(words).count(), 1, "{text}");
+        }
+    }
 }

@@ -27,7 +27,7 @@ pub struct Conclusion {
     pub caveats: Vec<String>,
     /// Sentences on what the user may have meant otherwise.
     remarks: Vec<String>,
-    /// What the verdict says, in plain words.
+    /// The verdict as a clause, such as `a get is stale`.
     words: String,
     line: Option<&'static ClientOutcome>,
     /// Why nothing in the scenario could have met the goal.
@@ -149,7 +149,7 @@ fn each_once<'a>(all: impl Iterator<Item = &'a String>) -> Vec<String> {
 }
 
 /// The verdict on one line of `[outcomes]`.
-pub fn of_outcome(one: &OutcomeVerdict) -> Conclusion {
+fn of_outcome(one: &OutcomeVerdict) -> Conclusion {
     let report = &one.search.report;
     let goal = Goal::Outcome(report.model.scenario().sought().unwrap_or(Sought::Unlisted));
     report.conclusion(goal, one.finding.clone(), one.outcome())

@@ -2,7 +2,7 @@
 
 use crate::scenario::{Property, Scenario};
 
-/// What is true if `property` holds, and what happens if it is refuted.
+/// Two clauses: the promise of `property`, and its violation.
 pub(super) fn gist(property: Property, scenario: &Scenario) -> [String; 2] {
     use Property as P;
     let both = match property {

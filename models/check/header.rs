@@ -13,6 +13,11 @@ impl Report {
     /// Returns a sentence that says what was checked: the numbers of nodes, keys, clients,
     /// operations and faults. It does not list the kinds of fault that were not allowed.
     pub fn bounds(&self) -> String {
+        let nodes = counted(self.model.scenario().cluster.nodes.into(), "node");
+        format!("{nodes}, {}", self.bounds_of_runs())
+    }
+
+    pub(super) fn bounds_of_runs(&self) -> String {
         let scenario = self.model.scenario();
         let taken =
             self.model.setup().iter().filter(|action| Kind::of(action) == Kind::Call).count();
@@ -30,11 +35,10 @@ impl Report {
         };
         let past = match past {
             0 => String::new(),
-            past => format!(", after {} of the past", counted(past, "write")),
+            past => format!(", after {}", counted(past, "earlier write")),
         };
         format!(
-            "{}, {}, {} with {}{final_read}, {}{}{}{}{}{setup}{past}",
-            counted(scenario.cluster.nodes.into(), "node"),
+            "{}, {} with {}{final_read}, {}{}{}{}{}{setup}{past}",
             counted(self.model.plan().keys().len(), "key"),
             counted(scenario.clients.len(), "client"),
             counted(operations, if taken > 0 { "further operation" } else { "operation" }),
@@ -50,7 +54,7 @@ impl Report {
         let faults = self.model.scenario().faults;
         let mut text = match Down::of(&faults) {
             down if down.is_none() => String::new(),
-            down => format!("{down} known to be down until the clients have finished,  "),
+            down => format!("{down} known to be down until the clients have finished, "),
         };
         text += &self.budgets_left();
         text += match (faults.restored_disks, faults.unnoticed) {
@@ -171,7 +175,7 @@ fn possible_changes(membership: &Membership) -> String {
         true => "gossip between any two nodes".into(),
         false => format!("gossip begun {} only", pairs),
     };
-    format!(", {} by operators, {gossips}, one at a time", counted(orders, "order"))
+    format!(", {}, {gossips}, one at a time", counted(orders, "operator command"))
 }
 
 fn joined<T: ToString>(items: impl IntoIterator<Item = T>, by: &str) -> String {

@@ -6,7 +6,7 @@ use super::record::{End, Record};
 use super::{Check, Method, Report};
 use std::time::Duration;
 
-pub use super::conclusion::{Conclusion, caveats, of_outcome, remarks};
+pub use super::conclusion::{Conclusion, caveats, remarks};
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
@@ -14,6 +14,11 @@ pub use crate::analyses::promises::scope::without_forwarding;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
     report.conclusions()
+}
+
+/// [`Report::bounds`] without the number of nodes.
+pub fn bounds_of_runs(report: &Report) -> String {
+    report.bounds_of_runs()
 }
 
 /// Makes `check` also find a run for each mechanism of `reaches`.

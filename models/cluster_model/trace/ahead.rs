@@ -5,8 +5,9 @@
 
 use super::Trace;
 use crate::numbers::counted;
-use crate::search::{Known, Marks, Space as _, cut_off_within, number};
+use crate::search::{Known, Limits, Marks, Space as _, cut_off_within, number};
 use crate::{Action, Kind, State};
+use dynamo_engine::clock::Instant;
 use dynamo_protocol::door::Timer;
 use dynamo_scenario::{Property, Quorum};
 use std::collections::HashSet;
@@ -14,7 +15,7 @@ use std::collections::HashSet;
 /// The state limit for a search that tests whether a violation can still be avoided from one state.
 const MAX_STATES: usize = 200_000;
 
-/// The same limit, for a search that only marks a step in the output.
+/// The same limit, for a search that only adds a remark to the output.
 const BRIEF_STATES: usize = 50_000;
 
 impl Trace {
@@ -24,7 +25,7 @@ impl Trace {
         let why = || match self.property? {
             Property::Converges => self.never_settles(),
             Property::CanConverge => self.never_agrees(),
-            property => self.never_answered(property),
+            property => self.never_answered(property, Known::default()),
         };
         self.ahead.get_or_init(why).as_deref()
     }
@@ -42,9 +43,18 @@ impl Trace {
         ))
     }
 
-    fn never_answered(&self, property: Property) -> Option<String> {
-        let mut unanswered =
-            self.model.failing_probes(self.last(), &[property], &mut Known::default());
+    /// Explains a violation of `available-*`, if a brief search can. The limits of a check do not apply here.
+    pub(super) fn briefly_never_answered(&self, property: Property) -> Option<String> {
+        let mut known = Known::default();
+        known.keep_to(
+            Limits { states: Some(BRIEF_STATES as u64), ..Limits::default() },
+            Instant::now(),
+        );
+        self.never_answered(property, known)
+    }
+
+    fn never_answered(&self, property: Property, mut known: Known) -> Option<String> {
+        let mut unanswered = self.model.failing_probes(self.last(), &[property], &mut known);
         let (first, down) = unanswered.pop()?;
         let key = &self.model.plan().keys()[first.key];
         let level = first.quorum.and_then(Quorum::level).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! Says in one sentence how a run came to its end: its faults, and then the deciding answer.
 
 use super::{Event, Trace};
+use crate::properties::availability::looks_ahead;
 use crate::shown::objects;
 use crate::{Action, Puts, client_of};
 use dynamo_protocol::ids::NodeId;
@@ -17,14 +18,7 @@ pub fn cause(run: &Trace, line: Option<&ClientOutcome>) -> String {
     let faults = run.faults().join(", ");
     let text = match (faults.is_empty(), answer.or_else(|| run.result())) {
         (true, None) => "No fault is needed".into(),
-        (true, Some(end))
-            if matches!(
-                run.property,
-                Some(Property::AvailableWrites | Property::AvailableReads)
-            ) =>
-        {
-            end
-        }
+        (true, Some(end)) if run.property.as_ref().is_some_and(looks_ahead) => end,
         (true, Some(end)) => format!("Without any fault, {end}"),
         (false, None) => faults,
         (false, Some(end)) => format!("{faults}, and {end}"),
@@ -115,9 +109,14 @@ impl Trace {
         })
     }
 
-    /// Like [`Trace::why`], without the search that convergence would need.
+    /// Like [`Trace::why`], without its unbounded searches.
     fn result(&self) -> Option<String> {
-        if !self.property?.is_about_convergence() {
+        let property = self.property?;
+        if looks_ahead(&property) {
+            let vague = "for some choice of failed nodes, no new request of that kind succeeds";
+            return Some(self.briefly_never_answered(property).unwrap_or_else(|| vague.into()));
+        }
+        if !property.is_about_convergence() {
             return self.why();
         }
         for (index, key) in self.model.plan().keys().iter().enumerate() {

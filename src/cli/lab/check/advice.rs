@@ -8,7 +8,7 @@ use dynamo_models::check::internal::QUICK_EFFORT;
 use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
-use dynamo_models::scenario::internal::is_calm;
+use dynamo_models::scenario::internal::{Down, is_calm};
 use dynamo_models::scenario::{Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
@@ -22,7 +22,8 @@ const MAX_NEXT: usize = 2;
 
 #[derive(Args, Clone, Default)]
 pub(in crate::lab) struct WithArg {
-    /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; disk-check
+    /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; down (one more node is
+    /// down throughout); disk-check
     /// (restarted nodes check their disks, and are not told of a backup); or confirmation (wiped nodes wait for their layout)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     with: Vec<Extra>,
@@ -31,6 +32,7 @@ pub(in crate::lab) struct WithArg {
 #[derive(Clone, Copy)]
 enum Extra {
     Fault(Fault),
+    Down,
     DiskCheck,
     Confirmation,
 }
@@ -45,13 +47,14 @@ impl WithArg {
     }
 
     /// Says how many properties the additions break.
-    pub(super) fn effect(&self, report: &Report) -> String {
+    pub(super) fn effect(&self, report: &Report, tally: Tally) -> String {
         let words = |extra: &Extra| match extra {
             Extra::Fault(fault) => format!("an added {}", fault.words().one),
+            Extra::Down => "one more node down".into(),
             other => other.name().into(),
         };
         let added = listed(self.with.iter().map(words), " and ");
-        let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
+
         let broken =
             report.judgements.iter().filter(|it| matches!(it.verdict, Verdict::Refuted(_))).count();
         // Only a property that the file expects to hold is known to need the addition.
@@ -77,6 +80,7 @@ impl Extra {
     fn name(self) -> &'static str {
         match self {
             Extra::Fault(fault) => fault.name(),
+            Extra::Down => "down",
             Extra::DiskCheck => "disk-check",
             Extra::Confirmation => "confirmation",
         }
@@ -93,6 +97,7 @@ impl Extra {
                 faults.budgets[fault] += 1;
                 faults.total = faults.total.map(|total| total + 1);
             }
+            Extra::Down => Down::add_one(scenario)?,
             Extra::DiskCheck => faults.turn_on(FaultMode::DiskCheck),
             Extra::Confirmation => {
                 let (founders, operators, gossips) =
@@ -126,8 +131,8 @@ impl FromStr for Extra {
             return Ok(Extra::Fault(fault));
         }
         let faults = Fault::ALL.iter().copied().map(Extra::Fault);
-        let all = faults.chain([Extra::DiskCheck, Extra::Confirmation]);
-        let known = all.clone().find(|it| it.name() == text);
+        let all = faults.chain([Extra::Down, Extra::DiskCheck, Extra::Confirmation]);
+        let known = all.clone().find(|it| it.name().eq_ignore_ascii_case(text));
         known.ok_or_else(|| unknown("part", text, &Vec::from_iter(all.map(Extra::name))))
     }
 }
@@ -180,9 +185,10 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
 fn to_narrow(scenario: &Scenario) -> Option<String> {
     let is_free = scenario.clients.iter().flatten().any(|it| it.contact.is_none());
     let ways = [
-        scenario.setup.is_empty().then_some(
-            "name the dead node (setup = [\"crash 1\"], and lasting = \"on\" in [faults])",
-        ),
+        scenario
+            .setup
+            .is_empty()
+            .then_some("replace the crash by a dead node (down = [1] in [faults])"),
         is_free.then_some("send each request to one node (put k@0)"),
     ];
     let ways = Vec::from_iter(ways.into_iter().flatten()).join(", or ");

@@ -23,8 +23,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     lines.extend(headline(args, report));
     lines.extend(all.iter().map(|it| verdict(args, report, it)));
     lines.extend(unreached(report));
-    lines.extend(limits::never_happens(report));
-    lines.extend(remarks(&all).iter().chain(&placement_caveat(report)).map(|it| paragraph("", it)));
+    lines.extend(reservations(report, &all));
     lines.extend(delays::text(report));
     lines.extend(details::unjudged(args, scenario));
     lines.extend((!report.outcomes().is_empty()).then(|| outcomes::requests(scenario)));
@@ -39,6 +38,15 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     parts.join("\n\n") + "\n"
 }
 
+/// The lines without which the verdicts `shown` would mislead.
+pub(super) fn reservations(report: &Report, shown: &[Conclusion]) -> Vec<String> {
+    let mut lines = Vec::from_iter(limits::never_happens(report));
+    for sentence in remarks(shown).iter().chain(&placement_caveat(report)) {
+        lines.push(paragraph("", sentence));
+    }
+    lines
+}
+
 /// Counts the verdicts on properties, and names the limit that came first.
 fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
     let tally = report.judgements.iter().fold(Tally::default(), Tally::with);
@@ -49,7 +57,7 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
             (0, open) if open > 0 => {
                 format!("{open} of {} properties are inconclusive.", tally.all())
             }
-            _ if !args.question.with.is_empty() => args.question.with.effect(report),
+            _ if !args.question.with.is_empty() => args.question.with.effect(report, tally),
             (different, _) => {
                 format!("{different} of {} properties are NOT as expected.", tally.all())
             }

@@ -3,10 +3,12 @@
 use super::CheckArgs;
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::names;
+use dynamo_models::check::internal::bounds_of_runs;
 use dynamo_models::check::{Gap, Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
-use dynamo_models::scenario::internal::Down;
-use dynamo_models::scenario::{FaultMode, Property, Scenario};
+use dynamo_models::cluster_model::numbers::counted;
+use dynamo_models::scenario::internal::has_lasting_faults;
+use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
 
 pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
@@ -15,11 +17,10 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
 
 fn brief(args: &CheckArgs, report: &Report) -> String {
     let scenario = report.model.scenario();
-    let bounds = report.bounds();
-    let (nodes, rest) = bounds.split_once(", ").expect("the nodes come first");
+    let (nodes, rest) = (counted(scenario.cluster.nodes.into(), "node"), bounds_of_runs(report));
     let mut text = format!(
         "Checked only: {}{}; {rest}.",
-        scenario.cluster.line(nodes),
+        scenario.cluster.line(&nodes),
         scenario.placement.unusual()
     );
     if scenario.levels().next().is_some() && report.outcomes().is_empty() {
@@ -96,7 +97,7 @@ pub(super) fn never_happens(report: &Report) -> Option<String> {
 
 fn waiting(scenario: &Scenario) -> Option<String> {
     let mut text = "If a change never ends, a step that waits for it has no answer".to_string();
-    if (scenario.faults.has(FaultMode::Lasting) || !Down::of(&scenario.faults).is_none())
+    if has_lasting_faults(&scenario.faults)
         && scenario.expect.iter().any(|it| it.0.is_about_convergence())
     {
         text += "; if a fault lasts meanwhile, convergence is not checked in that run";

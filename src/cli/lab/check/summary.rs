@@ -1,7 +1,7 @@
-//! Prints a summary of many scenarios. It lists the unexpected verdicts, then one line for each
-//! folder of scenarios (topic), and then suggests a next command.
+//! Prints a summary of many scenarios. It lists the unexpected verdicts and the answers to `"?"`, then one
+//! line for each folder of scenarios (topic), and then suggests a next command.
 
-use super::answer::{unreached, verdict, way_to_see};
+use super::answer::{reservations, unreached, verdict, way_to_see};
 use super::details::unjudged;
 use super::generated::Tried;
 use super::{CheckArgs, commands, outcomes};
@@ -10,10 +10,10 @@ use comfy_table::presets;
 use dynamo_lab::report::suite::Checked;
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_lab::report::topics::{TOPICS, Topic};
-use dynamo_models::check::internal::{conclusions, some_placements};
-use dynamo_models::check::{Outcome, Report, Verdict, with_delays};
+use dynamo_models::check::internal::{Conclusion, conclusions, some_placements};
+use dynamo_models::check::{Outcome, Verdict, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
-use dynamo_models::scenario::internal::OPEN;
+use dynamo_models::scenario::internal::{OPEN, has_questions};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -23,6 +23,9 @@ const GOOD_NEWS: &str = "A property that is refuted on purpose is good news. Its
 
 const FAIRNESS: &str = "converges is about fair runs: faults end, scripts finish, messages arrive, and \
     timers that stay set fire.";
+
+/// A longer command does not widen the column of the next commands.
+const COMMAND_CHARS: usize = 70;
 
 /// Formats the summary of `reports`. `asked` is the number of scenarios that the user requested.
 pub(super) fn text(
@@ -37,7 +40,7 @@ pub(super) fn text(
     }
     let tally = Tally::of(reports);
     let mut parts = vec![headline(&tally, reports, asked)];
-    parts.extend(reports.iter().filter_map(|checked| surprises(args, checked)));
+    parts.extend(reports.iter().filter_map(|checked| answers(args, checked)));
     let open: Vec<String> = reports.iter().filter_map(open).collect();
     if !open.is_empty() {
         parts.push(open.join("\n"));
@@ -45,7 +48,8 @@ pub(super) fn text(
     if parts.len() > 1 && tally.all() > 0 {
         parts.push(format!("In all, {}.", tally.sentence()));
     }
-    parts.extend(outcomes::headline(reports.iter().flat_map(|(_, it)| it.outcomes())));
+    let lines = reports.iter().flat_map(|(_, it)| it.outcomes());
+    parts.extend(outcomes::headline(lines.filter(|it| it.claim.expected() != OPEN)));
     parts.splice(..0, tried.and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
@@ -89,6 +93,9 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     let count = |outcome| reports.iter().filter(|(_, report)| report.outcome() == outcome).count();
     let all = reports.len();
     let result = match (count(Outcome::Different), count(Outcome::Inconclusive)) {
+        (0, 0) if reports.iter().any(|(named, _)| has_questions(&named.scenario)) => {
+            "Each question has an answer.".into()
+        }
         (0, 0) if tally.all() == 0 && reports.iter().any(|(_, it)| !it.outcomes().is_empty()) => {
             "As expected.".into()
         }
@@ -104,31 +111,34 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     }
 }
 
-/// Describes what was unexpected in a scenario: wrong verdicts, and required protocol events
-/// (mechanisms) that no run reached. Returns `None` if everything was as expected.
-fn surprises(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
-    if report.outcome() == Outcome::AsExpected && !has_questions(report) {
+/// Lists a scenario's unexpected verdicts, and the required mechanisms that no run reached. If the scenario
+/// asks with `"?"`, lists its expected verdicts too.
+fn answers(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
+    let asks = has_questions(&named.scenario);
+    if report.outcome() == Outcome::AsExpected && !asks {
         return None;
     }
+    let is_shown = |one: &Conclusion| match one.outcome {
+        Outcome::Different => true,
+        Outcome::AsExpected => asks,
+        // `open` lists the properties.
+        Outcome::Inconclusive => one.property().is_none(),
+    };
+    let shown = Vec::from_iter(conclusions(report).into_iter().filter(is_shown));
     let mut lines = Vec::new();
-    for one in conclusions(report) {
-        let is_open = one.property().is_none()
-            && (one.outcome == Outcome::Inconclusive || has_questions(report));
-        if one.outcome == Outcome::Different || is_open {
-            lines.push(verdict(args, report, &one));
-            lines.extend(way_to_see(args, named, &one).map(|it| format!("    {it}")));
-        }
+    for one in &shown {
+        lines.push(verdict(args, report, one));
+        lines.extend(way_to_see(args, named, one).map(|it| format!("    {it}")));
     }
     if report.limited_by().is_none() {
         lines.extend(unreached(report));
     }
+    if !shown.is_empty() {
+        lines.extend(reservations(report, &shown));
+    }
     let title = &report.model.scenario().title;
     let file = named.file.as_ref().map_or(String::new(), |file| format!("\n  {}", file.display()));
     (!lines.is_empty()).then(|| format!("{}: {title}{file}\n{}", named.name, lines.join("\n")))
-}
-
-fn has_questions(report: &Report) -> bool {
-    report.outcomes().iter().any(|it| it.claim.expected() == OPEN)
 }
 
 /// Lists the scenario's properties that are undecided because a limit or Ctrl-C stopped the search.
@@ -204,7 +214,12 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     ];
     let lines: Vec<(String, &str)> =
         lines.into_iter().filter_map(|(command, about)| Some((command?, about))).collect();
-    let width = lines.iter().map(|(command, _)| command.len()).max().unwrap_or(0);
+    let width = lines
+        .iter()
+        .map(|(command, _)| command.len())
+        .filter(|it| *it <= COMMAND_CHARS)
+        .max()
+        .unwrap_or(0);
     let lines = lines.iter().map(|(command, about)| format!("\n  {command:width$}  {about}"));
     format!("Next:{}", lines.collect::<String>())
 }

@@ -60,7 +60,7 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Take the settings of another database. Other flags override them
-    #[arg(long, value_enum, value_name = "STORE", conflicts_with = "config")]
+    #[arg(long, value_enum, ignore_case = true, value_name = "STORE", conflicts_with = "config")]
     like: Option<Like>,
     #[command(flatten)]
     settings: SettingFlags,
