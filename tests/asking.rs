@@ -154,6 +154,13 @@ fn the_cause_is_that_of_the_run() {
             "Without any fault, n1 answered before v1 reached it.",
         ),
         (
+            THREE,
+            "put k@2,get k@1",
+            "setup = ['crash 0'];faults = { crashes = 1, lasting = 'on' }",
+            "c0.1 = failed, c0.2 = none",
+            "n0 had crashed, and n1 answered without v1, which no node had stored.",
+        ),
+        (
             SEVEN,
             "put k@2",
             "faults.down = [0, 1]",
@@ -252,10 +259,11 @@ fn a_put_survives_two_nodes_down_only_within_one_zone() {
 }
 
 #[test]
-fn a_smaller_cluster_keeps_the_nodes_of_down_and_one_that_runs() {
-    for (down, spare) in [("1", 4), ("4", 2), ("[1, 4]", 2), ("[6]", 0)] {
+fn a_smaller_cluster_keeps_the_nodes_of_down_and_n_that_run() {
+    for (down, spare) in [("1", 3), ("4", 0), ("[4]", 2), ("[6]", 0)] {
         let scenario = parse(SEVEN, "put k", &format!("faults.down = {down}")).unwrap();
         let parts = scenario.parts();
+        assert!(!parts.contains(&Part::Feature(Feature::AnyContact)));
         assert_eq!(parts.iter().filter(|it| **it == Part::Feature(Feature::Node)).count(), spare);
         Scenario::parse(&scenario.without(&parts).unwrap().to_toml(), "t").unwrap();
     }
@@ -263,7 +271,7 @@ fn a_smaller_cluster_keeps_the_nodes_of_down_and_one_that_runs() {
 
 #[test]
 fn the_cause_of_unavailability_needs_no_long_search() {
-    for (nodes, words) in [(3, "With n0 down,"), (7, "For some choice")] {
+    for (nodes, words) in [(4, "With n0 down,"), (7, "For some choice")] {
         let cluster = format!("nodes = {nodes}, n = 3, r = 1, w = 3, quorum = 'strict'");
         let model = ClusterModel::new(&parse(&cluster, "put k", "").unwrap()).unwrap();
         let said = cause(&Trace::new(&model, Some(Property::AvailableWrites), &[]), None);
@@ -285,7 +293,7 @@ fn among_several_files_a_question_has_its_answer_and_remarks() {
         let open = file("asking-open.toml", &format!("{start}{question}"));
         let output = dynamo_with(&["check", plain.to_str().unwrap(), open.to_str().unwrap()]);
         let text = out(&output);
-        assert!(output.status.success() && !text.contains("expected"), "{text}");
+        assert!(output.status.success() && !text.contains("as expected"), "{text}");
         for words in [answer, "keep no hints", "This is only for"] {
             assert_eq!(text.matches(words).count(), 1, "{text}");
         }

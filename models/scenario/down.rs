@@ -78,9 +78,10 @@ impl Down {
         Down::check(scenario)
     }
 
-    /// The size of the smallest cluster that has these nodes, and one that runs.
-    pub(super) fn least_nodes(self) -> u8 {
-        (u8::BITS - self.nodes.leading_zeros()).max(self.nodes.count_ones() + 1) as u8
+    /// The size of the smallest cluster that has these nodes, and `running` others.
+    pub(super) fn least_nodes(self, running: u8) -> u8 {
+        (u8::BITS - self.nodes.leading_zeros()).max(self.nodes.count_ones() + u32::from(running))
+            as u8
     }
 
     pub fn check(scenario: &Scenario) -> Result<(), Problem> {

@@ -139,15 +139,16 @@ impl Scenario {
 
 impl Feature {
     fn times(self, scenario: &Scenario) -> u8 {
-        let cluster = &scenario.cluster;
+        let (cluster, down) = (&scenario.cluster, Down::of(&scenario.faults));
         let mut steps = scenario.clients.iter().flatten();
         let is_there = match self {
+            // The fixed contact could be down, and then its requests would all fail.
+            Feature::AnyContact if !down.is_none() => false,
             Feature::AnyContact => cluster.nodes > 1 && steps.any(|step| step.contact.is_none()),
             Feature::Node => {
                 let asked = steps.filter_map(|step| step.contact).max().map_or(0, |node| node + 1);
                 // Keep at least two nodes: a partition needs them.
-                let needed =
-                    cluster.n.max(asked).max(Down::of(&scenario.faults).least_nodes()).max(2);
+                let needed = down.least_nodes(cluster.n).max(asked).max(2);
                 let spare = cluster.nodes.saturating_sub(needed);
                 let is_fixed = scenario.membership.is_some() || scenario.refers_to_zones();
                 return if is_fixed { 0 } else { spare };

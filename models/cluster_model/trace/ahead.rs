@@ -15,7 +15,7 @@ use std::collections::HashSet;
 /// The state limit for a search that tests whether a violation can still be avoided from one state.
 const MAX_STATES: usize = 200_000;
 
-/// The same limit, for a search that only adds a remark to the output.
+/// The same limit, for a search that only marks a step in the output.
 const BRIEF_STATES: usize = 50_000;
 
 impl Trace {
@@ -47,7 +47,7 @@ impl Trace {
     pub(super) fn briefly_never_answered(&self, property: Property) -> Option<String> {
         let mut known = Known::default();
         known.keep_to(
-            Limits { states: Some(BRIEF_STATES as u64), ..Limits::default() },
+            Limits { states: Some(MAX_STATES as u64), ..Limits::default() },
             Instant::now(),
         );
         self.never_answered(property, known)

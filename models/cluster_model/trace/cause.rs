@@ -221,7 +221,7 @@ impl Trace {
         let missing = self.missing(place, client, returned)?;
         if missing.is_empty() {
             return Some(match returned.len() {
-                0 => "before any write had begun".into(),
+                0 => "before any write had reached a node".into(),
                 _ if returned.iter().all(|it| plan.step_of(it).op == Op::Delete) => {
                     "after the delete".into()
                 }
@@ -239,6 +239,9 @@ impl Trace {
                 "without {names}{}",
                 self.replacement(missing, returned).unwrap_or_default()
             ));
+        }
+        if !(0..self.nodes() as u64).any(|it| self.had_met(NodeId(it), missing, place + 1)) {
+            return Some(format!("without {names}, which no node had stored"));
         }
         Some(format!("before {names} reached {}", if nodes.len() == 1 { "it" } else { "them" }))
     }

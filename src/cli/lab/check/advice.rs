@@ -132,7 +132,7 @@ impl FromStr for Extra {
         }
         let faults = Fault::ALL.iter().copied().map(Extra::Fault);
         let all = faults.chain([Extra::Down, Extra::DiskCheck, Extra::Confirmation]);
-        let known = all.clone().find(|it| it.name().eq_ignore_ascii_case(text));
+        let known = all.clone().find(|it| it.name().eq_ignore_ascii_case(&text.replace('_', "-")));
         known.ok_or_else(|| unknown("part", text, &Vec::from_iter(all.map(Extra::name))))
     }
 }
@@ -185,10 +185,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
 fn to_narrow(scenario: &Scenario) -> Option<String> {
     let is_free = scenario.clients.iter().flatten().any(|it| it.contact.is_none());
     let ways = [
-        scenario
-            .setup
-            .is_empty()
-            .then_some("replace the crash by a dead node (down = [1] in [faults])"),
+        scenario.setup.is_empty().then_some(
+            "name the dead node (setup = [\"crash 1\"], and lasting = \"on\" in [faults])",
+        ),
         is_free.then_some("send each request to one node (put k@0)"),
     ];
     let ways = Vec::from_iter(ways.into_iter().flatten()).join(", or ");

@@ -409,9 +409,9 @@ impl CheckArgs {
             let is_named = files.len() == 1;
             for file in files {
                 let mut scenario = scenarios::load(&file)?;
-                self.question.narrow(&mut scenario)?;
                 if is_named || self.all || scenario.tier == Tier::Default {
                     let name = Scenario::name_of(&file);
+                    self.question.narrow(&mut scenario).with_context(|| name.clone())?;
                     let scenario = self.smaller(scenario).with_context(|| name.clone())?;
                     scenarios.push(Named { name, file: Some(file), scenario });
                 }

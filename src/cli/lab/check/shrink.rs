@@ -147,7 +147,12 @@ impl Answerable<'_> {
             let is_refuted = |it: &&Judgement| matches!(it.verdict, Verdict::Refuted(_));
             let refuted = report.judgements.iter().filter(is_refuted);
             let refuted: Vec<_> = refuted.map(|judgement| judgement.property).collect();
+            let asked = report.judgements.iter().map(|it| it.property);
+            let empty = Vec::from_iter(asked.filter(|it| report.missing_premise(*it).is_some()));
             let verdicts = match refuted.is_empty() {
+                true if !empty.is_empty() => {
+                    format!("everything holds, but nothing there can break {}", names(&empty))
+                }
                 true => "everything holds".into(),
                 false => format!("refuted: {}", names(&refuted)),
             };

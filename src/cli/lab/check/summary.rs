@@ -13,7 +13,7 @@ use dynamo_lab::report::topics::{TOPICS, Topic};
 use dynamo_models::check::internal::{Conclusion, conclusions, some_placements};
 use dynamo_models::check::{Outcome, Verdict, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
-use dynamo_models::scenario::internal::{OPEN, has_questions};
+use dynamo_models::scenario::internal::has_questions;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -48,8 +48,9 @@ pub(super) fn text(
     if parts.len() > 1 && tally.all() > 0 {
         parts.push(format!("In all, {}.", tally.sentence()));
     }
-    let lines = reports.iter().flat_map(|(_, it)| it.outcomes());
-    parts.extend(outcomes::headline(lines.filter(|it| it.claim.expected() != OPEN)));
+    if !reports.iter().any(asks) {
+        parts.extend(outcomes::headline(reports.iter().flat_map(|(_, it)| it.outcomes())));
+    }
     parts.splice(..0, tried.and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
@@ -93,9 +94,7 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
     let count = |outcome| reports.iter().filter(|(_, report)| report.outcome() == outcome).count();
     let all = reports.len();
     let result = match (count(Outcome::Different), count(Outcome::Inconclusive)) {
-        (0, 0) if reports.iter().any(|(named, _)| has_questions(&named.scenario)) => {
-            "Each question has an answer.".into()
-        }
+        (0, 0) if reports.iter().any(asks) => "No verdict is unexpected.".into(),
         (0, 0) if tally.all() == 0 && reports.iter().any(|(_, it)| !it.outcomes().is_empty()) => {
             "As expected.".into()
         }
@@ -109,6 +108,10 @@ fn headline(tally: &Tally, reports: &[Checked], asked: usize) -> String {
         0 => result,
         left => format!("INTERRUPTED: {left} of {asked} scenarios were not begun. {result}"),
     }
+}
+
+fn asks((named, _): &Checked) -> bool {
+    has_questions(&named.scenario)
 }
 
 /// Lists a scenario's unexpected verdicts, and the required mechanisms that no run reached. If the scenario
@@ -153,7 +156,10 @@ fn open((named, report): &Checked) -> Option<String> {
             .find(|it| it.runs.delays().or(it.delays_without_heartbeats).is_some());
         format!("{}{}", one.property, cleared.map_or(String::new(), |it| format!(" ({it})")))
     }));
-    let text = format!("inconclusive, {limit} came first. Open: {}", properties.join(", "));
+    let mut text = format!("inconclusive, {limit} came first.");
+    if !properties.is_empty() {
+        text += &format!(" Open: {}", properties.join(", "));
+    }
     Some(paragraph(&format!("{}: ", named.name), &text))
 }
 
@@ -224,10 +230,10 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     format!("Next:{}", lines.collect::<String>())
 }
 
-/// Lists the properties that hold only because nothing can break them.
+/// Lists the properties that hold only because nothing can break them, unless [`answers`] has.
 fn empty(reports: &[Checked]) -> Option<String> {
     let mut lines = Vec::new();
-    for (named, report) in reports {
+    for (named, report) in reports.iter().filter(|it| !asks(it)) {
         for property in report.judgements.iter().map(|it| it.property) {
             let line =
                 |why| format!("{}: {property} holds, but {why}", crate::visible(&named.name));
