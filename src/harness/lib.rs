@@ -13,8 +13,10 @@ use rustix::process::{Pid, kill_process};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -73,7 +75,13 @@ impl Cluster {
 
     fn try_start(plan: &Plan, change: &dyn Fn(&mut Cluster)) -> Option<Cluster> {
         let folder = tempfile::tempdir().unwrap();
-        let (configs, _) = plan.on_free_ports(folder.path()).unwrap();
+        let mut configs = plan.configs(folder.path()).unwrap();
+        for node in 0..configs.len() {
+            let address = free_address();
+            for config in &mut configs {
+                config.nodes[node].address = address;
+            }
+        }
         let mut cluster = Cluster { folder, processes: Vec::new(), configs, program: program() };
         change(&mut cluster);
         let nodes = usize::from(plan.nodes);
@@ -299,9 +307,21 @@ impl Cluster {
     }
 }
 
-/// A free address on loopback.
+/// The ports of test nodes. The system and `Plan::on_free_ports` choose higher ones.
+const PORTS: Range<u16> = 10_000..15_000;
+
+/// A free address on loopback. The ports are given out in turn, so that no test takes that of a node which is down.
 pub fn free_address() -> SocketAddr {
-    UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    static GIVEN: AtomicUsize = AtomicUsize::new(0);
+    // Programs with neighbouring ids begin far apart.
+    let first = std::process::id() as usize % PORTS.len() * 1_907;
+    for _ in PORTS {
+        let place = (first + GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS.len();
+        if let Ok(socket) = UdpSocket::bind(("127.0.0.1", PORTS.start + place as u16)) {
+            return socket.local_addr().unwrap();
+        }
+    }
+    panic!("no port in {PORTS:?} is free");
 }
 
 pub fn free_tcp_address() -> SocketAddr {
