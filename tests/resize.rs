@@ -249,6 +249,7 @@ fn installed_release_keeps_n_r_and_w_from_changing() {
     wait_until("it is withdrawn", || cluster.are_in_layout(&[0, 1, 2], 1));
 
     upgrade(&mut cluster, 2);
-    cluster.succeeds("admin commit --wait");
-    assert!(cluster.obeyed(2, &["status"]).contains("N=3 R=2 W=2\n"));
+    let committed = cluster.succeeds("admin commit --wait");
+    let status = cluster.obeyed(2, &["status"]);
+    assert!(status.contains("N=3 R=2 W=2\n"), "{committed}\n{status}");
 }
