@@ -8,12 +8,13 @@
 use crate::ClusterModel;
 use crate::action::Action;
 use crate::hashed::Hashed;
+use crate::identify::versions_in;
 use crate::memo::Event;
 use crate::network::Replies;
 use crate::plan::request_id;
 use crate::properties::cart::cart_read;
-use crate::state::{Client, Memory, State, Waiting};
-use dynamo_judge::internal::Failure;
+use crate::state::{Client, Memory, Run, State, Waiting};
+use dynamo_judge::internal::{Failure, notes_mut};
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -26,6 +27,8 @@ pub(crate) struct Answered {
     pub(crate) key: usize,
     /// The puts that a get returned; `None` for puts, and for gets that failed.
     pub(crate) returned: Option<Puts>,
+    /// Whether the get also returned a value or a tombstone that no client has sent for this key.
+    pub(crate) is_invented: bool,
     /// The puts of the key acknowledged before the get began.
     pub(crate) acknowledged: Puts,
     /// The client's own acknowledged puts of the key.
@@ -202,8 +205,10 @@ impl ClusterModel {
             let blind = self.plan().step(client, step).is_some_and(|s| s.op == Op::PutBlind);
             let memory = run.clients[client].memory.get(&(key as u8)).filter(|_| !blind);
             let read = memory.map_or(Puts::default(), |memory| memory.read);
+            let cart = run.clients[client].memory.get(&(key as u8)).map(|memory| &memory.cart);
             let replaced = if self.is_register() { acknowledged } else { Puts::default() };
             self.note_uninformed(&mut run.ghost, put, read, replaced);
+            self.note_cart(&mut run.ghost, put, cart);
             run.ghost.call(put, read.with(replaced));
             (acknowledged, phase) = (Puts::default(), Phase::Maybe);
         }
@@ -239,6 +244,7 @@ impl ClusterModel {
         let mut answered = Answered {
             key: usize::from(key),
             returned: None,
+            is_invented: false,
             acknowledged: waiting.acknowledged,
             own: memory.own,
             previous: memory.read,
@@ -253,7 +259,6 @@ impl ClusterModel {
         };
         let put = self.plan().put(client, step);
         let ends_session = self.plan().ends_session(client, step, answer);
-        let returned = self.returned(answer);
         match (answer, put) {
             (Answer::Stored { .. }, Some(put)) => {
                 memory.own = memory.own.with(Puts::one(put));
@@ -261,6 +266,8 @@ impl ClusterModel {
                 state.run.ghost.end(operation, Phase::Stored);
             }
             (Answer::Found { context, .. } | Answer::NotFound { context, .. }, None) => {
+                let (returned, is_invented) = self.read(&mut state.run, (operation, key), answer);
+                answered.is_invented = is_invented;
                 script.note_vanished(key, &state.run.ghost, memory.read, returned);
                 memory.read = returned;
                 memory.context = Some(context.clone());
@@ -323,19 +330,19 @@ impl ClusterModel {
         self
     }
 
-    /// The puts whose values or tombstones a get returned. Empty for other answers.
-    #[doc(hidden)]
-    pub fn returned(&self, answer: &Answer) -> Puts {
-        match answer {
-            Answer::Found { siblings, .. } => self.puts(siblings.iter().map(|written| written.by)),
-            Answer::NotFound { deletes, .. } => self.puts(deletes.iter().copied()),
-            _ => Puts::default(),
+    /// Returns the puts in the answer to a get, and whether it has a version that no client has sent.
+    fn read(
+        &self,
+        run: &mut Hashed<Run>,
+        (operation, key): (usize, u8),
+        answer: &Answer,
+    ) -> (Puts, bool) {
+        let (key, versions) = (usize::from(key), versions_in(answer));
+        let is_invented = versions.iter().any(|it| self.sent_put(&run.ghost, key, it).is_none());
+        if is_invented && self.seeks_outcome() && versions.iter().any(|it| it.value.is_some()) {
+            notes_mut(&mut run.ghost).invented.insert(operation);
         }
-    }
-
-    pub(crate) fn puts(&self, by: impl Iterator<Item = RequestId>) -> Puts {
-        by.filter_map(|id| self.plan().put_of_request(id))
-            .fold(Puts::default(), |set, put| set.with(Puts::one(put)))
+        (self.sent_puts(&run.ghost, key, &versions), is_invented)
     }
 
     /// Clears the parts of a client's `memory` of `key` that are no longer needed, because they

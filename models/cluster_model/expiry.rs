@@ -9,6 +9,7 @@
 //! one step. A node that is down drops its own in a later step.
 
 use crate::driver::Driver;
+use crate::identify::set_of;
 use crate::memo::Event;
 use crate::{Action, ClusterModel, Disk, State};
 use dynamo_judge::small::{Ghost, Puts};
@@ -18,7 +19,7 @@ use dynamo_protocol::node::Node;
 use dynamo_protocol::policy::Wrong;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Object;
-use dynamo_scenario::{Op, Property};
+use dynamo_scenario::Property;
 
 impl ClusterModel {
     /// Adds the actions in which tombstones or hints expire. These actions depend on the state of
@@ -50,7 +51,8 @@ impl ClusterModel {
     pub(crate) fn expire_tombstones(&self, state: &mut State, key: &Key, driver: &mut Driver<'_>) {
         for node in (0..state.nodes.len() as u64).map(NodeId) {
             let Some(object) = state.up(node).and_then(|it| tombstones(it, key)) else { continue };
-            state.run.ghost.reaped = state.run.ghost.reaped.with(self.puts_in(&object));
+            let expired = self.puts_in(&state.run.ghost, key, &object);
+            state.run.ghost.reaped = state.run.ghost.reaped.with(expired);
             let event = Event::Expire(RecordKey::Object(key.clone()));
             self.apply_machine_event(state, node, &event, driver);
         }
@@ -65,10 +67,7 @@ impl ClusterModel {
         if !self.asks(Property::NoResurrection) {
             return;
         }
-        let is_delete = |put: &usize| self.plan().step_of(*put).op == Op::Delete;
-        let deletes = |puts: Puts| {
-            puts.iter().filter(is_delete).map(Puts::one).fold(Puts::default(), Puts::with)
-        };
+        let deletes = |puts: Puts| set_of(puts.iter().filter(|put| self.plan().is_delete(*put)));
         let removed = match self.config().policy().has(Wrong::DeletionRemoves) {
             true => deletes(acknowledged),
             false => acknowledged.shared(ghost.reaped),

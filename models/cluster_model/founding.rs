@@ -11,6 +11,7 @@ use crate::state::{Client, Host, Network, Nodes, Process, Run, State, Violated};
 use crate::{ClusterModel, ModelError};
 use dynamo_judge::internal::Failure;
 use dynamo_judge::small::{Ghost, Phase, Puts};
+use dynamo_protocol::cart::Contents;
 use dynamo_protocol::door::{Ambient, Input, Start, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -31,6 +32,8 @@ struct Stored<'a> {
     coordinator: NodeId,
     key: Key,
     object: Object,
+    /// The shopping cart that the client had read.
+    cart: Contents,
 }
 
 impl ClusterModel {
@@ -124,12 +127,13 @@ impl ClusterModel {
             let actor = Actor { node: coordinator, incarnation: Incarnation(0), epoch };
             let dot = Dot { actor, counter: 1 };
             let by = request_id(client, 0, step);
-            let value = self.value_of(write.put(), Some(&cart_in(copy.siblings())));
+            let cart = cart_in(copy.siblings());
+            let value = self.value_of(write.put(), Some(&cart));
             let written = Written { by, value };
             let new = NewVersion::new(dot, Stamp(past.len() as u64));
             let object = versioning.put(&copy, &copy.context(), coordinator, new, written);
             let key = Key::from(asked.key.as_str());
-            past.push(Stored { write, client, step, coordinator, key, object });
+            past.push(Stored { write, client, step, coordinator, key, object, cart });
         }
         past
     }
@@ -161,10 +165,11 @@ impl ClusterModel {
     /// Records the writes from the scenario's `[past]` table in the history. After each such write,
     /// its client moves on to its next step and starts a new session.
     fn remember(&self, run: &mut Run) {
-        for Stored { write, client, step, coordinator, .. } in self.past() {
+        for Stored { write, client, step, coordinator, cart, .. } in self.past() {
             let (put, operation) = (write.put(), self.plan.operation(client, step));
             let over = write.over.iter().map(|value| Puts::one(usize::from(value - 1)));
             run.ghost.call(put, over.fold(Puts::default(), Puts::with));
+            self.note_cart(&mut run.ghost, put, Some(&cart));
             run.ghost.begin(operation, Phase::Maybe);
             if write.unanswered {
                 self.note_failure(run, client, Failure::Unanswered);

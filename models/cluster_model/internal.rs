@@ -2,7 +2,11 @@
 
 use crate::search::{Exploration, Limits, Marks, Progress};
 use crate::trace::Trace;
-use crate::{Action, Bounded, ClusterModel, DEVIATED, Demand, Handled, ModelError, Packed, Unmet};
+use crate::{
+    Action, Bounded, ClusterModel, DEVIATED, Demand, Handled, ModelError, Packed, State, Unmet,
+};
+use dynamo_judge::internal::notes;
+use dynamo_protocol::ids::Value;
 use dynamo_scenario::{Property, Scenario};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -26,6 +30,12 @@ pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterMo
         has_old_clients: model.has_old_clients,
         ..like
     })
+}
+
+/// The value that `put` has sent in the run that led to `state`; `None` for a delete.
+pub fn sent_value(model: &ClusterModel, state: &State, put: usize) -> Option<Value> {
+    let cart = notes(&state.run.ghost).and_then(|it| it.carts.get(&put));
+    cart.cloned().or_else(|| model.plan().value(put))
 }
 
 /// The steps that searches of `packed` have taken to test availability.

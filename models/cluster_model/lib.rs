@@ -6,6 +6,7 @@
 //! | `model.rs` | [`ClusterModel`], which puts the rules together. Start here |
 //! | `state.rs`, `action.rs` | [`State`] and [`Action`] |
 //! | `client.rs`, `network.rs`, `faults.rs`, `operators.rs` | the rules |
+//! | `identify.rs` | which puts a copy or an answer has |
 //! | `properties/` | evaluate safety, convergence and availability |
 //! | `reductions/` | make the state space smaller |
 //! | `packed/` | the same states as rows of numbers, for speed |
@@ -33,6 +34,7 @@ mod faults;
 mod founding;
 pub mod hashed;
 mod heartbeats;
+mod identify;
 mod inputs;
 #[doc(hidden)]
 pub mod internal;

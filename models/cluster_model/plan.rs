@@ -1,6 +1,7 @@
 //! An index over the requests that the scenario lists for each client (its *script*). The index
 //! numbers all operations and puts, and says what each client must remember between its steps.
 
+use crate::identify::set_of;
 use dynamo_judge::small::Puts;
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::Answer;
@@ -13,6 +14,10 @@ pub struct Plan {
     keys: Vec<Key>,
     /// The position of each put, as (client index, step index), in ascending order.
     puts: Vec<(usize, usize)>,
+    /// The value of each put; `None` for a delete, and for a shopping cart.
+    values: Vec<Option<Value>>,
+    /// The puts of each key.
+    of_keys: Vec<Puts>,
     /// The index of each client's first operation, followed by the total number of operations.
     first_operation: Vec<usize>,
 }
@@ -20,13 +25,21 @@ pub struct Plan {
 impl Plan {
     pub fn new(scenario: &Scenario) -> Plan {
         let scripts = scenario.clients.clone();
-        let keys = scenario.keys().into_iter().map(Key::from).collect();
-        let puts = scenario.puts().iter().map(|put| (put.client, put.index)).collect();
+        let (keys, all) = (scenario.keys(), scenario.puts());
+        let puts = all.iter().map(|put| (put.client, put.index)).collect();
+        let mut values = Vec::new();
+        for (put, it) in all.iter().enumerate() {
+            let is_plain = it.step.op != Op::Delete && it.step.edit.is_none();
+            values.push(is_plain.then(|| numbered_value(put)));
+        }
+        let of_key = |key: &&str| set_of((0..all.len()).filter(|put| all[*put].step.key == *key));
+        let of_keys = keys.iter().map(of_key).collect();
+        let keys = keys.into_iter().map(Key::from).collect();
         let mut first_operation = vec![0];
         for script in &scripts {
             first_operation.push(first_operation.last().unwrap_or(&0) + script.len());
         }
-        Plan { scripts, keys, puts, first_operation }
+        Plan { scripts, keys, puts, values, of_keys, first_operation }
     }
 
     pub fn clients(&self) -> usize {
@@ -76,20 +89,28 @@ impl Plan {
     }
 
     pub fn puts_of(&self, key: usize) -> Puts {
-        let of_key = |&put: &usize| {
-            let (client, step) = self.puts[put];
-            self.key(&self.scripts[client][step]) == key
-        };
-        (0..self.puts()).filter(of_key).fold(Puts::default(), |set, put| set.with(Puts::one(put)))
+        self.of_keys.get(key).copied().unwrap_or_default()
+    }
+
+    /// The place of `key` in [`Plan::keys`]; `None` if no client uses it.
+    pub(crate) fn index_of(&self, key: &Key) -> Option<usize> {
+        self.keys.iter().position(|it| it == key)
+    }
+
+    pub(crate) fn is_delete(&self, put: usize) -> bool {
+        self.step_of(put).op == Op::Delete
+    }
+
+    /// Whether `put` writes `value` in every run.
+    pub(crate) fn is_value_of(&self, put: usize, value: &Value) -> bool {
+        self.values[put].as_ref() == Some(value)
     }
 
     /// Returns the value that a put writes: `v1` for the first put, `v2` for the second, and so on.
     /// Returns `None` for a delete. For shopping carts, use `ClusterModel::value_of`, because their
     /// value depends on the run.
     pub fn value(&self, put: usize) -> Option<Value> {
-        let (client, step) = self.puts[put];
-        let deletes = self.scripts[client][step].op == Op::Delete;
-        (!deletes).then(|| Value::from(format!("v{}", put + 1).as_str()))
+        (!self.is_delete(put)).then(|| numbered_value(put))
     }
 
     /// A put's name for people: `v1`, `delete 2`, or `v3 (add milk)`.
@@ -141,6 +162,10 @@ impl Plan {
         let mut later = self.scripts.get(client).into_iter().flatten().skip(next);
         later.any(|step| step.op == Op::Get && self.key(step) == key)
     }
+}
+
+fn numbered_value(put: usize) -> Value {
+    Value::from(format!("v{}", put + 1).as_str())
 }
 
 /// A session id is `client + SESSION_STRIDE * session`, so the id modulo this number is the

@@ -3,14 +3,17 @@
 use crate::ClusterModel;
 use crate::disk::Disk;
 use crate::hashed::{Hashed, mixed};
+use crate::identify::set_of;
 use crate::members::Roster;
 use crate::state::{Envelope, Host, State, Violated};
 use crate::table::Table;
-use dynamo_judge::small::{Ghost, Puts};
-use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_judge::internal::notes;
+use dynamo_judge::small::{Ghost, MAX_PUTS, Puts};
+use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::{self, Object};
 use smallvec::SmallVec;
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 /// The data on one disk that the property checks need.
@@ -29,11 +32,12 @@ pub(crate) struct DiskSummary {
 pub(crate) struct Copy {
     /// The key, as an index into `Plan::keys`.
     pub(crate) key: usize,
-    /// The puts whose values or tombstones this copy holds.
+    /// The puts that this copy can hold, see `ClusterModel::possible_put`.
     pub(crate) held: Puts,
-    /// The number of versions in this copy. It exceeds the size of `held` if a duplicated put has
-    /// created two versions.
+    /// The number of versions in this copy.
     pub(crate) siblings: usize,
+    /// Whether one put has created two of these versions.
+    pub(crate) has_twins: bool,
     /// If this copy is a hint, the owner to which it must be delivered.
     home: Option<NodeId>,
     object: Object,
@@ -44,6 +48,9 @@ pub(crate) struct Copy {
 pub(crate) type Disks = SmallVec<[Hashed<DiskSummary>; 4]>;
 
 pub(crate) type Dot = usize;
+
+/// The carts that the clients have sent, by their puts.
+type Carts = Option<BTreeMap<usize, Value>>;
 
 /// The id of a version of a key.
 #[derive(Debug, PartialEq)]
@@ -58,7 +65,7 @@ pub(crate) struct Views {
     hosts: Table<Hashed<Host>, Hashed<DiskSummary>>,
     envelopes: Table<Hashed<Envelope>, Vec<(Dot, usize)>>,
     shown: Table<Hashed<DiskSummary>, Hashed<DiskSummary>>,
-    held: Table<(Disks, u32), Puts>,
+    held: Table<(Disks, u32, Carts), Puts>,
     stores: Table<(Disks, Ghost), Violated>,
     /// The write ids (dots) seen so far, each with the index of its key. The position in this list is a
     /// dot's interned number. The list is never cleared, because these numbers must stay valid. It
@@ -143,15 +150,16 @@ impl ClusterModel {
 
     /// Merges the owners' copies and the hints, and returns the puts in the result. Skips the disks
     /// in the bit set `removed`.
-    pub(crate) fn held_by(&self, disks: &Disks, removed: u32) -> Puts {
+    pub(crate) fn held_by(&self, disks: &Disks, ghost: &Ghost, removed: u32) -> Puts {
+        let carts = notes(ghost).map(|it| &it.carts).filter(|it| !it.is_empty());
         self.views.held.answer(
             mixed(hashes(disks).chain([u64::from(removed)])),
-            |(others, then)| others == disks && *then == removed,
+            |known| known.0 == *disks && known.1 == removed && known.2.as_ref() == carts,
             || {
                 let counts = |node: NodeId, copy: &Copy| {
                     removed >> node.0 & 1 == 0 && self.is_in_place(node, copy)
                 };
-                ((disks.clone(), removed), self.merge_of(disks, counts))
+                ((disks.clone(), removed, carts.cloned()), self.merge_of(disks, ghost, counts))
             },
         )
     }
@@ -166,9 +174,19 @@ impl ClusterModel {
 
     /// Merges, for each key, the copies that the filter `counts` accepts, and returns the puts in
     /// the results. Skips nodes that have left the cluster.
-    pub(crate) fn merge_of(&self, disks: &Disks, counts: impl Fn(NodeId, &Copy) -> bool) -> Puts {
-        let objects = (0..self.plan().keys().len()).filter_map(|key| merge(disks, key, &counts));
-        objects.map(|object| self.puts_in(&object)).fold(Puts::default(), Puts::with)
+    pub(crate) fn merge_of(
+        &self,
+        disks: &Disks,
+        ghost: &Ghost,
+        counts: impl Fn(NodeId, &Copy) -> bool,
+    ) -> Puts {
+        let mut held = Puts::default();
+        for key in 0..self.plan().keys().len() {
+            if let Some(object) = merge(disks, key, &counts) {
+                held = held.with(self.sent_puts(ghost, key, object.siblings()));
+            }
+        }
+        held
     }
 
     /// Merges the owners' copies and the hints of `key` into one object.
@@ -182,13 +200,12 @@ impl ClusterModel {
             (RecordKey::Hint { home, key }, Record::Object(object)) => (key, Some(*home), object),
             _ => return None,
         };
-        let key = self.plan().keys().iter().position(|k| k == key)?;
-        let (held, siblings) = (self.puts_in(object), object.siblings().count());
-        Some(Copy { key, held, siblings, home, object: object.clone() })
-    }
-
-    pub(crate) fn puts_in(&self, object: &Object) -> Puts {
-        self.puts(object.siblings().map(|written| written.by))
+        let key = self.plan().index_of(key)?;
+        let of_key = self.plan().puts_of(key);
+        let puts = || object.siblings().filter_map(|written| self.possible_put(of_key, written));
+        let (held, siblings) = (set_of(puts()), object.siblings().count());
+        let has_twins = puts().count() > held.len();
+        Some(Copy { key, held, siblings, has_twins, home, object: object.clone() })
     }
 
     /// Returns the dots (write identifiers) in `objects`. Each dot is paired with the number of the
@@ -199,15 +216,16 @@ impl ClusterModel {
     ) -> Vec<(Dot, usize)> {
         let mut dots = Vec::new();
         for (key, object) in objects {
-            let key = self.plan().keys().iter().position(|k| k == key).unwrap_or(0);
-            let named = object.dots().map(|(dot, by)| (Version::Dot(dot), by));
+            let Some(key) = self.plan().index_of(key) else { continue };
+            let named = object.dots().map(|(dot, _)| Version::Dot(dot)).zip(object.siblings());
             let others =
                 if let Object::Dotted(_) = object { Vec::new() } else { object.versions() };
-            let others =
-                others.into_iter().map(|(text, written)| (Version::Text(text), written.by));
-            for (dot, by) in named.chain(others) {
-                let put = self.plan().put_of_request(by);
-                dots.extend(put.map(|put| (self.views.number((key, dot)), put)));
+            let others = others.into_iter().map(|(text, written)| (Version::Text(text), written));
+            for (dot, written) in named.chain(others) {
+                // A value that no client has sent gets a number from the far end.
+                let invented = MAX_PUTS - 1 - self.plan().put_of_request(written.by).unwrap_or(0);
+                let put = self.possible_put(self.plan().puts_of(key), written).unwrap_or(invented);
+                dots.push((self.views.number((key, dot)), put));
             }
         }
         dots

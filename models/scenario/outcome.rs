@@ -24,7 +24,11 @@ pub enum Ending {
     TimedOut,
     /// A kind of `Failed`: the client got no answer.
     Unanswered,
+    /// Like `Values`, and the get also returned a version that no client has sent for its key.
+    Invented(Puts, bool),
 }
+
+const INVENTED: &str = "invented";
 
 const FAILURES: [Ending; 3] = [Ending::Refused, Ending::TimedOut, Ending::Unanswered];
 
@@ -48,7 +52,7 @@ impl Relation {
             (Relation::IsNot, ..) => !Relation::Is.holds(answer, named),
             (
                 Relation::Has,
-                Ending::Values(all, has_tombstone),
+                Ending::Values(all, has_tombstone) | Ending::Invented(all, has_tombstone),
                 Ending::Values(some, wants_tombstone),
             ) => some.without(all).is_empty() && (has_tombstone || !wants_tombstone),
             _ => answer == named || (named == Ending::Failed && FAILURES.contains(&answer)),
@@ -161,11 +165,13 @@ pub fn in_words(line: &ClientOutcome, scenario: &Scenario) -> String {
             op => op,
         };
         let values = ending.to_string().replace('|', " beside ").replace("deleted", "a tombstone");
+        let values = values.replace(INVENTED, "a value that no client has sent");
         let (is, is_not) = match ending {
             Ending::Stored => ("succeeds", "fails"),
             Ending::None => ("finds nothing", "fails or finds a value"),
             Ending::Values(..) if relation == Relation::Has => ("returns at least {values}", ""),
             Ending::Values(..) => ("returns {values}", "fails or returns anything but {values}"),
+            Ending::Invented(..) => ("returns {values}", "fails or returns anything but {values}"),
             Ending::Failed => ("fails", "succeeds"),
             Ending::Refused => ("is refused", "is not refused"),
             Ending::TimedOut => ("times out", "does not time out"),
@@ -222,8 +228,9 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
         Op::Delete => ("deleted".to_string(), Puts::default()),
         _ => (format!("v{}", put.value), Puts::one(index)),
     }));
+    let names = || values.split('|').map(str::trim);
     let Some(siblings): Option<Vec<Puts>> =
-        values.split('|').map(|it| known.get(it.trim()).copied()).collect()
+        names().filter(|it| *it != INVENTED).map(|it| known.get(it).copied()).collect()
     else {
         return Err(wrong(&match Vec::from_iter(known.into_keys()).join(", ").as_str() {
             "" => "write `none` or `failed`, because no client writes this key".into(),
@@ -243,6 +250,9 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
         ));
     }
     match siblings.iter().copied().fold(Puts::default(), Puts::with) {
+        values if names().any(|it| it == INVENTED) => {
+            Ok(Ending::Invented(values, siblings.contains(&Puts::default())))
+        }
         Puts(0) => Err(wrong(
             "write `none` for a get that finds no value, or name a value beside `deleted`",
         )),
@@ -272,6 +282,12 @@ impl fmt::Display for Ending {
             Ending::Values(values, has_tombstone) => {
                 f.write_str(&values.to_string().replace(' ', "|"))?;
                 f.write_str(if has_tombstone { "|deleted" } else { "" })
+            }
+            Ending::Invented(Puts(0), has_tombstone) => {
+                write!(f, "{}{INVENTED}", if has_tombstone { "deleted|" } else { "" })
+            }
+            Ending::Invented(values, has_tombstone) => {
+                write!(f, "{}|{INVENTED}", Ending::Values(values, has_tombstone))
             }
         }
     }

@@ -4,15 +4,19 @@
 //! This check of `linearizable` is independent of our own history checker: it shares no code with
 //! `dynamo_judge`.
 
+use crate::cluster_model::internal::sent_value;
 use crate::cluster_model::{ClusterModel, State, client_of, request_id};
 use crate::scenario::{Property, Versioning};
 use ::stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
-use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A set of puts and deletes, identified by their request ids.
 type Writes = BTreeSet<RequestId>;
+
+/// Stands for a version that no client has sent. No request has this id.
+const INVENTED: RequestId = RequestId { client: ClientId(0), sequence: 0 };
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct History {
@@ -30,6 +34,8 @@ struct Operations {
     /// thread, because a request may stay pending for ever.
     tester: LinearizabilityTester<RequestId, Siblings>,
     open: BTreeMap<RequestId, Key>,
+    /// The key and the value of each write, as its client has sent them.
+    sent: BTreeMap<RequestId, (Key, Option<Value>)>,
     /// For each write, the earlier writes that it replaces, directly or transitively.
     replaces: BTreeMap<RequestId, Writes>,
     /// For each client and key, the writes that the last get returned.
@@ -163,6 +169,7 @@ impl Operations {
         let mut operations = Operations {
             tester: LinearizabilityTester::new(siblings),
             open: BTreeMap::new(),
+            sent: BTreeMap::new(),
             replaces: BTreeMap::new(),
             read: BTreeMap::new(),
         };
@@ -171,7 +178,8 @@ impl Operations {
             let Some(id) = name(write.put()) else { continue };
             let Some(key) = plan.key_of_put(id) else { continue };
             let over = write.over.iter().filter_map(|value| name(usize::from(value - 1)));
-            operations.put(id, key.clone(), over.collect());
+            let value = sent_value(cluster, &cluster.founded(), write.put());
+            operations.put(id, (key.clone(), value), over.collect());
             if !write.unanswered {
                 operations.tester.on_return(id, Ret::Stored).expect("the put is open");
             }
@@ -183,15 +191,16 @@ impl Operations {
         self.open.insert(id, key.clone());
         match operation {
             Operation::Get => _ = self.tester.on_invoke(id, Op::Get(key)).expect("a new request"),
-            Operation::Put { context, .. } => {
+            Operation::Put { context, value } => {
                 let read =
                     context.and_then(|_| self.read.get(&(client_of(id.client), key.clone())));
-                self.put(id, key, read.cloned().unwrap_or_default());
+                self.put(id, (key, value), read.cloned().unwrap_or_default());
             }
         }
     }
 
-    fn put(&mut self, id: RequestId, key: Key, read: Writes) {
+    fn put(&mut self, id: RequestId, (key, value): (Key, Option<Value>), read: Writes) {
+        self.sent.insert(id, (key.clone(), value));
         let earlier = read.iter().filter_map(|write| self.replaces.get(write)).flatten();
         let replaces: Writes = earlier.chain(&read).copied().collect();
         self.replaces.insert(id, replaces.clone());
@@ -202,19 +211,30 @@ impl Operations {
     /// stays pending in the tester: it may take effect at any later time, or never.
     fn answer(&mut self, id: RequestId, answer: &Answer, reaped: &Writes) {
         let Some(key) = self.open.remove(&id) else { return };
-        let mut found = |writes: Writes| {
-            self.read.insert((client_of(id.client), key.clone()), writes.clone());
-            Ret::Found { writes, reaped: reaped.clone() }
-        };
-        let ret = match answer {
-            Answer::Stored { .. } => Ret::Stored,
-            Answer::Refused(_) => Ret::Refused,
-            Answer::Found { siblings, .. } => found(siblings.iter().map(|it| it.by).collect()),
-            Answer::NotFound { deletes, .. } => found(deletes.iter().copied().collect()),
-            Answer::QuorumUnavailable { .. } | Answer::TimedOut | Answer::OtherSession { .. } => {
-                return;
+        let writes: Writes = match (answer, self.sent.contains_key(&id)) {
+            (Answer::Stored { .. }, true) => return self.end(id, Ret::Stored),
+            (Answer::Refused(_), _) => return self.end(id, Ret::Refused),
+            (Answer::Found { siblings, .. }, false) => {
+                siblings.iter().map(|it| self.write_of(&key, it.by, &it.value)).collect()
             }
+            (Answer::NotFound { deletes, .. }, false) => {
+                deletes.iter().map(|by| self.write_of(&key, *by, &None)).collect()
+            }
+            _ => return,
         };
+        self.read.insert((client_of(id.client), key), writes.clone());
+        self.end(id, Ret::Found { writes, reaped: reaped.clone() });
+    }
+
+    /// The write that has sent `value` for `key`. The store's `label` only tells equal values apart.
+    fn write_of(&self, key: &Key, label: RequestId, value: &Option<Value>) -> RequestId {
+        let is_it =
+            |id: &RequestId| self.sent.get(id).is_some_and(|it| (&it.0, &it.1) == (key, value));
+        let others = self.sent.keys().copied().filter(|_| value.is_some());
+        [label].into_iter().chain(others).find(is_it).unwrap_or(INVENTED)
+    }
+
+    fn end(&mut self, id: RequestId, ret: Ret) {
         self.tester.on_return(id, ret).expect("the request is open");
     }
 }

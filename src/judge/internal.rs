@@ -1,7 +1,9 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
 use crate::small::Ghost;
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use dynamo_protocol::ids::Value;
 
 /// How a request has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,6 +18,10 @@ pub enum Failure {
 pub struct Notes {
     /// The failed operations, if an outcome names a kind of failure.
     pub failures: BTreeMap<usize, Failure>,
+    /// The gets that returned a value which no client has sent, if the search is for an outcome.
+    pub invented: BTreeSet<usize>,
+    /// The value of each put of a shopping cart. It depends on what the client had read.
+    pub carts: BTreeMap<usize, Value>,
     /// For each change so far, the version of the layout on which it was planned, if a step waits for one.
     pub planned_on: Vec<u64>,
 }

@@ -8,6 +8,7 @@
 //! all adds that it overwrote.
 
 use crate::{ClusterModel, State};
+use dynamo_judge::internal::notes_mut;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::cart::{Contents, Tag};
 use dynamo_protocol::ids::Value;
@@ -40,6 +41,13 @@ impl ClusterModel {
             Edit::Remove(item) => cart.remove(item),
         }
         Some(cart.to_value())
+    }
+
+    /// Records the cart that `put` sends, so that copies and answers can be compared with it.
+    pub(crate) fn note_cart(&self, ghost: &mut Ghost, put: usize, read: Option<&Contents>) {
+        if self.plan().step_of(put).edit.is_some() {
+            notes_mut(ghost).carts.extend(self.value_of(put, read).map(|value| (put, value)));
+        }
     }
 
     /// Finds a violation of `no-lost-item`: an item was added to a cart and acknowledged, but is

@@ -96,11 +96,11 @@ impl ClusterModel {
         for key in self.plan().keys() {
             let copy = self.agreed_on(state, key, member).ok_or(Disagreement::Copies)?;
             if let Some(Record::Object(object)) = copy {
-                held = held.with(self.puts_in(&object));
+                held = held.with(self.puts_in(&state.run.ghost, key, &object));
             }
         }
         let (ghost, missing) = (&state.run.ghost, state.run.ghost.lost(held));
-        let lost = || ghost.lost(self.merge_of(&self.disks(state), |_, _| true));
+        let lost = || ghost.lost(self.merge_of(&self.disks(state), ghost, |_, _| true));
         match missing.is_empty() || missing.without(lost()).is_empty() {
             true => Ok(()),
             false => Err(Disagreement::Stranded),

@@ -5,6 +5,7 @@
 use crate::client::{Answered, Answers};
 use crate::disk::Disk;
 use crate::hashed::Hashed;
+use crate::identify::set_of;
 use crate::members::former;
 use crate::shown::{Copy, Disks, Dot, is_outside};
 use crate::state::{Envelope, Host, State, Violated};
@@ -170,7 +171,8 @@ impl ClusterModel {
         let of_get = |holds: &dyn Fn(Puts) -> bool| answered.returned.is_none_or(holds);
         match property {
             Property::Linearizable => {
-                self.seeks_outcome() || self.linearizable(state, answered.key)
+                self.seeks_outcome()
+                    || (!answered.is_invented && self.linearizable(state, answered.key))
             }
             Property::NoFalseFailure => !answered.failed || self.has_met_a_fault(state),
             Property::ReadYourWrites => of_get(&|returned| ghost.covers(returned, answered.own)),
@@ -178,9 +180,10 @@ impl ClusterModel {
                 let back = returned.without(ghost.reaped).shared(answered.vanished);
                 ghost.covers(returned, answered.previous) && back.is_empty()
             }),
-            Property::Regular => {
-                of_get(&|returned| ghost.is_regular(returned, answered.acknowledged))
-            }
+            Property::Regular => of_get(&|returned| {
+                let is_written = !answered.is_invented && returned.without(ghost.called).is_empty();
+                is_written && ghost.is_regular(returned, answered.acknowledged)
+            }),
             // A single answer to a client cannot violate the following properties.
             Property::NoLostWrite
             | Property::UniqueDots
@@ -245,7 +248,7 @@ impl ClusterModel {
     #[doc(hidden)]
     pub fn held(&self, state: &State) -> Puts {
         let disks = self.disks(state);
-        self.held_by(&disks, former(&disks))
+        self.held_by(&disks, &state.run.ghost, former(&disks))
     }
 
     /// Checks `no-resurrection` after a step, and records which values are now gone from the
@@ -266,11 +269,12 @@ impl ClusterModel {
             return;
         }
         for (name, record) in before.records() {
-            if let (RecordKey::Object(_), Record::Object(object)) = (name, record)
+            if let (RecordKey::Object(key), Record::Object(object)) = (name, record)
                 && after.get(name).is_none()
             {
-                let tombstones = object.siblings().filter(|written| written.value.is_none());
-                ghost.reaped = ghost.reaped.with(self.puts(tombstones.map(|written| written.by)));
+                let held = self.puts_in(ghost, key, object).iter();
+                let tombstones = set_of(held.filter(|put| self.plan().is_delete(*put)));
+                ghost.reaped = ghost.reaped.with(tombstones);
             }
         }
     }
@@ -302,8 +306,7 @@ impl ClusterModel {
 /// Checks `no-false-concurrency`: the siblings in each copy must really be concurrent. The check
 /// fails if one sibling replaced another, or if two siblings come from the same put.
 fn no_false_concurrency(disks: &Disks, ghost: &Ghost) -> bool {
-    let is_right =
-        |copy: &Copy| copy.siblings == copy.held.len() && !ghost.has_order_within(copy.held);
+    let is_right = |copy: &Copy| !copy.has_twins && !ghost.has_order_within(copy.held);
     disks.iter().all(|disk| disk.copies.iter().all(is_right))
 }
 

@@ -24,7 +24,7 @@ impl ClusterModel {
     }
 
     fn lost_by(&self, disks: &Disks, ghost: &Ghost, removed: u32) -> Puts {
-        ghost.lost(self.held_by(disks, removed))
+        ghost.lost(self.held_by(disks, ghost, removed))
     }
 
     /// Returns the sets of disks whose loss `durable-f` must tolerate, as bit sets. Each set spans

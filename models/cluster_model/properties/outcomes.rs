@@ -1,12 +1,13 @@
 //! Reads the clients' answers off a state, and finds the runs that `Scenario::seeking` asks for.
 
 use crate::hashed::fingerprint;
+use crate::identify::set_of;
 use crate::search::{Marks, Space as _};
 use crate::state::Run;
-use crate::{Action, Bound, Bounded, ClusterModel, Phase, Puts, State};
+use crate::{Action, Bound, Bounded, ClusterModel, Phase, State};
 use dynamo_judge::internal::{Failure, notes, notes_mut};
 use dynamo_scenario::internal::{contradicts, sought_line, tells_failures_apart};
-use dynamo_scenario::{ClientOutcome, Ending, NodeCondition, Op, Property};
+use dynamo_scenario::{ClientOutcome, Ending, NodeCondition, Property};
 use std::collections::BTreeSet;
 
 const WALKS: usize = 1_000;
@@ -78,10 +79,14 @@ impl ClusterModel {
         ) {
             (Some(put), _) if ghost.acknowledged.has(put) => Ending::Stored,
             (None, Phase::Returned(puts)) => {
-                let values = puts.iter().filter(|put| plan.step_of(*put).op != Op::Delete);
-                match values.map(Puts::one).fold(Puts::default(), Puts::with) {
-                    Puts(0) => Ending::None,
-                    values => Ending::Values(values, values != puts),
+                let values = set_of(puts.iter().filter(|put| !plan.is_delete(*put)));
+                let operation = plan.operation(client, step);
+                if notes(ghost).is_some_and(|it| it.invented.contains(&operation)) {
+                    Ending::Invented(values, values != puts)
+                } else if values.is_empty() {
+                    Ending::None
+                } else {
+                    Ending::Values(values, values != puts)
                 }
             }
             _ => match notes(ghost).and_then(|it| it.failures.get(&plan.operation(client, step))) {

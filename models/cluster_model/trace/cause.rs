@@ -2,7 +2,6 @@
 
 use super::{Event, Trace};
 use crate::properties::availability::looks_ahead;
-use crate::shown::objects;
 use crate::{Action, Puts, client_of};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal, Replicas};
@@ -182,6 +181,11 @@ impl Trace {
         Some(match answer {
             Answer::Stored { replicas } => format!("{} stored the write", who(replicas)),
             Answer::Found { replicas, .. } | Answer::NotFound { replicas, .. } => {
+                let step = &self.steps[place];
+                let key = self.key_read(self.before(place), client, &step.action)?;
+                if let Some(what) = self.invention(&step.after.run.ghost, key, answer) {
+                    return Some(format!("{node} answered with {what}"));
+                }
                 let how =
                     self.read_words((place, client), replicas, self.model.returned(answer))?;
                 format!("{} answered {how}", who(replicas))
@@ -280,8 +284,9 @@ impl Trace {
                 && it.to == node
                 && !it.message.is_answer()
             {
-                for (_, object) in it.message.objects() {
-                    met = met.with(self.model.puts_in(object));
+                for (key, object) in it.message.objects() {
+                    let of_key = |key| self.model.puts_in(&step.after.run.ghost, key, object);
+                    met = met.with(key.map(of_key).unwrap_or_default());
                 }
             }
         }
@@ -289,8 +294,7 @@ impl Trace {
     }
 
     fn held_by(&self, node: NodeId, step: usize) -> Puts {
-        let copies = objects(self.before(step).host(node).disk());
-        copies.fold(Puts::default(), |all, (_, it)| all.with(self.model.puts_in(it)))
+        self.puts_on(self.before(step).host(node))
     }
 }
 

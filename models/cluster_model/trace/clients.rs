@@ -3,8 +3,9 @@
 use super::{Event, Trace};
 use crate::Action;
 use dynamo_judge::clients::{self, EventKind, Name, Operation, Store};
-use dynamo_protocol::ids::{Key, RequestId};
+use dynamo_protocol::ids::Key;
 use dynamo_protocol::message::Answer;
+use dynamo_protocol::versions::Written;
 use dynamo_scenario::{Op, Versioning};
 use std::collections::BTreeMap;
 
@@ -91,12 +92,16 @@ impl Trace {
         let plan = self.model.plan();
         let before = &self.before(place).run.clients[client];
         let number = usize::from(before.done);
-        let name = |id: RequestId| plan.put_of_request(id).map(|put| plan.put_name(put).into());
+        let step = &self.steps[place];
+        let key = self.key_read(self.before(place), client, &step.action);
+        let name = |written: &Written| {
+            let put = key.and_then(|key| self.model.sent_put(&step.after.run.ghost, key, written));
+            put.map_or_else(|| format!("`{written}`"), |put| plan.put_name(put)).into()
+        };
         let returned: Vec<Name> = match answer {
             Answer::Stored { .. } => return EventKind::Stored,
             Answer::Found { siblings, .. } => {
-                let values = siblings.iter().filter(|written| written.value.is_some());
-                values.filter_map(|written| name(written.by)).collect()
+                siblings.iter().filter(|written| written.value.is_some()).map(name).collect()
             }
             Answer::NotFound { .. } => vec![],
             _ if plan.ends_session(client, number, answer) => {

@@ -2,9 +2,12 @@
 //! every kind of violation.
 
 use super::{Event, Step, Trace};
+use crate::identify::versions_in;
 use crate::shown::objects;
-use crate::{Action, Host, Puts, State};
+use crate::{Action, Ghost, Host, Puts, State};
+use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Written;
 use dynamo_scenario::{Fault, NodeCondition, Property};
 
 impl Trace {
@@ -110,9 +113,7 @@ impl Trace {
         let of_keys = (0..plan.keys().len()).map(|key| plan.puts_of(key));
         let of_keys = of_keys.filter(|puts| !puts.shared(lost).is_empty());
         let left = self.model.held(self.last()).shared(of_keys.fold(Puts::default(), Puts::with));
-        let has_it = |host: &Host| {
-            objects(host.disk()).any(|(_, it)| !self.model.puts_in(it).shared(lost).is_empty())
-        };
+        let has_it = |host: &Host| !self.puts_on(host).shared(lost).is_empty();
         let holder = self.last().nodes.iter().position(|host| has_it(host));
         let lost = self.names(lost);
         if let (Some(node), true) = (holder, left.is_empty()) {
@@ -174,6 +175,10 @@ impl Trace {
         })?;
         let before = self.before(self.steps.len() - 1);
         let key = self.key_read(before, client, &step.action)?;
+        let invention = self.invention(&step.after.run.ghost, key, answer);
+        if let Some(what) = invention {
+            return Some(format!("the get returned {what}"));
+        }
         let returned = self.model.returned(answer);
         let covered = step.after.run.ghost.covered_by(returned);
         let memory =
@@ -220,10 +225,7 @@ impl Trace {
 
     /// A clause that names the `returned` write which has removed a `missing` one from a copy.
     pub(super) fn replacement(&self, missing: Puts, returned: Puts) -> Option<String> {
-        let held = |host: &Host| {
-            objects(host.disk())
-                .fold(Puts::default(), |all, (_, it)| all.with(self.model.puts_in(it)))
-        };
+        let held = |host: &Host| self.puts_on(host);
         for (place, step) in self.steps.iter().enumerate() {
             for (old, new) in self.before(place).nodes.iter().zip(&step.after.nodes) {
                 let lost = held(old).without(held(new)).shared(missing);
@@ -238,6 +240,25 @@ impl Trace {
             }
         }
         None
+    }
+
+    /// The puts in the copies and hints of `host`.
+    pub(super) fn puts_on(&self, host: &Host) -> Puts {
+        let ghost = &self.last().run.ghost;
+        let copies = objects(host.disk()).map(|(key, it)| self.model.puts_in(ghost, key, it));
+        copies.fold(Puts::default(), Puts::with)
+    }
+
+    /// A clause on a version in `answer` that no client has sent for the key with the index `key`.
+    pub(super) fn invention(&self, ghost: &Ghost, key: usize, answer: &Answer) -> Option<String> {
+        let is_sent = |it: &Written| {
+            self.model.sent_put(ghost, key, it).is_some_and(|it| ghost.called.has(it))
+        };
+        let what = match versions_in(answer).into_iter().find(|it| !is_sent(it))?.value {
+            Some(value) => format!("`{value}`"),
+            None => "a tombstone".into(),
+        };
+        Some(format!("{what}, which no client had sent for this key"))
     }
 
     /// The key that a client has just read, as an index into the plan's keys.
