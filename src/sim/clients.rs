@@ -1,7 +1,7 @@
 //! Simulated clients. Each has one request at a time, and remembers what it read and wrote, so that
 //! its answers can be checked.
 
-use super::judge::name_of;
+use super::judge::{Version, name_of};
 use super::load::Task;
 use super::network::pick;
 use super::places::Line;
@@ -100,9 +100,9 @@ impl World {
                     .collect(),
             )
         });
-        let operation = Operation::Put { context, value };
+        let operation = Operation::Put { context, value: value.clone() };
         self.ask(client, key, task, operation, |world, id| {
-            Asks::Put(world.judge.call(id, key, &read))
+            Asks::Put(world.judge.call(Version::new(id, value.as_ref()), key, &read))
         });
     }
 
@@ -166,12 +166,14 @@ impl World {
                 self.acknowledged[waiting.key as usize] = Some(self.now);
             }
             (Asks::Get(begun), Answer::Found { siblings, context, replicas }) => {
-                let returned = self.judge.writes(siblings.into_iter().map(|written| written.by));
+                let returned =
+                    self.judge.read(waiting.key, siblings.iter().map(Version::of), self.now);
                 self.outcome.siblings.record(returned.len());
                 self.has_read(client, &waiting, begun, returned, context, &replicas);
             }
             (Asks::Get(begun), Answer::NotFound { deletes, context, replicas }) => {
-                let returned = self.judge.writes(deletes);
+                let tombstones = deletes.into_iter().map(Version::tombstone);
+                let returned = self.judge.read(waiting.key, tombstones, self.now);
                 self.has_read(client, &waiting, begun, returned, context, &replicas);
             }
             (asks, answer) => {

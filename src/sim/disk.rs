@@ -1,6 +1,7 @@
 //! A simulated disk. It tracks whether each write is uncommitted, buffered or durable, because a
 //! crash loses the first two kinds. It also logs every change of an object for the history checker.
 
+use super::judge::Version;
 use super::reads::Reads;
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -47,10 +48,10 @@ pub(super) struct Steps(pub(super) Vec<(Input, Effects)>);
 pub(super) struct Change {
     pub(super) key: Key,
     pub(super) home: Option<NodeId>,
-    /// The ids of the writes that were the object's siblings before the change.
-    pub(super) before: Vec<RequestId>,
-    /// The ids of the writes that are the object's siblings after the change.
-    pub(super) after: Vec<RequestId>,
+    /// The object's siblings before the change.
+    pub(super) before: Vec<Version>,
+    /// The object's siblings after the change.
+    pub(super) after: Vec<Version>,
     pub(super) dots: Vec<(Dot, RequestId)>,
     pub(super) removed: Option<Object>,
 }
@@ -208,7 +209,7 @@ impl Disk {
                 Some(Record::Object(object)) if is_removal => Some(object),
                 _ => None,
             };
-            let is_new = |(_, by): &(Dot, RequestId)| !held.contains(by);
+            let is_new = |(_, by): &(Dot, RequestId)| held.iter().all(|it| it.by != *by);
             let dots = dots.into_iter().filter(is_new).collect();
             self.changes.push(Change { key, home, before: held, after, dots, removed });
         }
@@ -222,8 +223,8 @@ fn object(record: &Record) -> Option<&Object> {
     }
 }
 
-fn writes(record: &Record) -> Vec<RequestId> {
-    object(record).into_iter().flat_map(Object::siblings).map(|written| written.by).collect()
+fn writes(record: &Record) -> Vec<Version> {
+    object(record).into_iter().flat_map(Object::siblings).map(Version::of).collect()
 }
 
 impl Store for Disk {

@@ -1,12 +1,13 @@
 //! Checks a simulated run while it happens. Compares each answer to a client and each change of a
 //! disk with the true history (crate `dynamo-judge`). A write is *covered* by itself and by every
 //! write that overwrote it. The *frontier* of a key is the set of acknowledged writes that no other
-//! acknowledged write has overwritten.
+//! acknowledged write has overwritten. A version counts as a write only if it has the key and the
+//! value that the client has sent.
 //!
 //! | property | judged when | violated if |
 //! |---|---|---|
 //! | `no-lost-write` | a write is acknowledged, or a copy disappears | a write of the frontier is covered by no copy, hint or removed tombstone |
-//! | `unique-dots` | a version appears on a disk | its dot has named another write before |
+//! | `unique-dots` | a version appears on a disk, or in an answer | its dot has named another write before, or no client has sent the answer's version |
 //! | `no-false-concurrency` | an object has siblings | one covers another, or is there twice |
 //! | `no-resurrection` | a copy changes while overwritten writes are still on some disk | the merge of all copies contains an overwritten write that it did not contain before |
 //! | `converges` | all faults have ended | see `mending.rs` |
@@ -18,9 +19,10 @@ use super::outcome::Violation;
 use super::queue::Time;
 use super::setup::Property;
 use dynamo_judge::long::{Begun, History, Write};
-use dynamo_protocol::ids::{ClientId, Key, RequestId};
-use dynamo_protocol::versions::{Dot, Object};
+use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
+use dynamo_protocol::versions::{Dot, Object, Written};
 use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// How the simulator treats a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,12 +64,43 @@ pub const fn judgement(property: Property) -> Judgement {
     }
 }
 
+/// A sibling in a copy or in an answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Version {
+    pub(super) by: RequestId,
+    /// The hash of the value; `None` for a tombstone.
+    value: Option<u64>,
+}
+
+impl Version {
+    pub(super) fn new(by: RequestId, value: Option<&Value>) -> Version {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        Version { by, value: value.map(|it| hasher.hash_one(it)) }
+    }
+
+    pub(super) fn of(written: &Written) -> Version {
+        Version::new(written.by, written.value.as_ref())
+    }
+
+    pub(super) fn tombstone(by: RequestId) -> Version {
+        Version { by, value: None }
+    }
+}
+
+/// A write as its client has sent it.
+#[derive(Clone, Copy, Debug)]
+struct Sent {
+    write: Write,
+    key: u32,
+    value: Option<u64>,
+}
+
 #[derive(Debug)]
 pub(super) struct Judge {
     pub(super) history: History,
     /// The write that each request made, if any. The outer index is the request's session, and the
     /// inner index is its position in that session. Session and sequence numbers count from 1.
-    writes: Vec<Vec<Option<Write>>>,
+    writes: Vec<Vec<Option<Sent>>>,
     /// Maps (key, dot) to the first write seen with that dot (write id). Never iterate over this
     /// map: its order is random, and runs must be deterministic.
     dots: HashMap<(u32, Dot), RequestId>,
@@ -89,7 +122,8 @@ impl Judge {
     }
 
     /// Records that a client begins a write. `read` lists the writes that the client had read.
-    pub(super) fn call(&mut self, id: RequestId, key: u32, read: &[Write]) -> Write {
+    pub(super) fn call(&mut self, version: Version, key: u32, read: &[Write]) -> Write {
+        let Version { by: id, value } = version;
         let mut read = read.to_vec();
         if self.is_register {
             read.extend(self.history.frontier(key));
@@ -101,7 +135,7 @@ impl Judge {
         }
         let sequence = &mut self.writes[session];
         sequence.resize(sequence.len().max(place + 1), None);
-        sequence[place] = Some(write);
+        sequence[place] = Some(Sent { write, key, value });
         write
     }
 
@@ -110,21 +144,46 @@ impl Judge {
         self.look_for_losses(key, now);
     }
 
-    pub(super) fn writes(&self, by: impl IntoIterator<Item = RequestId>) -> Vec<Write> {
-        by.into_iter().filter_map(|id| self.write(id)).collect()
+    /// The writes of `key` among `versions`.
+    fn writes(&self, key: u32, versions: impl IntoIterator<Item = Version>) -> Vec<Write> {
+        versions.into_iter().filter_map(|version| self.write(key, version)).collect()
     }
 
     /// Returns the writes that are in `all` but not in `known`, without duplicates.
-    fn writes_beyond(&self, known: &[RequestId], all: &[RequestId]) -> Vec<Write> {
-        let mut writes = self.writes(all.iter().filter(|id| !known.contains(id)).copied());
+    fn writes_beyond(&self, key: u32, known: &[Version], all: &[Version]) -> Vec<Write> {
+        let mut writes = self.writes(key, all.iter().filter(|it| !known.contains(it)).copied());
         writes.sort_unstable();
         writes.dedup();
         writes
     }
 
-    fn write(&self, RequestId { client: ClientId(session), sequence }: RequestId) -> Option<Write> {
+    fn write(&self, key: u32, version: Version) -> Option<Write> {
+        let RequestId { client: ClientId(session), sequence } = version.by;
         let session = self.writes.get(session as usize)?;
-        *session.get(sequence.checked_sub(1)? as usize)?
+        let sent = (*session.get(sequence.checked_sub(1)? as usize)?)?;
+        (sent.key == key && sent.value == version.value).then_some(sent.write)
+    }
+
+    /// Returns the writes in the answer to a get. Any other version violates `regular`. It also
+    /// violates `unique-dots`, which fails the run, because it has the name of another write or of none.
+    pub(super) fn read(
+        &mut self,
+        key: u32,
+        versions: impl IntoIterator<Item = Version>,
+        now: Time,
+    ) -> Vec<Write> {
+        let mut writes = Vec::new();
+        for version in versions {
+            if let Some(write) = self.write(key, version) {
+                writes.push(write);
+                continue;
+            }
+            let what =
+                format!("a get of {} returns what {} has not sent", name_of(key), version.by);
+            self.wrong(Property::Regular, now, what.clone());
+            self.wrong(Property::UniqueDots, now, what);
+        }
+        writes
     }
 
     /// Checks one change on a node's disk. `reaps` is true if the removal of a tombstone caused the
@@ -134,17 +193,17 @@ impl Judge {
         let key = number_of(&change.key)?;
         if let Some(object) = change.removed.as_ref().filter(|_| reaps) {
             let tombstones = object.siblings().filter(|written| written.value.is_none());
-            for write in self.writes(tombstones.map(|written| written.by)) {
+            for write in self.writes(key, tombstones.map(Version::of)) {
                 self.history.reap(write);
             }
         }
         self.look_at_dots(key, change, now);
-        let new = self.writes_beyond(&change.before, &change.after);
+        let new = self.writes_beyond(key, &change.before, &change.after);
         new.iter().for_each(|write| self.history.hold(*write));
-        let gone = self.writes_beyond(&change.after, &change.before);
+        let gone = self.writes_beyond(key, &change.after, &change.before);
         gone.iter().for_each(|write| self.history.release(*write));
         if change.after.len() > 1 {
-            self.look_at_siblings(change, now);
+            self.look_at_siblings(key, change, now);
         }
         if !gone.is_empty() {
             self.look_for_losses(key, now);
@@ -153,7 +212,7 @@ impl Judge {
     }
 
     pub(super) fn merged(&mut self, key: u32, object: &Object, now: Time) {
-        let all = self.writes(object.siblings().map(|written| written.by));
+        let all = self.writes(key, object.siblings().map(Version::of));
         let back = self.history.merged(key, &all).len();
         if back > 0 {
             let what = format!("{back} overwritten writes of {} are back", name_of(key));
@@ -171,11 +230,11 @@ impl Judge {
         }
     }
 
-    fn look_at_siblings(&mut self, change: &Change, now: Time) {
-        let siblings = self.writes(change.after.iter().copied()).len();
-        let distinct = self.writes_beyond(&[], &change.after);
+    fn look_at_siblings(&mut self, key: u32, change: &Change, now: Time) {
+        let siblings = self.writes(key, change.after.iter().copied()).len();
+        let distinct = self.writes_beyond(key, &[], &change.after);
         if distinct.len() < siblings || self.history.has_order_within(&distinct) {
-            let names: Vec<String> = change.after.iter().map(RequestId::to_string).collect();
+            let names: Vec<String> = change.after.iter().map(|it| it.by.to_string()).collect();
             let what = format!("{} beside each other, of {}", names.join(" and "), change.key);
             self.wrong(Property::NoFalseConcurrency, now, what);
         }
@@ -226,7 +285,7 @@ pub(super) fn name_of(key: u32) -> Key {
 }
 
 pub(super) fn number_of(key: &Key) -> Option<u32> {
-    std::str::from_utf8(key.0.get(1..)?).ok()?.parse().ok()
+    std::str::from_utf8(key.0.strip_prefix(b"k")?).ok()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -234,6 +293,29 @@ mod tests {
     use super::*;
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::versions::{Actor, Epoch, Incarnation};
+
+    /// A client puts "v" under the key 0. A node stores `value` under `key` with the put's label,
+    /// acknowledges the put, and returns this version to a get of `key`.
+    fn violated_by_storing(key: u32, value: Option<&str>) -> Vec<Property> {
+        let (id, now) = (RequestId { client: ClientId(1), sequence: 1 }, Time(0));
+        let mut judge = Judge::new(2, false);
+        let write = judge.call(Version::new(id, Some(&"v".into())), 0, &[]);
+        let stored = Version::new(id, value.map(Value::from).as_ref());
+        let change = Change { key: name_of(key), after: vec![stored], ..Change::default() };
+        judge.changed(&change, false, now);
+        judge.acknowledge(0, write, now);
+        judge.read(key, [stored], now);
+        judge.wrongs.into_keys().collect()
+    }
+
+    #[test]
+    fn a_version_is_a_write_only_with_its_key_and_its_value() {
+        assert_eq!(violated_by_storing(0, Some("v")), []);
+        for (key, value) in [(0, None), (0, Some("w")), (1, Some("v"))] {
+            let all = [Property::NoLostWrite, Property::UniqueDots, Property::Regular];
+            assert_eq!(violated_by_storing(key, value), all, "{key} {value:?}");
+        }
+    }
 
     /// Calls the `unique-dots` check directly, with two writes that have the same id (dot). No
     /// simulation setup can cause this bug. Only the model checker can inject it.

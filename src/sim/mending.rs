@@ -8,10 +8,13 @@ use super::setup::Property;
 use super::world::World;
 use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::message::{Answer, Operation};
-use dynamo_protocol::versions::Object;
+use dynamo_protocol::versions::{Object, Written};
 
 /// In the closing test, each member's put adds a sibling, and a key has room for 64.
 const MEMBERS_PER_KEY: u32 = 32;
+
+/// The value of the puts that test each member after convergence.
+const LAST_VALUE: &str = "the last one";
 
 impl World {
     pub(super) fn begin_fault(&mut self, index: usize) {
@@ -134,7 +137,7 @@ impl World {
 
     /// After convergence, checks that each member answers a put and a get.
     pub(super) fn ask_everybody(&mut self) {
-        let value = Some(Value::from("the last one"));
+        let value = Some(Value::from(LAST_VALUE));
         let put = Operation::Put { context: None, value };
         let members = self.member_numbers();
         for turn in 0..MEMBERS_PER_KEY {
@@ -153,10 +156,14 @@ impl World {
             asked.push((node, self.ask_by_hand(node, Key::from(key.as_str()), operation.clone())));
         }
         let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
+        let is_last = |it: &Written| it.value == Some(Value::from(LAST_VALUE));
         for (node, id) in asked {
             while !self.by_hand.iter().any(|it| it.0 == id) && self.step(end) {}
             let answer = match self.by_hand.iter().find(|it| it.0 == id) {
-                Some((_, Answer::Stored { .. } | Answer::Found { .. })) => continue,
+                Some((_, Answer::Stored { .. })) => continue,
+                Some((_, Answer::Found { siblings, .. })) if siblings.iter().all(is_last) => {
+                    continue;
+                }
                 Some((_, answer)) => format!("{answer:?}"),
                 None => "no answer".into(),
             };

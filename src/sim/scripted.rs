@@ -4,6 +4,7 @@
 //! Nodes, network, faults and history checker are those of every other run. All requests use the
 //! key [`KEY`]. A client keeps its context and its own writes when it starts a new session.
 
+use super::judge::Version;
 use super::queue::Time;
 use super::setup::{Event, Faults, Load, Property, Setup};
 use super::world::{NO_CLIENT, Prepared, World};
@@ -96,7 +97,7 @@ impl Scripted {
             // except a write that it has reported as lost while a copy was still in flight.
             replaced.extend(self.clients.iter().flat_map(|client| &client.own));
         }
-        let write = self.world.judge.call(id, 0, &replaced);
+        let write = self.world.judge.call(Version::new(id, value.as_ref()), 0, &replaced);
         self.clients[client].waiting = Some((id, Asks::Put(write)));
         self.send(node, id, Operation::Put { context, value });
     }
@@ -149,10 +150,11 @@ impl Scripted {
                 return world.merge_all(0);
             }
             (Some((_, Asks::Get(begun))), Answer::Found { siblings, context, .. }) => {
-                (begun, world.judge.writes(siblings.iter().map(|written| written.by)), context)
+                (begun, world.judge.read(0, siblings.iter().map(Version::of), world.now), context)
             }
             (Some((_, Asks::Get(begun))), Answer::NotFound { deletes, context, .. }) => {
-                (begun, world.judge.writes(deletes.iter().copied()), context)
+                let tombstones = deletes.iter().copied().map(Version::tombstone);
+                (begun, world.judge.read(0, tombstones, world.now), context)
             }
             _ => return,
         };

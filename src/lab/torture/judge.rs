@@ -3,6 +3,7 @@
 //! had read.
 
 use dynamo_judge::long::{self, History};
+use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_protocol::ids::{Key, RequestId, Value};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,13 +80,14 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
         }
     }
     for Seen { node, key, siblings } in seen {
+        let mut known: Vec<(RequestId, long::Write)> = Vec::new();
         for (id, value) in siblings {
-            if readable(id, key).is_none_or(|write| write.value != *value) {
+            if readable(id, key).is_some_and(|write| write.value == *value) {
+                known.push((*id, numbers[id]));
+            } else {
                 invented.push(format!("{key} at node {node} returns {id}"));
             }
         }
-        let known = siblings.keys().filter_map(|id| Some((*id, *numbers.get(id)?)));
-        let known: Vec<(RequestId, long::Write)> = known.collect();
         let returned: Vec<long::Write> = known.iter().map(|(_, write)| *write).collect();
         let covered = history.covered_by(&returned);
         for (write, number) in writes.iter().zip(0..).filter(|(write, _)| write.key == *key) {
@@ -102,6 +104,23 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
         }
     }
     Wrongs { lost, invented, outlived }
+}
+
+/// The versions that gets have returned during the load: each label, with the hash of its key and value.
+pub(super) type Returned = BTreeSet<(RequestId, u64)>;
+
+/// Describes the versions in `returned` whose label names a write with another value. The client
+/// takes such a version for that write, and a later put hides the difference from the final reads.
+pub(super) fn altered(writes: &[Write], returned: &Returned) -> Vec<String> {
+    let mut altered = Vec::new();
+    for Write { id, key, value, .. } in writes {
+        let mut its = returned.range((*id, 0)..=(*id, u64::MAX)).peekable();
+        let sent = its.peek().map(|_| fingerprint(&(key, value)));
+        if its.any(|it| Some(it.1) != sent) {
+            altered.push(format!("a get returned {id} with another key or value"));
+        }
+    }
+    altered
 }
 
 #[cfg(test)]
@@ -189,6 +208,16 @@ mod tests {
         assert_eq!(judge(&writes, &[altered]).invented, ["k at node 0 returns c1.1"]);
         let dreamt = [put(1, &[8], Acknowledged)];
         assert_eq!(judge(&dreamt, &[seen(&[1])]).invented, ["the client of c1.1 had read c1.8"]);
+    }
+
+    #[test]
+    fn a_label_without_its_value_is_not_the_write() {
+        let writes = [put(1, &[], Acknowledged)];
+        assert_eq!(judge(&writes, &[tombstone(1)]).lost, ["c1.1 of k at node 0"]);
+        for (key, value, count) in [("k", value(1), 0), ("k", value(2), 1), ("j", value(1), 1)] {
+            let returned = [(id(1), fingerprint(&(Key::from(key), value)))].into();
+            assert_eq!(altered(&writes, &returned).len(), count, "{key}");
+        }
     }
 
     #[test]

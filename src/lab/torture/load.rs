@@ -1,8 +1,9 @@
 //! A client of `dynamo torture`: carries out the steps of the plan, and records what it read and
 //! wrote.
 
-use super::judge::{Outcome, Write};
+use super::judge::{Outcome, Returned, Write};
 use super::plan::{Options, Step, Task};
+use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_node::client::{Client, PutError, Read, Recorder};
 use dynamo_protocol::ids::{Key, RequestId, Value};
 use dynamo_protocol::level::Count;
@@ -21,6 +22,7 @@ const RETRIES: usize = 1;
 #[derive(Debug, Default)]
 pub(super) struct ClientLog {
     pub(super) writes: Vec<Write>,
+    pub(super) returned: Returned,
     /// The number of operations, by their result.
     pub(super) operations: BTreeMap<String, u64>,
 }
@@ -84,6 +86,9 @@ impl Worker {
             Err(_) => "get failed",
         });
         if let Some((context, siblings)) = read.ok().and_then(siblings) {
+            for (id, value) in &siblings {
+                self.done.returned.insert((*id, fingerprint(&(name_of(key), value))));
+            }
             self.known.insert(key, (context, siblings.into_keys().collect()));
         }
     }

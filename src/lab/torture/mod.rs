@@ -123,6 +123,7 @@ pub fn run_with_changes(
     for (what, count) in done.iter().flat_map(|done| &done.operations) {
         *run.report.operations.entry(what.clone()).or_default() += count;
     }
+    let returned = done.iter().flat_map(|done| &done.returned).copied().collect();
     let writes: Vec<_> = done.into_iter().flat_map(|done| done.writes).collect();
     let is_acknowledged = |write: &&judge::Write| write.outcome == Outcome::Acknowledged;
     run.report.acknowledged = writes.iter().filter(is_acknowledged).count();
@@ -138,6 +139,7 @@ pub fn run_with_changes(
         tell("reading every key from every node");
         let seen = run.read_all();
         run.report.wrongs = judge::judge(&writes, &seen);
+        run.report.wrongs.invented.extend(judge::altered(&writes, &returned));
         run.report.differing = differing(&seen);
     }
     (0..addresses.len()).for_each(|node| run.collect(node));

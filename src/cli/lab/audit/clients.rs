@@ -401,6 +401,32 @@ mod tests {
     }
 
     #[test]
+    fn a_label_without_its_key_and_value_is_not_the_put() {
+        for (key, value, verdict) in [
+            ("a", Some("v"), Verdict::Holds),
+            ("a", Some("w"), Verdict::Refuted),
+            ("a", None, Verdict::Refuted),
+            ("b", Some("v"), Verdict::Refuted),
+        ] {
+            let mut clients = Clients::new(&[], &Settings::new(1, 1, 1));
+            let (context, replicas) = (Context::Dotted(Default::default()), Replicas::default());
+            let put = Asked::Put { value: Some("v".into()), context: None };
+            let stored = Answer::Stored { replicas: replicas.clone() };
+            let siblings = vec![Written { by: id(1, 1), value: value.map(Into::into) }];
+            let found = Answer::Found { siblings, context, replicas };
+            for (id, key, operation, answer) in
+                [(id(1, 1), "a", put, stored), (id(2, 1), key, Asked::Get, found)]
+            {
+                clients.call(&Request { id, key: key.into(), operation, quorum: None }).unwrap();
+                clients.end(id, &answer).unwrap();
+            }
+            let findings = clients.verdicts((1, Settings::new(1, 1, 1))).findings;
+            let regular = findings.iter().find(|it| it.property == Property::Regular).unwrap();
+            assert_eq!(regular.verdict, verdict, "{key} {value:?}");
+        }
+    }
+
+    #[test]
     fn a_late_duplicate_is_not_a_gap() {
         assert_eq!(regular(&[("a", 1), ("b", 2), ("a", 1)], &[("a", 1)]), Verdict::Holds);
     }
