@@ -3,7 +3,7 @@
 use super::question::Goal;
 use super::reach::mechanisms;
 use super::{Finding, Outcome, OutcomeVerdict, Report, Status, with_delays};
-use crate::cluster_model::internal::{cause, unnoticed_crash};
+use crate::cluster_model::internal::{cause, false_refusal, unnoticed_crash};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{self, in_words, sought_line};
 use crate::scenario::{ClientOutcome, Mechanism, Property, Sought};
@@ -182,6 +182,9 @@ impl Report {
         let scenario = self.model.scenario();
         let line = sought_line(scenario);
         let words = match (goal, status) {
+            _ if run.as_ref().and_then(false_refusal).is_some() => {
+                "a refused put takes effect".into()
+            }
             (Goal::Violation(property), Status::Holds | Status::Refuted) => {
                 let [holds, refuted] = super::gist::gist(property, scenario);
                 if status == Status::Holds { holds } else { refuted }

@@ -1,11 +1,13 @@
-//! Reports violations of two properties that searches check at each step, even if the scenario does
+//! Reports violations of three properties that searches check at each step, even if the scenario does
 //! not list them. `only-merges` says that a node never drops data from a copy; pruning messages is
 //! sound only if that is true. `refines` says that the protocol code follows the proved model; the
-//! theorems in `models/proofs/` apply to the code only if that is true.
+//! theorems in `models/proofs/` apply to the code only if that is true. `no-false-failure` says that
+//! a refused put has no effect; the client library sends such a put again.
 
 use super::question::{Goal, Pass, Question, Task};
 use super::{Method, Report};
-use crate::cluster_model::{DEVIATED, internal::uncompared};
+use crate::cluster_model::DEVIATED;
+use crate::cluster_model::internal::{FALSE_REFUSAL, judging_only_refusals, uncompared};
 use crate::scenario::Property;
 use crate::trace::varied_model_for;
 pub use dynamo_proofs::refinement::Outside;
@@ -64,9 +66,12 @@ impl Question<'_> {
         let (model, marks) = (task.model.clone(), task.marks());
         let deviates =
             marks.has(DEVIATED) || (task.records.len() == 1 && model.deviates_in_setup());
-        for (property, is_violated) in
-            [(Property::OnlyMerges, model.is_broken(marks)), (Property::Refines, deviates)]
-        {
+        let has_bug = model.scenario().cluster.policy.unsafe_choices().next().is_some();
+        for (property, is_violated) in [
+            (Property::OnlyMerges, model.is_broken(marks)),
+            (Property::Refines, deviates),
+            (Property::NoFalseFailure, marks.has(FALSE_REFUSAL) && !has_bug),
+        ] {
             if is_violated
                 && self.reports_premises
                 && self.tasks_for(Goal::Violation(property)).next().is_none()
@@ -75,7 +80,7 @@ impl Question<'_> {
                 let asking = varied_model_for(&scenario, model.variant().clone(), Some(property));
                 self.tasks.extend(asking.map(|it| Task {
                     pass: Pass::Premise(property),
-                    ..Task::new(it, &[property])
+                    ..Task::new(judging_only_refusals(it), &[property])
                 }));
             }
         }

@@ -7,13 +7,12 @@ use super::record::{Candidate, End, Record, Run, Search};
 use super::shorten::{confirmed, shortened};
 use super::storage::{OtherEngine, explore};
 use super::{CheckError, Deadline, Gap};
-use crate::cluster_model::internal::{premise_marks, probes, search_each};
+use crate::cluster_model::internal::{premise_marks, probes, search_each, violated_premises};
 use crate::cluster_model::{
-    Abstraction, Action, Bound, Bounded, ClusterModel, DEVIATED, Narrowed, Orders, Packed,
-    PremiseError,
+    Abstraction, Action, Bound, Bounded, ClusterModel, Narrowed, Orders, Packed, PremiseError,
 };
 use crate::scenario::{Fault, Property};
-use crate::search::{Exploration, Limits, Marks, Progress, Stopped, Threads};
+use crate::search::{Exploration, Limits, Progress, Stopped, Threads};
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -155,7 +154,7 @@ impl<'a> Searcher<'a> {
             }
         };
         self.count(&found);
-        self.record.counts.marks = found.marks.with(deviation(whole));
+        self.record.counts.marks = found.marks.with(violated_premises(whole));
         // The other threads stop anywhere when one probe gives up.
         let has_given_up = found.stopped == Some(Stopped::StatesAhead) && probed() > 0;
         self.record.probes = limits.states.filter(|_| has_given_up).unwrap_or_else(probed);
@@ -211,7 +210,7 @@ impl<'a> Searcher<'a> {
         let found = explore((&space, self.disk()), &asked, every_way, limits, self.progress);
         self.count(&found);
         // Its steps may be impossible, so they reach no mechanism.
-        self.record.counts.marks = deviation(space.real());
+        self.record.counts.marks = violated_premises(space.real());
         for &goal in &self.record.asked {
             let stand_in = Abstraction::stand_in(goal.flag());
             for (_, steps) in found.refuted.iter().filter(|it| it.0 == stand_in) {
@@ -292,8 +291,4 @@ impl<'a> Searcher<'a> {
 fn bound(search: Search) -> Bound {
     let late = if search == Search::Races { Bound::Late(0) } else { Bound::LateInTurns(1) };
     search.delays().map_or(late, Bound::Delays)
-}
-
-fn deviation(searched: &Packed) -> Marks {
-    Marks(u32::from(searched.has_deviated()) << DEVIATED)
 }

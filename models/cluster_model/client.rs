@@ -18,6 +18,7 @@ use dynamo_judge::internal::{Failure, notes_mut};
 use dynamo_judge::small::{Ghost, Phase, Puts};
 use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use dynamo_scenario::{Fault, Op, Property};
 use smallvec::SmallVec;
@@ -37,8 +38,8 @@ pub(crate) struct Answered {
     pub(crate) previous: Puts,
     /// See [`Client::vanished`].
     pub(crate) vanished: Puts,
-    /// Whether the request failed. A refusal by a node that is not a member of the cluster does not
-    /// count as a failure.
+    /// Whether the request failed. A node that joins or leaves may say that it is not a member,
+    /// which does not count as a failure.
     pub(crate) failed: bool,
 }
 
@@ -249,23 +250,18 @@ impl ClusterModel {
             own: memory.own,
             previous: memory.read,
             vanished: script.vanished(key),
-            failed: !matches!(
-                answer,
-                Answer::Stored { .. }
-                    | Answer::Found { .. }
-                    | Answer::NotFound { .. }
-                    | Answer::Refused(Refusal::NotAMember)
-            ),
+            failed: false,
         };
         let put = self.plan().put(client, step);
         let ends_session = self.plan().ends_session(client, step, answer);
-        match (answer, put) {
-            (Answer::Stored { .. }, Some(put)) => {
+        let mut failure = None;
+        match (put.map(|put| (put, PutResult::of(answer))), answer) {
+            (Some((put, PutResult::Stored(_))), _) => {
                 memory.own = memory.own.with(Puts::one(put));
                 state.run.ghost.acknowledged = state.run.ghost.acknowledged.with(Puts::one(put));
                 state.run.ghost.end(operation, Phase::Stored);
             }
-            (Answer::Found { context, .. } | Answer::NotFound { context, .. }, None) => {
+            (None, Answer::Found { context, .. } | Answer::NotFound { context, .. }) => {
                 let (returned, is_invented) = self.read(&mut state.run, (operation, key), answer);
                 answered.is_invented = is_invented;
                 script.note_vanished(key, &state.run.ghost, memory.read, returned);
@@ -276,14 +272,21 @@ impl ClusterModel {
                 self.note_revived(&mut state.run.ghost, returned, waiting.acknowledged);
                 state.run.ghost.end(operation, Phase::Returned(returned));
             }
-            (Answer::Refused(_), Some(_)) => {
+            (Some((put, PutResult::Refused(_))), _) => {
+                let notes = notes_mut(&mut state.run.ghost);
+                notes.refused = notes.refused.with(Puts::one(put));
                 state.run.ghost.end(operation, Phase::Absent);
-                self.note_failure(&mut state.run, client, Failure::Refused);
+                failure = Some(Failure::Refused);
             }
-            (Answer::QuorumUnavailable { .. } | Answer::TimedOut, _) => {
-                self.note_failure(&mut state.run, client, Failure::TimedOut)
+            (None, Answer::Refused(_)) => failure = Some(Failure::Refused),
+            (Some((_, PutResult::MaybeApplied)), _) | (None, _) => {
+                failure = Some(Failure::TimedOut)
             }
-            _ => self.note_failure(&mut state.run, client, Failure::Refused),
+        }
+        if let Some(failure) = failure {
+            self.note_failure(&mut state.run, client, failure);
+            answered.failed = *answer != Answer::Refused(Refusal::NotAMember)
+                || self.is_always_a_member(waiting.node);
         }
         script.memory.insert(key, memory);
         self.prepare(client, &mut script, ends_session);

@@ -12,12 +12,14 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 pub use crate::properties::outcomes::{dropping_hopeless, is_dropped, sample_outcomes};
+pub use crate::properties::refusals::judging_only_refusals;
 pub use crate::reductions::bounded::asked_within_bound;
 pub use crate::reductions::bounded::external::{
     BEYOND_THE_BOUND, DelayBound, Delayed, WithinBound,
 };
 pub use crate::refinement::{check_comparable, uncompared};
-pub use crate::trace::cause::{cause, unnoticed_crash};
+pub use crate::space::FALSE_REFUSAL;
+pub use crate::trace::cause::{cause, false_refusal, unnoticed_crash};
 pub use crate::waits::waits_for_a_change;
 
 /// The model of `scenario`, which may differ from that of `model` only in its placement, its clocks and
@@ -27,6 +29,7 @@ pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterMo
     Ok(ClusterModel {
         rings: model.rings.clone(),
         is_unpruned: model.is_unpruned,
+        excuses_failures: model.excuses_failures,
         has_old_clients: model.has_old_clients,
         ..like
     })
@@ -51,7 +54,16 @@ pub fn note_step(packed: &Packed, node: usize, step: &Handled) {
 
 /// The marks of violated premises, without those of mechanisms.
 pub fn premise_marks(marks: Marks) -> Marks {
-    Marks(marks.0 >> DEVIATED << DEVIATED)
+    Marks(marks.0 >> FALSE_REFUSAL << FALSE_REFUSAL)
+}
+
+/// The premises that any step on `packed` has violated, also a step whose marks a search has dropped.
+pub fn violated_premises(packed: &Packed) -> Marks {
+    let has_false_refusal = packed.has_false_refusal.load(Ordering::Relaxed);
+    Marks(
+        u32::from(packed.has_deviated()) << DEVIATED
+            | u32::from(has_false_refusal) << FALSE_REFUSAL,
+    )
 }
 
 /// Like [`ClusterModel::unmet`], but gives up when `goes_on` returns false, and frees the caches.

@@ -19,6 +19,7 @@
 #![warn(missing_docs)]
 
 mod action;
+mod ambient;
 mod client;
 #[doc(hidden)]
 mod compat;

@@ -27,13 +27,12 @@ use crate::hashed::Hashed;
 use crate::memo::{Event, Handled, Memo};
 use crate::shown::Views;
 use crate::state::ONE_WAY;
-use crate::{Action, Disk, Host, Plan, State, Variant, Violated, network};
+use crate::{Action, Host, Plan, State, Variant, Violated, network};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Ambient, Effect, Effects, Note};
-use dynamo_protocol::ids::{NodeId, RequestId};
+use dynamo_protocol::door::{Effect, Effects, Note};
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::{LayoutError, Ring};
-use dynamo_protocol::store::{Record, RecordKey, Store};
-use dynamo_protocol::versions::{Epoch, Stamp};
+use dynamo_protocol::store::RecordKey;
 use dynamo_scenario::{FaultMode, Faults, Problem, Property, Scenario, Subject};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
@@ -53,6 +52,7 @@ pub struct ClusterModel {
     pub(crate) prunes_unchecked: bool,
     /// Whether the setup leaves a fault that lasts.
     pub(crate) starts_in_fault: bool,
+    pub(crate) excuses_failures: bool,
     pub(crate) drops_hopeless: bool,
     pub(crate) has_heartbeats: bool,
     pub(crate) has_old_clients: bool,
@@ -132,6 +132,7 @@ impl ClusterModel {
             is_unpruned: false,
             prunes_unchecked: false,
             starts_in_fault: false,
+            excuses_failures: false,
             drops_hopeless: false,
             has_heartbeats: false,
             has_old_clients: false,
@@ -322,11 +323,12 @@ impl ClusterModel {
     }
 
     /// Runs the second half of a step: removes messages that can no longer have an effect, and
-    /// checks `no-resurrection`. The invariants on stored data are checked separately by
+    /// checks `no-resurrection` and refusals. The invariants on stored data are checked separately by
     /// [`ClusterModel::judge_stores`], which runs only for new states.
     pub(crate) fn tidy_up(&self, before: &State, after: &mut State) {
         self.prune(after);
         self.judge_resurrection(before, after);
+        self.judge_refusals(after);
     }
 
     /// Applies the part of an action that happens outside the nodes. If a node must then handle an
@@ -413,26 +415,6 @@ impl ClusterModel {
     /// Returns the result of `event` at `host`, cached if possible; `None` if it is impossible.
     pub(crate) fn handled(&self, host: &Hashed<Host>, event: &Event) -> Option<Arc<Handled>> {
         self.memo.handle(&self.config, host, event)
-    }
-
-    /// Returns the time and an unused epoch (a part of a write's id) for a node's next input. All
-    /// clocks agree unless the scenario skews them. Epochs are numbered from 0.
-    pub(crate) fn ambient(&self, state: &State, node: NodeId) -> Ambient {
-        let epoch = Epoch(u64::from(state.run.epochs[node.0 as usize]));
-        let ahead = self.scenario.skew(node.0);
-        Ambient { stamp: Stamp(state.run.ghost.called.len() as u64 + ahead), epoch }
-    }
-
-    /// Advances the node's epoch number if the node has just used it. Each input offers the node an
-    /// unused epoch number, with which it may start a new version counter. Advancing the number at
-    /// every step would multiply the number of states.
-    fn count_epoch(&self, state: &mut State, node: NodeId, disk: &Disk, id: Option<RequestId>) {
-        let Some(key) = id.and_then(|id| self.plan().key_of_put(id)) else { return };
-        if let Some(Record::Counter { epoch, .. }) = disk.get(&RecordKey::Counter(key.clone()))
-            && epoch == self.ambient(state, node).epoch
-        {
-            state.run.epochs[node.0 as usize] += 1;
-        }
     }
 
     /// Clears the caches. This never changes a result, because the caches exist only for speed.

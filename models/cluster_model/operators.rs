@@ -41,6 +41,13 @@ impl ClusterModel {
         self.scenario().membership.as_ref().map_or(&[], |membership| &membership.operators)
     }
 
+    /// Whether `node` is a founder that no operator removes.
+    pub(crate) fn is_always_a_member(&self, node: NodeId) -> bool {
+        let removes = |it: &Move| matches!(it, Move::Leave(old) | Move::Replace(old, _) if u64::from(*old) == node.0);
+        node.0 < self.scenario().founders().into()
+            && !self.operators().iter().flatten().flat_map(|order| &order.what).any(removes)
+    }
+
     /// The founding ring, and then the ring of each other layout that the operators can reach. Their
     /// orders may come in any sequence, and a change may be aborted or lose against a rival.
     pub(crate) fn rings(&self) -> &[Ring] {

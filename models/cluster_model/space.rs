@@ -24,7 +24,9 @@ const COPY_SHRANK: u32 = u32::BITS - 1;
 /// `refines`). [`ClusterModel::watches_refinement`] says which searches check this.
 #[doc(hidden)]
 pub const DEVIATED: u32 = COPY_SHRANK - 1;
-const _: () = assert!(Mechanism::ALL.len() <= DEVIATED as usize);
+/// The bit in `Marks` that is set if a disk holds a put that was refused. Every search sets it.
+pub const FALSE_REFUSAL: u32 = DEVIATED - 1;
+const _: () = assert!(Mechanism::ALL.len() <= FALSE_REFUSAL as usize);
 
 impl Space for ClusterModel {
     type State = State;
@@ -47,7 +49,7 @@ impl Space for ClusterModel {
 
     fn step_into(&self, after: &mut State, state: &State, action: &Action, marks: &mut Marks) {
         self.act_and_mark(after, state, action, marks, None, &mut |_| {});
-        self.tidy_up(state, after);
+        self.tidy_up_and_mark(state, after, marks);
     }
 
     fn judge(&self, before: &State, after: &mut State) {
@@ -147,9 +149,16 @@ impl ClusterModel {
     ) -> State {
         let mut after = before.clone();
         self.act_and_mark(&mut after, before, action, marks, Some(hosts), watch);
-        self.tidy_up(before, &mut after);
+        self.tidy_up_and_mark(before, &mut after, marks);
         self.judge_stores(before, &mut after);
         after
+    }
+
+    fn tidy_up_and_mark(&self, before: &State, after: &mut State, marks: &mut Marks) {
+        self.tidy_up(before, after);
+        if !self.falsely_refused(after).is_empty() {
+            marks.add(FALSE_REFUSAL);
+        }
     }
 
     /// Like [`ClusterModel::act`], and adds the mechanisms that the step exercises to `marks`.

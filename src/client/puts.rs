@@ -8,6 +8,7 @@ use super::watch::Event;
 use super::{Client, Context, Doubt, Key, PutError, Value};
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
 use std::collections::BTreeMap;
 use std::io;
@@ -226,15 +227,18 @@ impl Client {
     }
 
     fn result(&mut self, session: usize, answer: Answer) -> Result<Replicas, PutError> {
+        match PutResult::of(&answer) {
+            PutResult::Stored(replicas) => return Ok(replicas.clone()),
+            PutResult::Refused(refusal) => return Err(PutError::Refused(refusal)),
+            PutResult::MaybeApplied => {}
+        }
         let doubt = match answer {
-            Answer::Stored { replicas } => return Ok(replicas),
-            Answer::Refused(refusal) => return Err(PutError::Refused(refusal)),
             Answer::QuorumUnavailable { got, need } => Doubt::QuorumUnavailable { got, need },
             Answer::OtherSession { after } => {
                 self.sessions[session].renew_after(after);
                 Doubt::OtherSession
             }
-            Answer::TimedOut | Answer::Found { .. } | Answer::NotFound { .. } => Doubt::TimedOut,
+            _ => Doubt::TimedOut,
         };
         Err(self.doubt(session, doubt))
     }

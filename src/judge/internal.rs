@@ -1,6 +1,6 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
-use crate::small::Ghost;
+use crate::small::{Ghost, Puts};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use dynamo_protocol::ids::Value;
@@ -18,6 +18,8 @@ pub enum Failure {
 pub struct Notes {
     /// The failed operations, if an outcome names a kind of failure.
     pub failures: BTreeMap<usize, Failure>,
+    /// The puts whose clients were told that they have no effect.
+    pub refused: Puts,
     /// The gets that returned a value which no client has sent, if the search is for an outcome.
     pub invented: BTreeSet<usize>,
     /// The value of each put of a shopping cart. It depends on what the client had read.
@@ -29,6 +31,11 @@ pub struct Notes {
 #[inline]
 pub fn notes(ghost: &Ghost) -> Option<&Notes> {
     ghost.notes.as_deref()
+}
+
+#[inline]
+pub fn refused(ghost: &Ghost) -> Puts {
+    notes(ghost).map_or(Puts::default(), |it| it.refused)
 }
 
 pub fn notes_mut(ghost: &mut Ghost) -> &mut Notes {

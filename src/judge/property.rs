@@ -42,8 +42,8 @@ named! {
         AvailableWrites = "available-writes",
         /// While any f nodes are down, a get can be answered.
         AvailableReads = "available-reads",
-        /// Every request to a member succeeds, unless a fault has happened since the exploration
-        /// began.
+        /// A refused put has no effect, and every request to a member succeeds unless a fault has
+        /// happened since the exploration began.
         NoFalseFailure = "no-false-failure",
         /// From every state, some run without further faults makes the owners equal, even if other
         /// fair runs never do.

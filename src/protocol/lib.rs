@@ -115,6 +115,7 @@ pub mod ids;
 /// Items for the other crates of this project. They are not an API, and may change in any version.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::message::client::PutResult;
     pub use crate::node::base::entries::read_first;
     pub use crate::node::base::suffice;
     pub use crate::node::marks::doubted_with;

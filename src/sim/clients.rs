@@ -9,6 +9,7 @@ use super::queue::Time;
 use super::world::{Finished, Happening, NO_CLIENT, World};
 use dynamo_judge::long::{Begun, Write};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
+use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::level::Quorum;
 use dynamo_protocol::message::{Answer, Operation, Replicas, Request};
 use dynamo_protocol::versions::Context;
@@ -177,8 +178,8 @@ impl World {
                 self.has_read(client, &waiting, begun, returned, context, &replicas);
             }
             (asks, answer) => {
-                let maybe_applied =
-                    matches!(asks, Asks::Put(_)) && !matches!(answer, Answer::Refused(_));
+                let maybe_applied = matches!(asks, Asks::Put(_))
+                    && PutResult::of(&answer) == PutResult::MaybeApplied;
                 let is_lost = matches!(answer, Answer::TimedOut | Answer::OtherSession { .. });
                 if maybe_applied || is_lost {
                     self.begin_session(client);

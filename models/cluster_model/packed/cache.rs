@@ -160,6 +160,7 @@ pub(crate) struct Caches {
     /// updated scene (clients, history and faults), and whether the property holds.
     pub(crate) resurrections: Cache<(u32, bool)>,
     pub(crate) stores: Cache<Violated>,
+    pub(crate) false_refusals: Cache<bool>,
     pub(crate) abstraction: crate::reductions::abstraction::Cached,
     /// Reusable buffers, to avoid allocations.
     pub(crate) scratch: (Vec<PackedAction>, PackedState),

@@ -4,7 +4,11 @@
 use super::cache::Caches;
 use super::{Packed, PackedState};
 use crate::Violated;
+use crate::search::Marks;
+use crate::space::FALSE_REFUSAL;
+use dynamo_judge::internal::refused;
 use dynamo_scenario::{Property, Subject};
+use std::sync::atomic::Ordering;
 
 impl Packed {
     pub(crate) fn false_of_stores(&self, caches: &mut Caches, state: &PackedState) -> Violated {
@@ -49,6 +53,27 @@ impl Packed {
         state.scene = scene;
         state.sum = state.sum.wrapping_sub(old).wrapping_add(self.parts.scenes[scene].hash);
         state.violated.judge(Property::NoResurrection, holds);
+    }
+
+    /// Looks for a refused put on the disks, after a step.
+    pub(crate) fn judge_refusals(
+        &self,
+        caches: &mut Caches,
+        state: &mut PackedState,
+        marks: &mut Marks,
+    ) {
+        let scene = &self.parts.scenes[state.scene];
+        let ask = || !self.model.falsely_refused(&self.unpack_without_network(state)).is_empty();
+        if refused(&scene.run.ghost).is_empty()
+            || !caches.false_refusals.answer(self.shown(state).wrapping_add(scene.ghost), ask)
+        {
+            return;
+        }
+        marks.add(FALSE_REFUSAL);
+        self.has_false_refusal.store(true, Ordering::Relaxed);
+        if self.model.asks(Property::NoFalseFailure) {
+            state.violated.judge(Property::NoFalseFailure, false);
+        }
     }
 
     pub(crate) fn shown(&self, state: &PackedState) -> u128 {

@@ -40,6 +40,9 @@ pub struct Packed {
     pub(crate) asks_unique_dots: bool,
     /// Whether the proved model forbids a step that some search has taken.
     has_deviated: AtomicBool,
+    /// Whether a put was refused in some state. Until then, no step has to look for a false refusal.
+    has_refusal: AtomicBool,
+    pub(crate) has_false_refusal: AtomicBool,
 }
 
 /// A compact state: each host, message and other part is stored as its number in an interning
@@ -82,6 +85,8 @@ impl ClusterModel {
             asks_resurrection: asks(Property::NoResurrection),
             asks_unique_dots: asks(Property::UniqueDots),
             has_deviated: AtomicBool::new(false),
+            has_refusal: AtomicBool::new(false),
+            has_false_refusal: AtomicBool::new(false),
         };
         packed.initial = packed.pack(&self.initial());
         packed

@@ -6,12 +6,14 @@ use crate::hashed::{Hashed, long_fingerprint};
 use crate::search::Duty;
 use crate::shown::Dot;
 use crate::{Action, Envelope, Host, Kind, Network, Run, State, Violated, duties};
+use dynamo_judge::internal::refused;
 use dynamo_protocol::door::{Ambient, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::versions::{Epoch, Stamp};
 use dynamo_scenario::{FaultCounts, MAX_NODES, Subject};
 use hashbrown::HashTable;
 use std::ops::Index;
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 
 #[derive(Default)]
@@ -279,6 +281,7 @@ impl Packed {
         let State { run, spent, far_side, .. } = state;
         let hash = long_fingerprint(&(run, spent, far_side));
         self.parts.scenes.number(hash, || {
+            self.has_refusal.fetch_or(!refused(&run.ghost).is_empty(), Ordering::Relaxed);
             let mut ambients = [0; _];
             for (node, number) in (0..).zip(&mut ambients[..state.nodes.len()]) {
                 let ambient = self.model.ambient(state, NodeId(node));

@@ -68,7 +68,10 @@ impl Packed {
         // only if `state` has no useless messages yet. The initial state may have some, so its
         // steps bypass the cache.
         let change = self.change(caches, state, action).filter(|_| state.sum != self.initial.sum);
-        let Some(change) = change else { return self.go_unpacked(after, state, action, marks) };
+        let Some(change) = change else {
+            self.go_unpacked(after, state, action, marks);
+            return self.judge_refusals(caches, after, marks);
+        };
         let node = usize::from(action.node);
         *marks = marks.with(change.marks);
         after.hosts = state.hosts;
@@ -84,6 +87,9 @@ impl Packed {
         }
         if self.asks_resurrection && (change.has_new_disk || change.scene != 0) {
             self.judge_resurrection(caches, after);
+        }
+        if self.has_refusal.load(Ordering::Relaxed) {
+            self.judge_refusals(caches, after, marks);
         }
     }
 

@@ -10,6 +10,7 @@ use crate::members::former;
 use crate::shown::{Copy, Disks, Dot, is_outside};
 use crate::state::{Envelope, Host, State, Violated};
 use crate::{Action, ClusterModel};
+use dynamo_judge::internal::refused;
 use dynamo_judge::linear::Judge;
 use dynamo_judge::small::{Ghost, Puts};
 use dynamo_protocol::node::Node;
@@ -88,7 +89,7 @@ impl ClusterModel {
     /// count only if they last.
     fn has_met_a_fault(&self, state: &State) -> bool {
         let before = self.setup().iter().filter(|action| action.is_fault()).count();
-        usize::from(state.spent.total()) > before || self.starts_in_fault
+        usize::from(state.spent.total()) > before || self.starts_in_fault || self.excuses_failures
     }
 
     /// Re-evaluates the invariants about stored data after the step from `before` to `after`. To
@@ -181,7 +182,8 @@ impl ClusterModel {
                 ghost.covers(returned, answered.previous) && back.is_empty()
             }),
             Property::Regular => of_get(&|returned| {
-                let is_written = !answered.is_invented && returned.without(ghost.called).is_empty();
+                let written = ghost.called.without(refused(ghost));
+                let is_written = !answered.is_invented && returned.without(written).is_empty();
                 is_written && ghost.is_regular(returned, answered.acknowledged)
             }),
             // A single answer to a client cannot violate the following properties.

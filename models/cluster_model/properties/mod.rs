@@ -6,3 +6,4 @@ pub(crate) mod convergence;
 pub(crate) mod invariants;
 mod no_lost_write;
 pub(crate) mod outcomes;
+pub(crate) mod refusals;

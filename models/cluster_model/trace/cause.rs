@@ -14,6 +14,7 @@ pub fn cause(run: &Trace, line: Option<&ClientOutcome>) -> String {
     let is_about_answer =
         line.is_some() || run.breaks_an_answer() || run.property == Some(Property::NoFalseFailure);
     let answer = if is_about_answer { run.last_answer(line) } else { None };
+    let answer = false_refusal(run).or(answer);
     let faults = run.faults().join(", ");
     let text = match (faults.is_empty(), answer.or_else(|| run.result())) {
         (true, None) => "No fault is needed".into(),
@@ -27,6 +28,15 @@ pub fn cause(run: &Trace, line: Option<&ClientOutcome>) -> String {
         text[..1].make_ascii_uppercase();
     }
     text
+}
+
+/// A clause on a refused put that a node stores, if that is how `run` violates its property.
+pub fn false_refusal(run: &Trace) -> Option<String> {
+    let put = run.model.falsely_refused(run.last()).iter().next()?;
+    let holder = run.last().nodes.iter().position(|host| run.puts_on(host).has(put))?;
+    let name = run.model.plan().put_name(put);
+    (run.property == Some(Property::NoFalseFailure))
+        .then(|| format!("the client was told that {name} is refused, but n{holder} stores it"))
 }
 
 /// A sentence on a put that went to a dead node, because its sender had not noticed the crash.

@@ -1,10 +1,12 @@
 //! Explains in one sentence why a property is false at the end of a trace. This is not possible for
 //! every kind of violation.
 
+use super::cause::false_refusal;
 use super::{Event, Step, Trace};
 use crate::identify::versions_in;
 use crate::shown::objects;
 use crate::{Action, Ghost, Host, Puts, State};
+use dynamo_judge::internal::refused;
 use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Written;
@@ -98,9 +100,9 @@ impl Trace {
                     self.model.deviation(self.before(last), &self.steps[last].action)?;
                 Some(format!("the last step {deviation}"))
             }
-            Property::NoFalseFailure => Some(match self.model.setup().is_empty() {
-                true => "a request failed before any fault".into(),
-                false => "a request failed before any fault after the setup".into(),
+            Property::NoFalseFailure => false_refusal(self).or_else(|| {
+                let since = if self.model.setup().is_empty() { "" } else { " after the setup" };
+                Some(format!("a request failed before any fault{since}"))
             }),
             _ => self.steps.last().and_then(|step| self.wrong_answer(property, step)),
         }
@@ -180,6 +182,10 @@ impl Trace {
             return Some(format!("the get returned {what}"));
         }
         let returned = self.model.returned(answer);
+        let refused = returned.shared(refused(&step.after.run.ghost));
+        if property == Property::Regular && !refused.is_empty() {
+            return Some(format!("the get returned {}, which was refused", self.names(refused)));
+        }
         let covered = step.after.run.ghost.covered_by(returned);
         let memory =
             before.run.clients[client].memory.get(&(key as u8)).cloned().unwrap_or_default();

@@ -77,6 +77,8 @@ fn main() -> ExitCode {
 fn wrong(report: &Report) -> Vec<String> {
     let different = report.judgements.iter().filter(|j| j.outcome() == Outcome::Different);
     let verdicts = different.map(|j| format!("{}: {}", j.property, j.verdict.name()));
+    let lines = report.outcomes().iter().filter(|it| it.outcome() == Outcome::Different);
+    let verdicts = verdicts.chain(lines.map(|it| format!("{}: {}", it.claim.name, it.name())));
     let unreached = report.unreached().map(|it| format!("{} is not reached", it.name()));
     let wanted = std::env::var("DYNAMO_PROPERTY").map(|name| format!("{name}: refuted"));
     let counts = |wrong: &String| {

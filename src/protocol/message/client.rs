@@ -88,6 +88,32 @@ pub enum Answer {
     },
 }
 
+/// What an answer says about a put. The client library, the simulator and the checker share this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PutResult<'a> {
+    /// A quorum of replicas holds the put.
+    Stored(&'a Replicas),
+    /// The put was not applied, and never will be.
+    Refused(Refusal),
+    /// The put may have taken effect, or may take effect later.
+    MaybeApplied,
+}
+
+impl PutResult<'_> {
+    /// Classifies the answer to a put.
+    pub fn of(answer: &Answer) -> PutResult<'_> {
+        match answer {
+            Answer::Stored { replicas } => PutResult::Stored(replicas),
+            Answer::Refused(refusal) => PutResult::Refused(*refusal),
+            Answer::QuorumUnavailable { .. }
+            | Answer::TimedOut
+            | Answer::OtherSession { .. }
+            | Answer::Found { .. }
+            | Answer::NotFound { .. } => PutResult::MaybeApplied,
+        }
+    }
+}
+
 /// The replicas whose responses were counted for an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Replicas {

@@ -2,7 +2,7 @@
 //!
 //! The enums here are released and cannot grow. A new message goes into `extension.rs`.
 
-mod client;
+pub(crate) mod client;
 mod display;
 mod extension;
 
