@@ -27,7 +27,10 @@ impl Report {
             true if scenario.expect.is_empty() || scenario.sought().is_some() => {
                 ("", String::new())
             }
-            true => (", then one read of any key at any node", String::new()),
+            true => (
+                ", then one read of any key at any node once no message is in flight",
+                String::new(),
+            ),
             false => {
                 let steps = joined(&scenario.setup, ", ");
                 ("", format!(", after a fixed setup ({steps})"))

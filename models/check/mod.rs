@@ -68,7 +68,7 @@ pub use premise::{Outside, Refinement};
 pub use shorten::refutes;
 
 use crate::SOURCES;
-use crate::cluster_model::{Action, ClusterModel, Kind, ModelError, Unmet};
+use crate::cluster_model::{Action, ClusterModel, Kind, ModelError};
 use crate::scenario::{Expectation, Mechanism, Property, Scenario, Switch};
 use crate::search::{
     CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped,
@@ -135,7 +135,7 @@ pub struct Report {
     own: own::OwnResults,
     outcomes: Vec<OutcomeVerdict>,
     /// The demands without a witness, computed on first use.
-    unmet: OnceLock<Vec<Unmet>>,
+    unmet: OnceLock<empty::Missing>,
 }
 
 #[doc(hidden)]

@@ -28,6 +28,8 @@ pub(crate) struct Answered {
     pub(crate) key: usize,
     /// The puts that a get returned; `None` for puts, and for gets that failed.
     pub(crate) returned: Option<Puts>,
+    /// Whether this is the final read, which no client of the scenario sends.
+    pub(crate) is_final: bool,
     /// Whether the get also returned a value or a tombstone that no client has sent for this key.
     pub(crate) is_invented: bool,
     /// The puts of the key acknowledged before the get began.
@@ -245,6 +247,7 @@ impl ClusterModel {
         let mut answered = Answered {
             key: usize::from(key),
             returned: None,
+            is_final: client == self.plan().clients(),
             is_invented: false,
             acknowledged: waiting.acknowledged,
             own: memory.own,

@@ -5,8 +5,12 @@ use crate::client::Answered;
 use crate::placements::has_changes;
 use crate::{Action, ClusterModel, Kind, Premise, State};
 use dynamo_protocol::membership::Phase;
-use dynamo_scenario::internal::{Task, has_lasting_faults, waits, written};
-use dynamo_scenario::{Durability, Edit, Fault, FaultMode, Mechanism, Property, Scenario};
+use dynamo_scenario::internal::{
+    Task, has_lasting_faults, in_words, premises, sought_line, waits, written,
+};
+use dynamo_scenario::{
+    ClientOutcome, Durability, Edit, Fault, FaultMode, Mechanism, Property, Scenario,
+};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +29,8 @@ pub enum Demand {
     Removal,
     /// A client, and the index of one of its steps that has an `after`.
     Step(usize, usize),
+    /// A premise of the sought line of `[outcomes]`, by its index.
+    Line(usize),
 }
 
 /// One step of a run.
@@ -158,7 +164,11 @@ impl Demand {
             Demand::Order(..) => Some(Kind::Order),
             Demand::Fault(fault) => Kind::ALL.iter().copied().find(|it| it.fault() == Some(fault)),
             Demand::Switch(index) => Some(SWITCHES[index].kind),
-            Demand::Premise(_) | Demand::Addition | Demand::Removal | Demand::Step(..) => None,
+            Demand::Premise(_)
+            | Demand::Addition
+            | Demand::Removal
+            | Demand::Step(..)
+            | Demand::Line(_) => None,
         }
     }
 
@@ -186,7 +196,19 @@ impl Demand {
             Demand::Switch(index) => {
                 format!("{}, because no node crashes", SWITCHES[index].absence)
             }
+            Demand::Premise(premise @ (Premise::ReadOfWrittenKey | Premise::ReadAfterWrite))
+                if model.has_final_read() && model.plan().puts() > 0 =>
+            {
+                format!(
+                    "{} (the final read waits until no message is in flight)",
+                    premise.absence()
+                )
+            }
             Demand::Premise(premise) => premise.absence().into(),
+            Demand::Line(index) => {
+                let words = in_words(&line_premises(model)[index], model.scenario());
+                format!("there is no run in which {words}")
+            }
             Demand::Addition => "no client adds an item".into(),
             Demand::Removal => "no client removes an item that it has read".into(),
         }
@@ -199,7 +221,7 @@ impl Demand {
             Demand::Premise(premise) => model.is_scripted(premise),
             Demand::Addition => edits.any(|it| matches!(it, Edit::Add(_))),
             Demand::Removal => edits.any(|it| matches!(it, Edit::Remove(_))),
-            Demand::Step(..) => true,
+            Demand::Step(..) | Demand::Line(_) => true,
             _ => self.kind().is_some_and(|kind| kind.is_allowed(model.scenario())),
         }
     }
@@ -214,6 +236,7 @@ impl Demand {
             Demand::Fault(fault) => step.after.spent[fault] > 0,
             Demand::Switch(index) => (SWITCHES[index].takes_effect)(model, step),
             Demand::Premise(premise) => model.occurs(premise, step.after, step.answers),
+            Demand::Line(index) => model.outcome(step.after).includes(&line_premises(model)[index]),
             Demand::Addition => stored.any(|put| added(put).is_some()),
             Demand::Removal => stored.any(|put| {
                 let mut seen = run.ghost.overwrote(put).iter().filter_map(added);
@@ -221,4 +244,14 @@ impl Demand {
             }),
         }
     }
+}
+
+fn line_premises(model: &ClusterModel) -> Vec<ClientOutcome> {
+    sought_line(model.scenario()).map(premises).unwrap_or_default()
+}
+
+/// The premises of `property`, or of the outcome that `model` seeks. The most telling comes first.
+pub fn premises_of(model: &ClusterModel, property: Property) -> Vec<Demand> {
+    let of_line = (0..line_premises(model).len()).map(Demand::Line);
+    Demand::of_property(model, property).into_iter().chain(of_line).collect()
 }

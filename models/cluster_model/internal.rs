@@ -11,6 +11,7 @@ use dynamo_scenario::{Property, Scenario};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+pub use crate::demands::premises_of;
 pub use crate::properties::outcomes::{dropping_hopeless, is_dropped, sample_outcomes};
 pub use crate::properties::refusals::judging_only_refusals;
 pub use crate::reductions::bounded::asked_within_bound;
@@ -72,6 +73,7 @@ pub fn unmet_while(
     wanted: BTreeSet<Demand>,
     goes_on: &dyn Fn() -> bool,
 ) -> Vec<Unmet> {
+    let model = if model.seeks_outcome() { &model.clone().with_history() } else { model };
     let unmet = model.unmet_while(wanted, goes_on);
     model.forget_steps();
     unmet
@@ -128,10 +130,11 @@ pub fn old_rules(trace: &Trace) -> &[String] {
     &trace.old_rules
 }
 
-/// Why the setup alone keeps each of `models` from violating `property`, or from the outcome that it seeks.
-pub fn decided_by_setup(models: &[ClusterModel], property: Property) -> Option<&'static str> {
-    let is_hopeless = |it: &ClusterModel| {
-        it.seeks_outcome() && it.is_hopeless(&it.clone().with_history().initial())
+/// Why the setup or the settings alone keep each of `models` from violating `property`, or from the
+/// outcome that it seeks.
+pub fn decided_by_setup(models: &[&ClusterModel], property: Property) -> Option<&'static str> {
+    let is_hopeless = |it: &&ClusterModel| {
+        it.seeks_outcome() && it.is_hopeless(&ClusterModel::clone(it).with_history().initial())
     };
     if property == Property::NoFalseFailure && models.iter().all(|it| it.starts_in_fault) {
         return Some(match models[0].down().is_none() {
@@ -139,8 +142,13 @@ pub fn decided_by_setup(models: &[ClusterModel], property: Property) -> Option<&
             false => "`down` excuses every failure",
         });
     }
+    if matches!(property, Property::NoFalseConcurrency | Property::BoundedSiblings)
+        && models[0].is_register()
+    {
+        return Some("last-writer-wins keeps no siblings");
+    }
     let is_beyond_f =
-        |it: &ClusterModel| !it.down().is_none() && it.sets_down(&it.initial()).is_empty();
+        |it: &&ClusterModel| !it.down().is_none() && it.sets_down(&it.initial()).is_empty();
     if matches!(property, Property::AvailableWrites | Property::AvailableReads)
         && models.iter().any(is_beyond_f)
     {

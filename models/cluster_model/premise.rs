@@ -66,7 +66,8 @@ impl ClusterModel {
     pub(crate) fn occurs(&self, premise: Premise, state: &State, answers: &[Answered]) -> bool {
         let (ghost, plan) = (&state.run.ghost, self.plan());
         let writes = |key| ghost.called.shared(plan.puts_of(key)).len();
-        let mut reads = answers.iter().filter(|it| it.returned.is_some());
+        // The final read waits until no message is in flight, so it races with no write.
+        let mut reads = answers.iter().filter(|it| it.returned.is_some() && !it.is_final);
         match premise {
             Premise::Request => !answers.is_empty(),
             Premise::Write => !ghost.called.is_empty(),
@@ -95,7 +96,7 @@ impl ClusterModel {
                 scripts().any(|mut ops| ops.any(first) && ops.any(then))
             };
             let (get, writes) = (|op| op == Op::Get, plan.puts_of(key).len());
-            let is_read = self.has_final_read() || scripts().flatten().any(get);
+            let is_read = scripts().flatten().any(get);
             let replaces = self.is_register()
                 || !scenario.past.is_empty()
                 || follows(get, |op| matches!(op, Op::Put | Op::Delete));

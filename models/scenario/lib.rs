@@ -98,6 +98,7 @@ pub mod internal {
     pub use crate::faults::{has_lasting_faults, is_calm};
     pub use crate::outcome::{contradicts, in_words, names_request, tells_failures_apart, widened};
     pub use crate::parse::{SCHEMA, UNTITLED};
+    pub use crate::premises::premises;
     pub use crate::remarks::{name_handoff, remarks};
     pub use crate::scope::{Obstacles, has_questions, obstacles, tries_keys_anywhere};
 }
@@ -112,6 +113,7 @@ mod parse;
 mod part;
 mod past;
 mod placement;
+mod premises;
 mod print;
 mod proof;
 mod remarks;

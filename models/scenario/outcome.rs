@@ -44,7 +44,7 @@ const RELATIONS: [(Relation, &str); 3] =
     [(Relation::IsNot, "!="), (Relation::Is, "="), (Relation::Has, " has ")];
 
 /// One comparison of a line, such as `c0.2 has v1`.
-type Test = ((usize, usize), Relation, Ending);
+pub(crate) type Test = ((usize, usize), Relation, Ending);
 
 impl Relation {
     fn holds(self, answer: Ending, named: Ending) -> bool {
@@ -125,7 +125,11 @@ impl ClientOutcome {
         self.endings.get(&request).map(|answer| relation.holds(*answer, named))
     }
 
-    fn tests(&self) -> impl Iterator<Item = Test> {
+    pub(crate) fn of_tests(tests: impl IntoIterator<Item = Test>) -> ClientOutcome {
+        ClientOutcome { others: tests.into_iter().collect(), ..ClientOutcome::default() }
+    }
+
+    pub(crate) fn tests(&self) -> impl Iterator<Item = Test> {
         let exact = self.endings.iter().map(|(request, it)| (*request, Relation::Is, *it));
         exact.chain(self.others.iter().copied())
     }

@@ -113,3 +113,47 @@ fn a_holds_names_what_real_nodes_do_beyond_it() {
     );
     assert!(!gaps("faults = { crashes = 1, disk-check = 'on' }").contains("disk"));
 }
+
+#[test]
+fn the_final_read_is_no_witness() {
+    for property in ["regular", "linearizable"] {
+        let why = why_empty(&["put a"], "", property).unwrap_or_default();
+        assert!(why.ends_with("(the final read waits until no message is in flight)"), "{why}");
+        assert_eq!(why_empty(&["put a@0", "get a@0 r=all"], "", property), None);
+    }
+    let report = report(&["put a"], "expect.regular = 'holds'", None);
+    assert!(report.bounds().contains("at any node once no message is in flight"));
+}
+
+#[test]
+fn a_never_needs_the_answers_that_it_builds_on() {
+    let (stale, down) = ("c0.1 = stored, c0.2 = none", "faults.down = 1");
+    for (steps, faults, line, lacks) in [
+        (["put a", "get a"], down, stale, ""),
+        (["put a w=all", "get a"], down, stale, "the put c0.1 succeeds"),
+        (["put a", "get a r=all"], down, stale, "the get c0.2 succeeds"),
+        (["put a", "get a r=all"], down, "c0.2 = none", "the get c0.2 succeeds"),
+        (["put a w=all", "get a"], down, "c0.1 = stored, c0.2 != v1", "the put c0.1 succeeds"),
+        (["put a", "put a w=all"], down, "c0.1 = stored, c0.2 = stored", "the put c0.2 succeeds"),
+        (["put a", "get a"], "", "c0.1 = failed, c0.2 = v1", "the put c0.1 fails"),
+        // These ask whether a request can fail or succeed, so "never" is their answer.
+        (["put a w=all", "get a"], down, "c0.1 = stored", ""),
+        (["put a", "get a"], "", "c0.1 = stored, c0.2 = failed", ""),
+    ] {
+        let report =
+            report(&steps, &format!("{faults}\noutcomes = {{ '{line}' = 'never' }}"), None);
+        assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
+        let why = report.outcomes()[0].search.report.why_empty(Property::Linearizable);
+        let expected = (!lacks.is_empty()).then(|| format!("there is no run in which {lacks}"));
+        assert_eq!(why, expected, "{steps:?}: {line}");
+    }
+}
+
+#[test]
+fn each_choice_of_the_nodes_that_are_down_needs_a_witness() {
+    let why = |step, down| why_empty(&[step], down, "no-lost-write");
+    assert_eq!(why("put a", "down = 1"), None);
+    assert_eq!(why("put a@1", "down = [0]"), None);
+    assert_eq!(why("put a@1", "down = 1").unwrap(), "with n1 down, no write is acknowledged");
+    assert_eq!(why("put a w=all", "down = 1").unwrap(), "no write is acknowledged");
+}
