@@ -103,6 +103,23 @@ impl ClusterModel {
         (contact, Event::Commands(commands.and_then(Result::ok).unwrap_or_default()))
     }
 
+    /// Whether the operator's next order in `before` is `down`, and `contact` has now recorded it.
+    pub(crate) fn has_declared_down(
+        &self,
+        before: &State,
+        operator: usize,
+        contact: Option<&Node<Disk>>,
+    ) -> bool {
+        let order = &self.operators()[operator][usize::from(before.run.ordered[operator])];
+        let ([Move::Down(dead)], Some(known)) =
+            (&order.what[..], contact.and_then(|it| it.membership()))
+        else {
+            return false;
+        };
+        // The command may end the change in the same step.
+        known.down().contains(&NodeId((*dead).into())) || known.change().is_none()
+    }
+
     /// The node's reason for refusing the operator's order with this index, if that order is next.
     pub(crate) fn refusal(&self, state: &State, operator: usize, index: usize) -> Option<String> {
         let is_next = usize::from(state.run.ordered[operator]) == index;

@@ -176,11 +176,6 @@ impl ClusterModel {
         {
             marks.add(Mechanism::BufferLost as u32);
         }
-        if let Action::Order { what, .. } = action
-            && what.starts_with("down")
-        {
-            marks.add(Mechanism::DeclaredDown as u32);
-        }
         let watch = &mut |_, effects: &Effects| {
             effects.0.iter().for_each(&mut *watch);
             effects.0.iter().filter_map(reached).for_each(|it| marks.add(it as u32));
@@ -194,6 +189,11 @@ impl ClusterModel {
         }
         if !self.only_merges(state, action, after) {
             marks.add(COPY_SHRANK);
+        }
+        if let Action::Order { operator, node, .. } = action
+            && self.has_declared_down(state, *operator, after.up(*node))
+        {
+            marks.add(Mechanism::DeclaredDown as u32);
         }
         if reconciles(state, action, after) {
             marks.add(Mechanism::Reconciled as u32);

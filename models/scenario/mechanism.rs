@@ -56,7 +56,7 @@ named! {
         CopyDropped = "copy-dropped",
         /// After a layout change, a node sent a hint to the new owners of its key.
         HintRehomed = "hint-rehomed",
-        /// A layout change continued without a node that an operator had declared down.
+        /// A node recorded an operator's command that declares a member down.
         DeclaredDown = "declared-down",
         /// A proposed layout change was withdrawn.
         Withdrawn = "withdrawn",

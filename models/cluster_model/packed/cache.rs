@@ -17,9 +17,14 @@ pub(crate) fn key(numbers: [u32; 4]) -> Key {
 }
 
 /// Scrambles a number so that it can be added to a sum of hashes. Different numbers give different
-/// results, because multiplying by an odd constant is reversible.
+/// results, because each step is reversible.
+///
+/// The engine keeps only the low 64 bits of a fingerprint, and a product carries only upwards. So
+/// the high half is folded into the low one.
 pub(crate) fn spread(number: u128) -> u128 {
-    number.wrapping_mul(0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645)
+    const ODD: u128 = 0x2360_ed05_1fc6_5da4_4385_df64_9fcc_f645;
+    let fold = |it: u128| it ^ it >> 64;
+    fold(fold(number.wrapping_mul(ODD)).wrapping_mul(ODD))
 }
 
 /// A hash table with linear probing. It is used because memory latency limits the speed of the

@@ -144,3 +144,24 @@ fn the_abstraction_misses_no_observation_with_levels_zones_or_backups() {
     println!("{wanted} scenarios, {observations} observations");
     assert!(observations > 5 * wanted);
 }
+
+/// The engine keeps the low 64 bits of a fingerprint. Backups, and links between the last nodes, are
+/// the parts of an abstract state that lie highest in the number that is hashed.
+#[test]
+fn the_bits_that_the_engine_keeps_tell_all_states_apart() {
+    for (cluster, steps, faults) in [
+        ("nodes = 2, n = 2, durability = 'buffered'", "'put k@0', 'put k@1'", "crashes = 1"),
+        ("nodes = 7, n = 7, quorum = 'strict'", "'put k@6'", "partitions = 1"),
+    ] {
+        let text = format!(
+            "format = 1\ncluster = {{ {cluster}, r = 1, w = 1, anti-entropy = 'off' }}\n\
+             client = [{{ steps = [{steps}] }}]\nfaults = {{ {faults} }}\nexpect.no-lost-write = '?'"
+        );
+        let [model, _] = passes(&Scenario::parse(&text, "bits").unwrap());
+        let space = Abstraction::of(&model).unwrap();
+        let all = states(&space, usize::MAX).unwrap();
+        let long = BTreeSet::from_iter(all.iter().map(|it| space.fingerprint(it)));
+        let kept = BTreeSet::from_iter(long.iter().map(|it| *it as u64));
+        assert_eq!(kept.len(), long.len(), "{cluster}");
+    }
+}
