@@ -216,6 +216,11 @@ impl Clients {
                 (finding.verdict, finding.why) = (Verdict::NotJudged, Some(why));
             }
         }
+        for finding in findings.iter_mut().filter(|it| it.verdict == Verdict::Refuted) {
+            if let Some(assumption) = self.order.assumption(finding.property) {
+                finding.why = finding.why.take().map(|why| format!("{why} {assumption}"));
+            }
+        }
         ClientVerdicts {
             is_running: false,
             operations,
@@ -503,6 +508,35 @@ mod tests {
                 findings.iter().find(|it| it.property == Property::Regular).unwrap().verdict,
                 verdict
             );
+        }
+    }
+
+    #[test]
+    fn a_stale_get_at_another_node_names_the_error_of_the_clocks_that_it_can_bear() {
+        for (reader, node_of_get, needs_clocks) in [(2, 1, true), (2, 0, false), (1, 1, false)] {
+            let settings = Settings::new(2, 1, 1);
+            let mut clients = Clients::new(&[], &settings);
+            let (context, replicas) = (Context::Dotted(Default::default()), Replicas::default());
+            let put = Asked::Put { value: Some("v".into()), context: None };
+            let stored = Answer::Stored { replicas: replicas.clone() };
+            let nothing = Answer::NotFound { context, replicas, deletes: Vec::new() };
+            for (id, node, time_us, operation, answer) in [
+                (id(1, 1), 0, 500_000, put, stored),
+                (id(reader, 2), node_of_get, 3_000_000, Asked::Get, nothing),
+            ] {
+                let request = Request { id, key: "a".into(), operation, quorum: None };
+                let effects = Effects(vec![Effect::Reply { id, answer }]);
+                let input = Input::Client { request, ambient: Ambient::default() };
+                let step = Step { number: 0, time_us, input, effects, writes: Vec::new() };
+                clients.nodes.insert(NodeId(node), true);
+                clients.take((NodeId(node), "n"), &RunEvent::Step(step));
+            }
+            let findings = clients.verdicts((2, settings)).findings;
+            let regular = findings.iter().find(|it| it.property == Property::Regular).unwrap();
+            let why = regular.why.as_deref().unwrap();
+            assert_eq!(regular.verdict, Verdict::Refuted);
+            assert_eq!(why.contains("clocks"), needs_clocks, "{why}");
+            assert_eq!(why.contains("differ by less than 2500.000 ms"), needs_clocks, "{why}");
         }
     }
 

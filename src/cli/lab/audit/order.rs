@@ -7,6 +7,9 @@
 //! The same holds for two more orders. Under last-writer-wins, a put may lose only if it began before
 //! the winner was acknowledged. For `linearizable`, a get may miss a value only if it began before
 //! another get returned that value.
+//!
+//! A fast clock has the opposite effect: it moves a correct get after a put that the get misses. So a
+//! refutation says which error of the clocks it can bear.
 
 use dynamo_journal::replay::Step;
 use dynamo_models::scenario::Property;
@@ -18,6 +21,9 @@ use dynamo_protocol::versions::{Context, Dot};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+/// A stale get is compared with this many of the answers before it.
+const MOST_COMPARED: usize = 64;
+
 /// A vector clock: for each node, the line of its latest request that is known to have begun.
 type Past = Rc<BTreeMap<NodeId, u64>>;
 
@@ -26,8 +32,8 @@ pub(super) struct Order {
     nodes: BTreeMap<NodeId, Past>,
     /// The past of the first unreceived message of each request, by sender and receiver.
     messages: BTreeMap<(NodeId, NodeId, RequestId), Past>,
-    /// The unanswered requests, each with its key and its line.
-    open: BTreeMap<(NodeId, RequestId), (Key, u64)>,
+    /// The unanswered requests, each with its key, its line and its node's time.
+    open: BTreeMap<(NodeId, RequestId), (Key, u64, u64)>,
     dots: BTreeMap<RequestId, Dot>,
     /// Without dots: the context of the first copy that had each put.
     contexts: BTreeMap<RequestId, Context>,
@@ -47,6 +53,8 @@ struct Shown {
     to: RequestId,
     key: Key,
     line: u64,
+    node: NodeId,
+    time_us: u64,
     past: Past,
 }
 
@@ -56,6 +64,7 @@ fn is_earlier(one: RequestId, other: RequestId) -> bool {
 
 struct Get {
     id: RequestId,
+    began_us: u64,
     returned: Vec<RequestId>,
     context: Context,
 }
@@ -65,7 +74,8 @@ impl Order {
         let mut past = self.nodes.remove(&node).unwrap_or_default();
         match &step.input {
             Input::Client { request, .. } => {
-                self.open.entry((node, request.id)).or_insert((request.key.clone(), line));
+                let open = (request.key.clone(), line, step.time_us);
+                self.open.entry((node, request.id)).or_insert(open);
                 Rc::make_mut(&mut past).insert(node, line);
             }
             Input::Peer { from, message, .. } => {
@@ -89,7 +99,7 @@ impl Order {
         }
         for effect in &step.effects.0 {
             if let Effect::Reply { id, answer } = effect {
-                self.answer((node, *id), answer, line, &past);
+                self.answer((node, *id), answer, (line, step.time_us), &past);
             } else if let Effect::Send { to, message, .. } = effect
                 && let Some(id) = message.request()
             {
@@ -99,9 +109,16 @@ impl Order {
         self.nodes.insert(node, past);
     }
 
-    fn answer(&mut self, (node, id): (NodeId, RequestId), answer: &Answer, line: u64, past: &Past) {
-        let Some((key, began)) = self.open.remove(&(node, id)) else { return };
-        let shown = |put| Shown { put, to: id, key: key.clone(), line, past: past.clone() };
+    fn answer(
+        &mut self,
+        (node, id): (NodeId, RequestId),
+        answer: &Answer,
+        (line, time_us): (u64, u64),
+        past: &Past,
+    ) {
+        let Some((key, began, began_us)) = self.open.remove(&(node, id)) else { return };
+        let shown =
+            |put| Shown { put, to: id, key: key.clone(), line, node, time_us, past: past.clone() };
         let (returned, context): (Vec<_>, _) = match answer {
             Answer::Stored { .. } => {
                 self.puts
@@ -124,7 +141,7 @@ impl Order {
             let last = self.readers.entry(put).or_default().entry(node).or_default();
             *last = began.max(*last);
         }
-        let get = Get { id, returned, context: context.clone() };
+        let get = Get { id, began_us, returned, context: context.clone() };
         self.gets.entry(key).or_default().insert((node, began), get);
     }
 
@@ -140,6 +157,42 @@ impl Order {
                 .or_else(|| self.stale_get(&self.readings, "a value that is returned")),
             _ => None,
         }
+    }
+
+    /// A sentence on the clocks that a refutation of `property` relies on. `None` if it needs none.
+    pub(super) fn assumption(&self, property: Property) -> Option<String> {
+        let readings = match property {
+            _ if self.nodes.len() < 2 => return None,
+            Property::Regular => &[][..],
+            Property::Linearizable => &self.readings,
+            _ => return None,
+        };
+        let mut answers: BTreeMap<&Key, Vec<&Shown>> = BTreeMap::new();
+        for shown in self.acknowledgements.iter().chain(readings) {
+            answers.entry(&shown.key).or_default().push(shown);
+        }
+        let mut widest: Option<(u64, u64, u64)> = None;
+        for (key, mut answers) in answers {
+            answers.sort_by_key(|it| it.line);
+            for (&(node, began), get) in self.gets.get(key).into_iter().flatten() {
+                let earlier = &answers[..answers.partition_point(|it| it.line < began)];
+                let latest = earlier.iter().rev().take(MOST_COMPARED);
+                for shown in latest.filter(|it| self.misses(get, it.put)) {
+                    if shown.node == node || is_earlier(shown.to, get.id) {
+                        return None;
+                    }
+                    let gap_us = get.began_us.saturating_sub(shown.time_us);
+                    widest = widest.max(Some((gap_us, began, shown.line)));
+                }
+            }
+        }
+        Some(match widest.filter(|it| it.0 > 0) {
+            Some((gap_us, get, answer)) => format!(
+                "This assumes that the nodes' clocks differ by less than {:.3} ms: by these clocks, the get in line {get} began that long after the answer in line {answer}, at another node.",
+                gap_us as f64 / 1000.0
+            ),
+            None => "This assumes that the nodes' clocks agree, because they order the requests at different nodes.".into(),
+        })
     }
 
     /// The requests that only the clocks let begin before `shown`, each with its line.
