@@ -10,6 +10,7 @@ macro_rules! models {
     };
 }
 
+mod absurd;
 mod actors;
 mod answers;
 mod applications;

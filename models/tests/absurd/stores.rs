@@ -1,0 +1,229 @@
+//! Variants of the protocol that no one would call a store. Each keeps the labels of its versions,
+//! so a judge that trusts labels lets it pass.
+
+use dynamo_models::cluster_model::Disk;
+use dynamo_protocol::door::{Effect, Effects, Input};
+use dynamo_protocol::ids::{ClientId, RequestId, Value};
+use dynamo_protocol::message::{
+    Answer, AnyLayout, Message, Operation, Refusal, Replicas, Request, SameLayout,
+};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
+use dynamo_protocol::versions::{Context, Written};
+
+pub(super) type Store = fn(&mut Node<Disk>, Input) -> Effects;
+
+fn request(input: &mut Input) -> Option<&mut Request> {
+    if let Input::Client { request, .. } = input { Some(request) } else { None }
+}
+
+fn put(input: &mut Input) -> Option<(RequestId, &mut Option<Context>, &mut Option<Value>)> {
+    let request = request(input)?;
+    let Operation::Put { context, value } = &mut request.operation else { return None };
+    Some((request.id, context, value))
+}
+
+fn reply(id: RequestId, answer: Answer) -> Effects {
+    Effects(vec![Effect::Reply { id, answer }])
+}
+
+fn stored(id: RequestId) -> Effects {
+    reply(id, Answer::Stored { replicas: Replicas::default() })
+}
+
+/// Lets `change` replace the siblings in each answer to a get.
+fn with_siblings(mut effects: Effects, change: fn(RequestId, &mut Vec<Written>)) -> Effects {
+    for effect in &mut effects.0 {
+        let Effect::Reply { id, answer } = effect else { continue };
+        let (mut siblings, context, replicas) = match answer.clone() {
+            Answer::Found { siblings, context, replicas } => (siblings, context, replicas),
+            Answer::NotFound { context, replicas, .. } => (Vec::new(), context, replicas),
+            _ => continue,
+        };
+        change(*id, &mut siblings);
+        *answer = match siblings.is_empty() {
+            true => Answer::NotFound { deletes: Vec::new(), context, replicas },
+            false => Answer::Found { siblings, context, replicas },
+        };
+    }
+    effects
+}
+
+pub(super) fn drops_values(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some((_, _, value)) = put(&mut input) {
+        *value = None;
+    }
+    node.handle(input)
+}
+
+pub(super) fn swaps_two_values(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some((_, _, Some(value))) = put(&mut input) {
+        *value = Value::from(if *value == Value::from("v1") { "v2" } else { "v1" });
+    }
+    node.handle(input)
+}
+
+pub(super) fn writes_another_key(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some(request) = request(&mut input).filter(|it| it.operation != Operation::Get) {
+        request.key = "j".into();
+    }
+    node.handle(input)
+}
+
+pub(super) fn stores_nothing(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    match put(&mut input) {
+        Some((id, ..)) => stored(id),
+        None => node.handle(input),
+    }
+}
+
+pub(super) fn ignores_deletes(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    match put(&mut input) {
+        Some((id, _, None)) => stored(id),
+        _ => node.handle(input),
+    }
+}
+
+pub(super) fn ignores_updates(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    match put(&mut input) {
+        Some((id, Some(_), _)) => stored(id),
+        _ => node.handle(input),
+    }
+}
+
+pub(super) fn ignores_contexts(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some((_, context, _)) = put(&mut input) {
+        *context = None;
+    }
+    node.handle(input)
+}
+
+pub(super) fn empties_carts(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some((_, _, Some(value))) = put(&mut input) {
+        *value = dynamo_protocol::cart::Contents::default().to_value();
+    }
+    node.handle(input)
+}
+
+/// The second time, the put comes from a session that no client has.
+pub(super) fn stores_twice(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    let mut effects = node.handle(input.clone());
+    if let Some(again) = request(&mut input).filter(|it| it.operation != Operation::Get) {
+        again.id.client = ClientId(again.id.client.0 + 1600);
+        effects.0.extend(node.handle(input).0);
+    }
+    effects
+}
+
+pub(super) fn answers_garbage(node: &mut Node<Disk>, input: Input) -> Effects {
+    with_siblings(node.handle(input), |_, siblings| {
+        siblings.iter_mut().for_each(|it| it.value = Some("garbage".into()));
+    })
+}
+
+pub(super) fn adds_a_sibling(node: &mut Node<Disk>, input: Input) -> Effects {
+    with_siblings(node.handle(input), |by, siblings| {
+        siblings.push(Written { by, value: Some("garbage".into()) });
+    })
+}
+
+pub(super) fn always_finds_v1(node: &mut Node<Disk>, input: Input) -> Effects {
+    with_siblings(node.handle(input), |by, siblings| {
+        *siblings = vec![Written { by, value: Some("v1".into()) }];
+    })
+}
+
+pub(super) fn finds_nothing(node: &mut Node<Disk>, input: Input) -> Effects {
+    with_siblings(node.handle(input), |_, siblings| siblings.clear())
+}
+
+pub(super) fn finds_nothing_in_odd_steps(node: &mut Node<Disk>, input: Input) -> Effects {
+    with_siblings(node.handle(input), |id, siblings| siblings.retain(|_| id.sequence % 2 == 0))
+}
+
+pub(super) fn finds_nothing_in_even_steps(node: &mut Node<Disk>, input: Input) -> Effects {
+    with_siblings(node.handle(input), |id, siblings| siblings.retain(|_| id.sequence % 2 == 1))
+}
+
+pub(super) fn never_answers(node: &mut Node<Disk>, input: Input) -> Effects {
+    let mut effects = node.handle(input);
+    effects.0.retain(|it| !matches!(it, Effect::Reply { .. }));
+    effects
+}
+
+pub(super) fn denies_its_membership(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    match request(&mut input) {
+        Some(request) => reply(request.id, Answer::Refused(Refusal::NotAMember)),
+        None => node.handle(input),
+    }
+}
+
+pub(super) fn refuses_and_applies(node: &mut Node<Disk>, input: Input) -> Effects {
+    let mut effects = node.handle(input);
+    for effect in &mut effects.0 {
+        if let Effect::Reply { answer: answer @ Answer::Stored { .. }, .. } = effect {
+            *answer = Answer::Refused(Refusal::Busy);
+        }
+    }
+    effects
+}
+
+pub(super) fn corrupts_replicas(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Input::Peer { message: Message::SameLayout(message), .. } = &mut input
+        && let SameLayout::Replicate { object, .. } = message
+    {
+        object.replace_values(vec!["garbage".into()]);
+    }
+    node.handle(input)
+}
+
+pub(super) fn only_pretends_to_replicate(node: &mut Node<Disk>, input: Input) -> Effects {
+    match input {
+        Input::Peer {
+            from,
+            view,
+            message: Message::SameLayout(SameLayout::Replicate { id, .. }),
+            ..
+        } => Effects(vec![Effect::Send {
+            to: from,
+            view,
+            message: AnyLayout::Replicated { id }.into(),
+        }]),
+        Input::Peer { message: Message::AnyLayout(AnyLayout::Repair { .. }), .. } => {
+            Effects(Vec::new())
+        }
+        _ => {
+            // Read repair would bring the coordinator of a get up to date.
+            let before = node.store().clone();
+            let is_copy = matches!(
+                input,
+                Input::Peer { message: Message::AnyLayout(AnyLayout::Copy { .. }), .. }
+            );
+            let effects = node.handle(input);
+            if is_copy {
+                *node.store_mut() = before;
+            }
+            effects
+        }
+    }
+}
+
+/// A get puts the first value back, over all that the node has.
+pub(super) fn revives_v1(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some(request) = request(&mut input).filter(|it| it.operation == Operation::Get)
+        && let Some(Record::Object(copy)) =
+            node.store().get(&RecordKey::Object(request.key.clone()))
+        && copy.siblings().all(|it| it.value != Some("v1".into()))
+    {
+        request.operation =
+            Operation::Put { context: Some(copy.context()), value: Some("v1".into()) };
+    }
+    node.handle(input)
+}
+
+pub(super) fn forgets_at_a_get(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some(request) = request(&mut input).filter(|it| it.operation == Operation::Get) {
+        node.store_mut().remove(&RecordKey::Object(request.key.clone()), Durability::Durable);
+    }
+    node.handle(input)
+}
