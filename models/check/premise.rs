@@ -7,7 +7,9 @@
 use super::question::{Goal, Pass, Question, Task};
 use super::{Method, Report};
 use crate::cluster_model::DEVIATED;
-use crate::cluster_model::internal::{FALSE_REFUSAL, judging_only_refusals, uncompared};
+use crate::cluster_model::internal::{
+    FALSE_REFUSAL, judging_only_refusals, may_refuse_falsely, uncompared,
+};
 use crate::scenario::Property;
 use crate::trace::varied_model_for;
 pub use dynamo_proofs::refinement::Outside;
@@ -66,11 +68,11 @@ impl Question<'_> {
         let (model, marks) = (task.model.clone(), task.marks());
         let deviates =
             marks.has(DEVIATED) || (task.records.len() == 1 && model.deviates_in_setup());
-        let has_bug = model.scenario().cluster.policy.unsafe_choices().next().is_some();
+        let refuses_falsely = marks.has(FALSE_REFUSAL) && !may_refuse_falsely(model.scenario());
         for (property, is_violated) in [
             (Property::OnlyMerges, model.is_broken(marks)),
             (Property::Refines, deviates),
-            (Property::NoFalseFailure, marks.has(FALSE_REFUSAL) && !has_bug),
+            (Property::NoFalseFailure, refuses_falsely),
         ] {
             if is_violated
                 && self.reports_premises

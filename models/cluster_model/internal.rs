@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 
 pub use crate::demands::premises_of;
 pub use crate::properties::outcomes::{dropping_hopeless, is_dropped, sample_outcomes};
-pub use crate::properties::refusals::judging_only_refusals;
+pub use crate::properties::refusals::{judging_only_refusals, may_refuse_falsely};
 pub use crate::reductions::bounded::asked_within_bound;
 pub use crate::reductions::bounded::external::{
     BEYOND_THE_BOUND, DelayBound, Delayed, WithinBound,
@@ -146,6 +146,12 @@ pub fn decided_by_setup(models: &[&ClusterModel], property: Property) -> Option<
         && models[0].is_register()
     {
         return Some("last-writer-wins keeps no siblings");
+    }
+    let scenario = models[0].scenario();
+    let has_fallbacks = scenario.cluster.nodes > 1 && scenario.asks_sloppily();
+    let has_one_copy = scenario.cluster.n == 1 && !has_fallbacks && scenario.membership.is_none();
+    if has_one_copy && property.is_about_convergence() && !scenario.cluster.reap {
+        return Some("each key has only one copy");
     }
     let is_beyond_f =
         |it: &&ClusterModel| !it.down().is_none() && it.sets_down(&it.initial()).is_empty();

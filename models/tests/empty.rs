@@ -157,3 +157,11 @@ fn each_choice_of_the_nodes_that_are_down_needs_a_witness() {
     assert_eq!(why("put a@1", "down = 1").unwrap(), "with n1 down, no write is acknowledged");
     assert_eq!(why("put a w=all", "down = 1").unwrap(), "no write is acknowledged");
 }
+
+#[test]
+fn a_tombstone_alone_is_no_value() {
+    let steps = ["delete a@0", "get a@0", "get a@0", "put a@0"];
+    for property in ["no-resurrection", "monotonic-reads"] {
+        assert!(why_empty(&steps, "", property).is_some(), "{property}");
+    }
+}

@@ -57,6 +57,7 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
             unexpected.extend(
                 report
                     .missing_premise(*property)
+                    .filter(|why| !STILL_TESTS.iter().any(|it| why.contains(it)))
                     .map(|why| format!("{name}: {property} holds, but {why}")),
             );
         }
@@ -158,6 +159,10 @@ fn changed_verdicts_are_listed_apart_from_changed_counts() {
          New scenarios: 1\n  d: 4/4/4 | -\n"
     );
 }
+
+/// These reasons make a verdict empty for a user. In the suite it still tests the core: the answer to
+/// the final read, and the number of versions in a register.
+const STILL_TESTS: [&str; 2] = ["the final read waits", "last-writer-wins keeps no siblings"];
 
 /// These scenarios ask for something that the nodes must prevent, or that an injected bug does.
 const PREVENTING: [&str; 11] = [

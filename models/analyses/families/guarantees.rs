@@ -1,7 +1,7 @@
 //! Derives the properties that a generated scenario must satisfy, using only its settings and
 //! faults. These rules share no code with the protocol.
 
-use crate::cluster_model::internal::uncompared;
+use crate::cluster_model::internal::{may_refuse_falsely, uncompared};
 use crate::scenario::{
     Durability, Expectation, Fault, FaultMode, Property, Quorum, ReadRepair, Scenario, Versioning,
 };
@@ -53,7 +53,9 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let holds = |property: &Property| match property {
         Property::OnlyMerges => true,
         // A node refuses a local level if its zone has no owner.
-        Property::NoFalseFailure => !levels().any(|it| it.is_local()),
+        Property::NoFalseFailure => {
+            !levels().any(|it| it.is_local()) && !may_refuse_falsely(&scenario)
+        }
         Property::Refines => uncompared(&scenario).is_none(),
         Property::UniqueDots | Property::NoFalseConcurrency | Property::BoundedSiblings => {
             is_dotted

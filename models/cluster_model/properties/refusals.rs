@@ -6,7 +6,7 @@
 use crate::identify::set_of;
 use crate::{ClusterModel, Puts, State};
 use dynamo_judge::internal::refused;
-use dynamo_scenario::Property;
+use dynamo_scenario::{Fault, Property, Scenario};
 
 impl ClusterModel {
     /// The puts that were refused, and that a copy or a hint on any disk holds.
@@ -30,4 +30,12 @@ impl ClusterModel {
 /// `model`, in which only a false refusal violates `no-false-failure`.
 pub fn judging_only_refusals(model: ClusterModel) -> ClusterModel {
     ClusterModel { excuses_failures: true, ..model }
+}
+
+/// Whether a false refusal is a known limit in `scenario`, or the work of an injected bug. A node
+/// on an unnoticed backup has forgotten a put, and refuses its second copy while it checks its disk.
+pub fn may_refuse_falsely(scenario: &Scenario) -> bool {
+    let faults = &scenario.faults;
+    (faults.unnoticed && faults[Fault::RepeatedPut] + faults[Fault::Duplicate] > 0)
+        || scenario.cluster.policy.unsafe_choices().next().is_some()
 }

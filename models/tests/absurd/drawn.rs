@@ -6,7 +6,8 @@ use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
 
-fn scenario(seed: u64) -> Option<Scenario> {
+/// A scenario, and the text of its choices.
+fn scenario(seed: u64) -> Option<(Scenario, String)> {
     let below = |choice: &str, bound: usize| fingerprint(&(seed, choice)) as usize % bound;
     let nodes = 1 + below("nodes", 3);
     let n = 1 + below("n", nodes);
@@ -25,10 +26,10 @@ fn scenario(seed: u64) -> Option<Scenario> {
          cluster = {{ nodes = {nodes}, n = {n}, r = {r}, w = {w}, versioning = '{versioning}', anti-entropy = 'off' }}\n"
     );
     let properties = Property::ALL.iter().filter(|it| it.is_usual());
-    let text = text + &String::from_iter(properties.map(|it| format!("expect.{it} = '?'\n")));
+    let expect = String::from_iter(properties.map(|it| format!("expect.{it} = '?'\n")));
     let line = format!("outcomes = {{ '{first}c0.{} {last}' = '?' }}", steps.len());
-    let parse = |text: &str| Scenario::parse(text, "drawn").ok();
-    parse(&format!("{text}{line}")).or_else(|| parse(&text))
+    let parse = |it: String| Some((Scenario::parse(&format!("{expect}{it}"), "drawn").ok()?, it));
+    parse(format!("{text}{line}")).or_else(|| parse(text))
 }
 
 /// The names of the verdicts without a run and without a mark.
@@ -50,7 +51,7 @@ fn claims(report: &Report) -> Vec<&'static str> {
 fn an_absurd_store_breaks_each_verdict_that_is_not_marked_as_empty() {
     let (mut count, mut unbroken) = (0, Vec::new());
     let limits = Limits { states: Some(3_000), ..Limits::default() };
-    for (seed, scenario) in crate::thinned(0..160).filter_map(|it| Some((it, scenario(it)?))) {
+    for (scenario, text) in crate::thinned(0..240).filter_map(scenario) {
         let mut open = claims(&Check::new(&scenario).limits(limits).run().unwrap());
         count += open.len();
         for row in TABLE {
@@ -62,10 +63,9 @@ fn an_absurd_store_breaks_each_verdict_that_is_not_marked_as_empty() {
             }
         }
         if !open.is_empty() {
-            let text = Scenario { expect: Vec::new(), ..scenario }.to_bare_toml();
-            unbroken.push(format!("seed {seed}: {open:?}\n{text}"));
+            unbroken.push(format!("{open:?} in {text}"));
         }
     }
     assert!(unbroken.is_empty(), "{}", unbroken.join("\n"));
-    assert!(count >= crate::enough(600), "{count}");
+    assert!(count >= crate::enough(800), "{count}");
 }

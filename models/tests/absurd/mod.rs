@@ -53,10 +53,12 @@ const TABLE: &[Row] = table! {
     finds_nothing_in_odd_steps | "put k@0, get k@1, get k@1" | "monotonic-reads" | "c0.2 = v1, c0.3 = none" | ALL;
     finds_nothing_in_even_steps | "get k@1, put k@0, get k@1, get k@1" | "monotonic-reads" | "c0.3 = v1, c0.4 = none" | ALL;
     never_answers | "put k@0, get k@1" | "no-false-failure available-writes available-reads" | "c0.1 = unanswered" | ALL;
+    answers_only_once | "put k@0, get k@1" | "no-false-failure" | "c0.1 = stored, c0.2 = failed" | ALL;
     denies_its_membership | "put k@0, get k@1" | "no-false-failure available-writes available-reads" | "c0.1 = refused" | ALL;
     refuses_and_applies | "put k@0, get k@1" | "no-false-failure regular linearizable" | "c0.1 = refused" | ALL;
     corrupts_replicas | "put k@0, put j@0, get k@0, put k@0" | "unique-dots durable-f" | "" | ALL;
     only_pretends_to_replicate | "put k@0" | "durable-f converges can-converge" | "" | ALL;
+    keeps_a_false_hint | "put k@0, put k@0" | "unique-dots converges" | "" | ALL;
     revives_v1 | "put k@0, get k@0, delete k@0, get k@0" | "no-resurrection" | "" | ALL;
     forgets_at_a_get | "put k@0, get k@0" | "only-merges" | "" | ALL;
 };

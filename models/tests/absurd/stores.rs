@@ -3,7 +3,7 @@
 
 use dynamo_models::cluster_model::Disk;
 use dynamo_protocol::door::{Effect, Effects, Input};
-use dynamo_protocol::ids::{ClientId, RequestId, Value};
+use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::message::{
     Answer, AnyLayout, Message, Operation, Refusal, Replicas, Request, SameLayout,
 };
@@ -151,6 +151,12 @@ pub(super) fn never_answers(node: &mut Node<Disk>, input: Input) -> Effects {
     effects
 }
 
+pub(super) fn answers_only_once(node: &mut Node<Disk>, input: Input) -> Effects {
+    let mut effects = node.handle(input);
+    effects.0.retain(|it| !matches!(it, Effect::Reply { id, .. } if id.sequence > 1));
+    effects
+}
+
 pub(super) fn denies_its_membership(node: &mut Node<Disk>, mut input: Input) -> Effects {
     match request(&mut input) {
         Some(request) => reply(request.id, Answer::Refused(Refusal::NotAMember)),
@@ -206,6 +212,26 @@ pub(super) fn only_pretends_to_replicate(node: &mut Node<Disk>, input: Input) ->
             effects
         }
     }
+}
+
+/// The first put leaves a hint that has the put's dot and another value, and that no timer hands off.
+pub(super) fn keeps_a_false_hint(node: &mut Node<Disk>, input: Input) -> Effects {
+    let (mut twin, mut false_input, key) = (node.clone(), input.clone(), Key::from("k"));
+    if let Input::Client { request, .. }
+    | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } =
+        &mut false_input
+        && let Operation::Put { value, .. } = &mut request.operation
+    {
+        *value = Some("garbage".into());
+        let _ = twin.handle(false_input);
+        let hint = RecordKey::Hint { home: NodeId(9), key: key.clone() };
+        if let (None, Some(copy)) =
+            (node.store().get(&hint), twin.store().get(&RecordKey::Object(key)))
+        {
+            node.store_mut().put(hint, copy, Durability::Durable);
+        }
+    }
+    node.handle(input)
 }
 
 /// A get puts the first value back, over all that the node has.

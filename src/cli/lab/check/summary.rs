@@ -230,24 +230,35 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     format!("Next:{}", lines.collect::<String>())
 }
 
-/// Lists the properties that hold only because nothing can break them, unless [`answers`] has.
+/// Lists the properties that hold only because nothing can break them, unless [`answers`] has. Scenarios
+/// with the same remark share a line.
 fn empty(reports: &[Checked]) -> Option<String> {
-    let mut lines = Vec::new();
+    let mut remarks: Vec<(String, Vec<String>)> = Vec::new();
     for (named, report) in reports.iter().filter(|it| !asks(it)) {
+        let mut its_remarks = Vec::new();
         for property in report.judgements.iter().map(|it| it.property) {
-            let line =
-                |why| format!("{}: {property} holds, but {why}", crate::visible(&named.name));
-            lines.extend(report.missing_premise(property).map(line));
+            let why = report.missing_premise(property);
+            its_remarks.extend(why.map(|why| format!("{property} holds, but {why}")));
         }
         for one in report.outcomes() {
-            let (name, its) = (crate::visible(&named.name), &one.search.report);
+            let its = &one.search.report;
             let why = its.missing_premise(its.judgements[0].property);
-            lines.extend(
-                why.map(|why| format!("{name}: {} never happens, but {why}", one.claim.name)),
-            );
+            its_remarks
+                .extend(why.map(|why| format!("{} never happens, but {why}", one.claim.name)));
+        }
+        for remark in its_remarks {
+            let name = crate::visible(&named.name).to_string();
+            match remarks.iter_mut().find(|it| it.0 == remark) {
+                Some((_, names)) => names.push(name),
+                None => remarks.push((remark, vec![name])),
+            }
         }
     }
-    (!lines.is_empty()).then(|| lines.join("\n"))
+    let line = |(remark, names): &(String, Vec<String>)| match &names[..] {
+        [name] => format!("{name}: {remark}"),
+        _ => paragraph("", &format!("{}: {remark}", names.join(", "))),
+    };
+    (!remarks.is_empty()).then(|| Vec::from_iter(remarks.iter().map(line)).join("\n"))
 }
 
 fn never_happens(reports: &[Checked]) -> Option<String> {
