@@ -6,9 +6,12 @@
 //! guarantee (`guarantees.rs`).
 //!
 //! The families are designed to run the branches of the protocol code that hand-written scenarios
-//! miss (`reports/mutation.md`).
+//! miss (`reports/mutation.md`). `changes.rs` adds small scenarios for the races of a layout change.
 
+mod changes;
 mod guarantees;
+#[doc(hidden)]
+pub mod internal;
 mod runs;
 
 pub use runs::{Sample, sample};

@@ -31,6 +31,17 @@ pub struct Sample {
     pub refuted: Option<Report>,
 }
 
+impl Sample {
+    pub(super) fn add(&mut self, model: &ClusterModel, walk: &Walk<Packed>) {
+        self.runs += 1;
+        self.steps += walk.actions.len() as u64;
+        self.refuted = walk.refuted.first().map(|(property, run)| {
+            let run = run.iter().map(|&action| walk.space.unpack_action(action));
+            Report::of_run(model, name(*property), run.collect())
+        });
+    }
+}
+
 impl Family {
     /// Generates the scenario for `seed` and tests it by random runs. Normally the model removes
     /// messages that can no longer have an effect (`cluster_model/reductions/pruning.rs`). Every fourth seed keeps those
@@ -72,12 +83,7 @@ fn runs_of(model: &ClusterModel, seed: u64) -> Sample {
             known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
             walk.look_ahead(&mut known);
         }
-        sample.runs += 1;
-        sample.steps += walk.actions.len() as u64;
-        sample.refuted = walk.refuted.first().map(|(property, run)| {
-            let run = run.iter().map(|&action| space.unpack_action(action));
-            Report::of_run(model, name(*property), run.collect())
-        });
+        sample.add(model, &walk);
     }
     sample
 }

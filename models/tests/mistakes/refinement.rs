@@ -107,6 +107,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "a-put-that-comes-home-is-refused",
             "who-has-caught-up-is-not-asked-again",
+            "news-of-a-proposal-asks-nobody-again",
+            "news-of-a-declaration-asks-nobody-again",
             "an-old-copy-goes-although-its-put-is-open",
             "a-node-that-has-left-is-not-heard",
             "a-change-ends-under-a-put",
@@ -155,6 +157,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-failed-put-is-tried-elsewhere",
             "any-node-may-answer-a-forward",
             "a-forgotten-session-is-a-refusal",
+            "a-removed-forwarder-refuses",
+            "a-removed-coordinator-refuses",
             "a-refused-put-is-not-remembered",
             "a-silent-coordinator-is-a-refusal",
             "a-refusal-comes-before-admission",

@@ -11,7 +11,7 @@
 use dynamo_models::check::internal::as_test;
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
 use dynamo_models::search::Limits;
-use dynamo_models::analyses::families::{FAMILIES, SCENARIOS};
+use dynamo_models::analyses::families::internal::draws;
 use dynamo_models::scenario::{Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;
@@ -52,12 +52,9 @@ fn main() -> ExitCode {
         }
         Some((name.clone(), report))
     });
-    let seeds = (0..SCENARIOS).filter(|_| !tells && only != "written");
-    let generated = seeds.flat_map(|seed| {
-        FAMILIES.iter().filter_map(move |family| {
-            Some((format!("generated-{}-{seed}", family.name), family.sample(seed).refuted?))
-        })
-    });
+    let drawn = draws(0).into_iter().filter(|_| !tells && only != "written");
+    let generated =
+        drawn.filter_map(|it| Some((format!("generated-{}", it.name()), it.sample().refuted?)));
     let mut noticed = Vec::new();
     for (name, report) in written.chain(generated) {
         let wrong = wrong(&report);

@@ -5,7 +5,8 @@ use super::{CheckArgs, json};
 use crate::lab::colour::say_findings;
 use crate::lab::columns::paragraph;
 use crate::lab::{is_interrupted, judged, say};
-use dynamo_models::analyses::families::{FAMILIES, Family, SCENARIOS, Sample};
+use dynamo_models::analyses::families::Sample;
+use dynamo_models::analyses::families::internal::{Draw, draws};
 use dynamo_models::check::{Report, Verdict};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::search::Threads;
@@ -50,15 +51,13 @@ pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>>
 /// Tests generated scenarios with random runs, alternating between the scenario families. Stops at
 /// the first scenario that refutes a property.
 fn tried(args: &CheckArgs) -> Tried {
-    let first = args.seed.unwrap_or(0).wrapping_mul(SCENARIOS);
-    let seeds = (0..SCENARIOS).map(|number| first.wrapping_add(number));
-    let all = seeds.flat_map(|seed| FAMILIES.iter().map(move |family| (family, seed)));
+    let all = draws(args.seed.unwrap_or(0));
     let (all, last) = (Vec::from_iter((0..).zip(all)), AtomicU64::new(u64::MAX));
-    let sample = |(place, (family, seed)): (u64, (&Family, u64))| {
+    let sample = |(place, draw): (u64, Draw)| {
         let is_due = place < last.load(Ordering::Relaxed) && !is_interrupted();
-        let sample = is_due.then(|| family.sample(seed))?;
+        let sample = is_due.then(|| draw.sample())?;
         last.fetch_min(if sample.refuted.is_some() { place } else { u64::MAX }, Ordering::Relaxed);
-        Some((format!("{NAME}-{}-{seed}", family.name), sample))
+        Some((format!("{NAME}-{}", draw.name()), sample))
     };
     let mut tried = Tried { scenarios: 0, runs: 0, steps: 0, refuted: None, is_whole: true };
     for sample in Threads::new(args.threads).share(all, sample) {
@@ -109,7 +108,7 @@ impl Tried {
         };
         let [scenarios, runs, steps] = [self.scenarios, self.runs, self.steps].map(grouped);
         let text = format!(
-            "{scenarios} larger scenarios were generated and tried in {runs} random runs of {steps} steps; {result}. \
+            "{scenarios} more scenarios were generated and tried in {runs} random runs of {steps} steps; {result}. \
              That is a sample and no verdict; --seed draws another."
         );
         paragraph("", &text)
