@@ -9,6 +9,7 @@
 //! **An import** sends each object to all of its owners, which merge it. An import is therefore
 //! safe to repeat, and never undoes a later write.
 
+use crate::book::Addresses;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::scan::{Copies, MAX_OBJECTS, Scan, Span};
@@ -19,7 +20,6 @@ use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{LayoutHash, Membership, Phase};
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::{Object, Versioning};
-use dynamo_shell::addresses::of_layouts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,16 +28,13 @@ use std::time::{Duration, Instant};
 /// The delay before the first retry of a request. It doubles with each retry.
 const REPEAT_AFTER: Duration = Duration::from_millis(100);
 
-type Moved = BTreeMap<NodeId, SocketAddr>;
-
 /// A client that talks to all members of a cluster, for scans and imports.
 #[derive(Debug)]
 pub struct Bulk {
     caller: Caller,
     timeout: Duration,
     membership: Arc<Membership>,
-    /// Members whose current address differs from the one in the layout.
-    moved: Moved,
+    addresses: Addresses,
     ring: Ring,
     /// Members that failed to return a complete page. Later requests of the scan do not wait for
     /// these members, unless too few other members answer.
@@ -75,7 +72,7 @@ impl Bulk {
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
             for &node in nodes {
-                if let Some((membership, moved)) = membership_at(&mut caller, node)
+                if let Some((membership, addresses)) = membership_at(&mut caller, node)
                     && cluster.is_none_or(|it| it == membership.cluster())
                 {
                     caller.keep_to(Some(membership.cluster()));
@@ -85,7 +82,7 @@ impl Bulk {
                         caller,
                         timeout,
                         membership,
-                        moved,
+                        addresses,
                         ring,
                         absent,
                         missed,
@@ -295,14 +292,10 @@ impl Bulk {
         if let Some((node, address)) = self.only {
             return [(node, [address].into())].into();
         }
-        let change =
-            self.membership.change().filter(|_| self.membership.view().phase != Phase::Settled);
-        let mut members =
-            of_layouts([self.membership.current()].into_iter().chain(change.map(|it| &it.layout)));
-        for (node, address) in &self.moved {
-            members.entry(*node).and_modify(|listed| *listed = [*address].into());
-        }
-        members
+        let is_settled = self.membership.view().phase == Phase::Settled;
+        let nodes = self.membership.members().map(|member| member.id);
+        let nodes = nodes.filter(|node| !is_settled || self.membership.current().has(*node));
+        nodes.map(|node| (node, self.addresses.of(node).collect())).collect()
     }
 
     fn name(&self, node: NodeId) -> String {
@@ -314,22 +307,16 @@ impl Bulk {
     /// either.
     fn refresh(&mut self) -> bool {
         for address in self.members().into_values().flatten() {
-            let Some((its, moved)) = membership_at(&mut self.caller, address) else { continue };
+            let Some((its, told)) = membership_at(&mut self.caller, address) else { continue };
             if its.cluster() != self.membership.cluster() {
                 continue;
             }
             if self.membership.view().is_before(&its.view()) {
-                (self.ring, self.membership, self.moved) = (Ring::new(its.current()), its, moved);
+                (self.ring, self.membership, self.addresses) =
+                    (Ring::new(its.current()), its, told);
                 return true;
             }
-            // Report a change only the first time that a member has a new address. Otherwise a scan
-            // could retry forever if nodes disagree about that address.
-            let is_news = |(node, new): &(NodeId, SocketAddr)| {
-                self.moved.get(node).is_none_or(|old| old.port() == 0 && new.port() != 0)
-            };
-            let news = Vec::from_iter(moved.into_iter().filter(is_news));
-            if !news.is_empty() {
-                self.moved.extend(news);
+            if self.addresses.correct(&told) {
                 return true;
             }
         }
@@ -337,8 +324,8 @@ impl Bulk {
     }
 }
 
-fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<(Arc<Membership>, Moved)> {
+fn membership_at(caller: &mut Caller, node: SocketAddr) -> Option<(Arc<Membership>, Addresses)> {
     let status = caller.examine(node, Digests::Layout, PING_TIMEOUT).ok()??;
-    let moved = status.moved(node);
-    Some((status.members?.membership, moved))
+    let addresses = Addresses::told_by(node, &status);
+    Some((status.members?.membership, addresses))
 }

@@ -1,6 +1,6 @@
-//! Keeps a client with the cluster that it first meets. It follows another one only as `book.rs` allows.
+//! Keeps a client with the cluster that it first meets. It follows another one only as `book/` allows.
 
-use super::book::{self, Book};
+use super::book::{self, Book, Identity};
 use super::{Client, POLL_EVERY};
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
@@ -30,13 +30,13 @@ impl Client {
 
     /// Takes the members from a node's `status`. Returns false if the node is of another cluster.
     pub(super) fn learn_members(&mut self, node: SocketAddr, status: &Status) -> bool {
-        let Some(identity) = book::identity(node, status) else { return true };
+        let Some(identity) = Identity::of(node, status) else { return true };
         if self.caller.cluster().is_some_and(|ours| ours != identity.cluster) {
             return false;
         }
         self.caller.keep_to(Some(identity.cluster));
         if let Some(members) = &mut self.members {
-            members.addresses = identity.members;
+            members.addresses = identity.members.all().collect();
         }
         true
     }

@@ -1,6 +1,7 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
-pub use crate::book::{Answers, Book, Identity, ask};
+pub use crate::book::{Addresses, Answers, Book, Identity, ask};
+pub use crate::routing::Routing;
 
 use crate::{Bulk, Client, Secrets, distinct};
 use dynamo_protocol::membership::LayoutHash;

@@ -271,10 +271,7 @@ impl Client {
             None => None,
         };
         if let Some(routing) = &mut self.routing {
-            let moved = status.as_ref().zip(asked).map(|(status, node)| status.moved(node));
-            let members = status.and_then(|status| status.members);
-            routing.polled(members.map(|members| members.membership), Instant::now());
-            routing.follow(moved.unwrap_or_default());
+            routing.polled(asked.zip(status.as_ref()), Instant::now());
         }
         Ok(())
     }

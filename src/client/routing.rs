@@ -6,11 +6,14 @@
 //! learns of a change sooner, because every answer says which layout the node uses. A client with
 //! an old layout is slower but still correct, because any node can coordinate or forward any
 //! request.
+//!
+//! The layout only orders the nodes. Their addresses come from the address book of the polled node.
 
-use dynamo_protocol::ids::{Key, NodeId};
+use crate::book::Addresses;
+use crate::wire::status::Status;
+use dynamo_protocol::ids::Key;
 use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::ring::{Layout, Ring};
-use dynamo_shell::addresses::of_layouts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -27,8 +30,9 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 
 /// The layout that a client knows, and the nodes that did not answer.
 #[derive(Debug)]
-pub(super) struct Routing {
+pub struct Routing {
     known: Option<Known>,
+    addresses: Addresses,
     /// When to ask for the layout next.
     due: Instant,
     /// A node whose answer showed that it has a newer layout than this client. The client sends its
@@ -40,7 +44,7 @@ pub(super) struct Routing {
     refreshes: u64,
 }
 
-/// A membership, with the rings and addresses computed from it.
+/// A membership, with the rings computed from it.
 #[derive(Debug)]
 struct Known {
     membership: Arc<Membership>,
@@ -52,7 +56,6 @@ struct Known {
     /// the new owners will still store the key after the change. A put still needs a quorum in both
     /// layouts.
     puts: Ring,
-    addresses: BTreeMap<NodeId, BTreeSet<SocketAddr>>,
 }
 
 impl Known {
@@ -61,20 +64,20 @@ impl Known {
         let change = membership.change().filter(|_| view.phase != Phase::Settled);
         let next: &Layout = change.map_or(membership.current(), |change| &change.layout);
         let read = if view.phase == Phase::Reading { next } else { membership.current() };
-        let addresses = of_layouts([membership.current(), next]);
-        Known { view, gets: Ring::new(read), puts: Ring::new(next), addresses, membership }
+        Known { view, gets: Ring::new(read), puts: Ring::new(next), membership }
     }
 }
 
 impl Routing {
     /// Creates the routing state with no layout. The first poll for the layout is due at once.
-    pub(super) fn new(now: Instant) -> Routing {
-        Routing { known: None, due: now, ahead: None, silent: BTreeMap::new(), refreshes: 0 }
+    pub fn new(now: Instant) -> Routing {
+        let (addresses, silent) = Default::default();
+        Routing { known: None, addresses, due: now, ahead: None, silent, refreshes: 0 }
     }
 
     /// Returns the nodes to ask for `key`: its preference list, then `others`. Nodes that recently
     /// failed to answer come last.
-    pub(super) fn order(
+    pub fn order(
         &self,
         key: &Key,
         is_put: bool,
@@ -84,8 +87,9 @@ impl Routing {
         let mut order: Vec<SocketAddr> = Vec::new();
         if let Some(known) = &self.known {
             let ring = if is_put { &known.puts } else { &known.gets };
-            let nodes = ring.preference_list(key).all();
-            order.extend(nodes.filter_map(|node| known.addresses.get(&node)).flatten());
+            for node in ring.preference_list(key).all() {
+                order.extend(self.addresses.of(node));
+            }
         }
         let rest: Vec<SocketAddr> =
             others.iter().filter(|other| !order.contains(other)).copied().collect();
@@ -98,11 +102,13 @@ impl Routing {
         self.silent.get(&node).is_some_and(|until| *until > now)
     }
 
-    pub(super) fn silent(&mut self, node: SocketAddr, now: Instant) {
+    /// Records that `node` has not answered in time.
+    pub fn silent(&mut self, node: SocketAddr, now: Instant) {
         self.silent.insert(node, now + SILENT_FOR);
     }
 
-    pub(super) fn heard(&mut self, node: SocketAddr) {
+    /// Records that `node` has answered.
+    pub fn heard(&mut self, node: SocketAddr) {
         self.silent.remove(&node);
     }
 
@@ -111,7 +117,7 @@ impl Routing {
     /// If that view is the next phase of a layout change that the client knows, the client computes
     /// the layout itself. For any other newer view, the client immediately asks `node` for the
     /// layout, because other nodes may not have it yet.
-    pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
+    pub fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
         let Some(known) = &self.known else { return };
         if view != known.view && !view.is_before(&known.view) && self.ahead.is_none() {
             tracing::debug!("{node} acts on {view}, this client on {}", known.view);
@@ -124,7 +130,7 @@ impl Routing {
 
     /// Returns the node to ask for the layout, or `None` if it is not yet time to ask. `draw(n)`
     /// must return a random number below `n`.
-    pub(super) fn next_poll(
+    pub fn next_poll(
         &mut self,
         others: &[SocketAddr],
         now: Instant,
@@ -136,21 +142,23 @@ impl Routing {
         if let Some(ahead) = self.ahead.take() {
             return Some(ahead);
         }
-        let members = self.known.iter().flat_map(|known| known.addresses.values().flatten());
-        let all: BTreeSet<SocketAddr> = members.chain(others).copied().collect();
+        let all = BTreeSet::from_iter(self.addresses.all().chain(others.iter().copied()));
         let (silent, heard): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|node| self.is_silent(*node, now));
         let nodes = if heard.is_empty() { silent } else { heard };
         nodes.get(draw(nodes.len())).copied()
     }
 
-    /// Handles the result of polling for the layout. `membership` is `None` if no node answered.
-    pub(super) fn polled(&mut self, membership: Option<Arc<Membership>>, now: Instant) {
-        self.due = now + if membership.is_some() { POLL_EVERY } else { RETRY_AFTER };
-        let Some(membership) = membership else { return };
+    /// Handles the result of polling for the layout: the node that has answered, and its status.
+    pub fn polled(&mut self, answer: Option<(SocketAddr, &Status)>, now: Instant) {
+        self.due = now + RETRY_AFTER;
+        let Some((node, status)) = answer else { return };
+        let Some(membership) = status.members.as_ref().map(|it| &it.membership) else { return };
+        self.due = now + POLL_EVERY;
         self.refreshes += 1;
         if self.known.as_ref().is_none_or(|known| !membership.view().is_before(&known.view)) {
-            self.known = Some(Known::new(membership));
+            self.known = Some(Known::new(membership.clone()));
+            self.addresses = Addresses::told_by(node, status);
         }
     }
 
@@ -159,17 +167,12 @@ impl Routing {
         *self = Routing { refreshes: self.refreshes, ..Routing::new(now) };
     }
 
-    /// Records the new addresses of members whose address differs from the one in the layout.
-    pub(super) fn follow(&mut self, moved: BTreeMap<NodeId, SocketAddr>) {
-        let Some(known) = &mut self.known else { return };
-        known.addresses.extend(moved.into_iter().map(|(node, address)| (node, [address].into())));
-    }
-
     pub(super) fn refreshes(&self) -> u64 {
         self.refreshes
     }
 
-    pub(super) fn view(&self) -> Option<View> {
+    /// The layouts that the client routes by.
+    pub fn view(&self) -> Option<View> {
         self.known.as_ref().map(|known| known.view)
     }
 }
@@ -177,6 +180,8 @@ impl Routing {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::wire::status::Members;
+    use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::ring::{Member, Strategy};
 
     fn at(id: u64) -> SocketAddr {
@@ -205,9 +210,26 @@ mod tests {
         keys.into_iter().find(|key| list(old, key)[0] != list(new, key)[0]).unwrap()
     }
 
+    fn poll(routing: &mut Routing, membership: &Membership, now: Instant) {
+        let me = membership.current().members()[0].clone();
+        let asked = at(me.id.0);
+        let members = Members {
+            me,
+            membership: Arc::new(membership.clone()),
+            staged: Vec::new(),
+            awaited: BTreeSet::new(),
+            has_done: false,
+            is_settling: false,
+            merged: None,
+            hints: BTreeMap::new(),
+        };
+        let status = Status { members: Some(Box::new(members)), ..Status::default() };
+        routing.polled(Some((asked, &status)), now);
+    }
+
     fn routing(membership: &Membership, now: Instant) -> Routing {
         let mut routing = Routing::new(now);
-        routing.polled(Some(Arc::new(membership.clone())), now);
+        poll(&mut routing, membership, now);
         routing
     }
 
@@ -275,12 +297,12 @@ mod tests {
         routing.compare(at(1), newer.view(), now);
         routing.compare(at(2), newer.view(), now);
         assert_eq!(routing.next_poll(&[], now, |_| 0), Some(at(1)));
-        routing.polled(Some(Arc::new(newer.clone())), now);
+        poll(&mut routing, &newer, now);
         assert_eq!((routing.view(), routing.refreshes()), (Some(newer.view()), 2));
         assert_eq!(routing.next_poll(&[], now, |_| 0), None);
         // The periodic request for the layout goes to a node that still has the old layout.
         assert!(routing.next_poll(&[], now + POLL_EVERY, |count| count - 1).is_some());
-        routing.polled(Some(Arc::new(old)), now + POLL_EVERY);
+        poll(&mut routing, &old, now + POLL_EVERY);
         assert_eq!(routing.view(), Some(newer.view()), "nothing older takes its place");
     }
 
@@ -291,7 +313,7 @@ mod tests {
         let other = Membership::founding(layout(&[4, 5, 6]), &());
         routing.compare(at(4), other.view(), now);
         assert_eq!(routing.next_poll(&[], now, |_| 0), Some(at(4)));
-        routing.polled(Some(Arc::new(other.clone())), now);
+        poll(&mut routing, &other, now);
         assert_eq!(routing.view(), Some(other.view()));
     }
 }

@@ -1,7 +1,7 @@
 //! Builds a copy of the workspace with all deliberate mistakes planted in its source. At run time,
 //! an environment variable enables one of the mistakes.
 
-use crate::list::{CHECK, CORE, Mistake, REDUCTIONS, SHELL};
+use crate::list::{CHECK, CLIENT, CORE, Mistake, REDUCTIONS, SHELL};
 use crate::weave::{Place, find, weave};
 use dynamo_models::clock::Instant;
 use std::collections::BTreeMap;
@@ -28,9 +28,9 @@ const PARTS: [&str; 8] =
     ["Cargo.toml", "Cargo.lock", "src", "models", "tests", "benches", "examples", "reports"];
 
 /// Returns the source files in which bugs can be planted: those of the protocol core, of the node
-/// around it (the shell), and of the state-space reductions. Tests are excluded.
+/// around it (the shell), of the client, and of the state-space reductions. Tests are excluded.
 pub(crate) fn sources(workspace: &Path) -> Vec<(String, String)> {
-    let parts = [CORE, REDUCTIONS, SHELL, CHECK].concat();
+    let parts = [CORE, REDUCTIONS, SHELL, CLIENT, CHECK].concat();
     let files = parts.into_iter().map(|folder| walk(&workspace.join(folder)));
     let mut sources = Vec::new();
     for file in files.flatten() {
@@ -70,7 +70,12 @@ impl Copy {
             }
             contents.insert(name.into(), woven.into_bytes());
         }
-        for root in ["models/cluster_model/lib.rs", "src/shell/lib.rs", "models/lib.rs"] {
+        for root in [
+            "models/cluster_model/lib.rs",
+            "src/shell/lib.rs",
+            "src/client/lib.rs",
+            "models/lib.rs",
+        ] {
             let root = contents.get_mut(Path::new(root)).expect("the root of the crate");
             root.extend(b"pub(crate) use dynamo_protocol::planted;\n");
         }

@@ -44,7 +44,7 @@ impl Mistake {
             Catcher::Reductions => REDUCTIONS,
             Catcher::Simulator => const { &[CORE[0], SHELL[0]] },
             Catcher::Verdicts => CHECK,
-            Catcher::Copies => SHELL,
+            Catcher::Copies => const { &[SHELL[0], CLIENT[0]] },
             _ => CORE,
         }
     }
@@ -54,6 +54,8 @@ impl Mistake {
 pub(crate) const CORE: &[&str] = &["src/protocol"];
 /// The folder of the shell's sources. The shell is the part of a node that wraps the core.
 pub(crate) const SHELL: &[&str] = &["src/shell"];
+/// The folder of the client library.
+pub(crate) const CLIENT: &[&str] = &["src/client"];
 /// The sources of the state-space reductions.
 pub(crate) const REDUCTIONS: &[&str] = &["models/cluster_model"];
 

@@ -47,7 +47,15 @@ fn every_mistake_is_up_to_date() {
 #[ignore = "compiles a copy of the core; `.ci/thorough` runs it"]
 fn every_mistake_compiles() {
     let (workspace, all) = everything();
-    let planted = ["-p", "dynamo-models", "-p", "dynamo-shell", "--no-default-features"];
+    let planted = [
+        "-p",
+        "dynamo-models",
+        "-p",
+        "dynamo-shell",
+        "-p",
+        "dynamo-client",
+        "--no-default-features",
+    ];
     Copy::new(&workspace, &all).build(&[&["check"], &planted[..]].concat());
 }
 

@@ -1,6 +1,8 @@
 //! A cluster and its restored copy on one network, and nodes that move. The nodes are the production
 //! shell. `RUNS` sets the number of seeds of each test, and `SEED` the first.
 
+mod clients;
+mod library;
 mod neighbours;
 mod network;
 mod operator;

@@ -1,5 +1,6 @@
 //! Machines of two clusters on one lossy network. Each machine has its own file.
 
+use super::library::Library;
 use dynamo_fixtures::Disk;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Input, Start};
@@ -48,6 +49,8 @@ pub(super) struct Client {
     side: Option<Side>,
     address: SocketAddr,
     pub(super) endpoint: Endpoint,
+    /// Sends requests by itself.
+    pub(super) library: Option<Library>,
 }
 
 /// A datagram with its true origin.
@@ -127,7 +130,7 @@ impl Network {
         let mut endpoint = Endpoint::new(0, QUEUE_BYTES);
         let seal = |it| Box::new(Seal::new(it, u64::MAX - client as u64, [client as u8; 32]));
         endpoint.seal = self.secrets.clone().map(seal);
-        self.clients.push(Client { side, address, endpoint });
+        self.clients.push(Client { side, address, endpoint, library: None });
         client
     }
 
@@ -143,6 +146,19 @@ impl Network {
             );
             self.wait(300);
         }
+    }
+
+    /// Adds a partition-aware client that is given the addresses of `machines`.
+    pub(super) fn add_library(&mut self, machines: &[usize]) -> usize {
+        let client = self.add_client(Some(self.machines[machines[0]].side));
+        let given = machines.iter().map(|it| self.machines[*it].address).collect();
+        internal::bind(&mut self.clients[client].endpoint, None);
+        self.clients[client].library = Some(Library::new(given));
+        client
+    }
+
+    pub(super) fn library(&self, client: usize) -> &Library {
+        self.clients[client].library.as_ref().unwrap()
     }
 
     pub(super) fn draw(&mut self, count: usize) -> usize {
@@ -252,16 +268,22 @@ impl Network {
             }
         }
         let mut answers = Vec::new();
-        for Client { side, address, endpoint } in &mut self.clients {
+        for Client { side, address, endpoint, library } in &mut self.clients {
             for flight in arriving.iter().filter(|it| it.datagram.to == *address) {
                 let frames = endpoint.receive(flight.from, &flight.datagram.bytes, self.now.at);
-                match side {
-                    None => answers.extend(frames),
-                    Some(_) => assert!(
-                        frames.is_empty() || flight.side == *side,
-                        "another cluster answers"
-                    ),
+                if side.is_none() {
+                    answers.extend(frames);
+                    continue;
                 }
+                assert!(frames.is_empty() || flight.side == *side, "another cluster answers");
+                if let Some(library) = library {
+                    for frame in frames {
+                        library.receive(flight.from, frame, self.now.at);
+                    }
+                }
+            }
+            if let Some(library) = library {
+                library.work(endpoint, self.now, self.random.next_u64() as usize);
             }
             endpoint.release(self.now.at);
             while let Some(datagram) = endpoint.next(self.now.at) {

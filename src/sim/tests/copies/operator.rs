@@ -2,6 +2,7 @@
 
 use super::network::{File, Flag, Machine, Network, Side, member};
 use dynamo_fixtures::Disk;
+use dynamo_protocol::config::Quorum;
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -95,10 +96,12 @@ impl Network {
         matches!(answer, Some(Frame::Obeyed { result: Ok(()), .. }))
     }
 
-    fn request(&mut self, machine: usize, key: u8, operation: Operation) -> Option<Answer> {
+    fn request(&mut self, machine: usize, key: &Key, operation: Operation) -> Option<Answer> {
         let client = ClientId(self.now.clock_us);
         let id = RequestId { client, sequence: 1 };
-        let request = Request { id, key: Key(vec![key]), operation, quorum: None };
+        // A sloppy get that only fallbacks answer would miss a stored key.
+        let quorum = (operation == Operation::Get).then_some(Quorum::Strict);
+        let request = Request { id, key: key.clone(), operation, quorum };
         match self.ask(machine, &Frame::Request(request))? {
             Frame::Reply { id: answered, answer, .. } if answered == id => Some(answer),
             _ => None,
@@ -108,12 +111,10 @@ impl Network {
     pub(super) fn fill(&mut self, machine: usize) {
         for key in 0..KEYS {
             let put = || Operation::Put { context: None, value: Some(Value::from("v")) };
-            assert!(
-                (0..5).any(|_| matches!(
-                    self.request(machine, key, put()),
-                    Some(Answer::Stored { .. })
-                ))
-            );
+            assert!((0..5).any(|_| matches!(
+                self.request(machine, &Key(vec![key]), put()),
+                Some(Answer::Stored { .. })
+            )));
         }
     }
 
@@ -130,12 +131,15 @@ impl Network {
 
     pub(super) fn check_keys(&mut self, machine: usize) {
         for key in 0..KEYS {
-            let is_result =
-                |it: &Answer| matches!(it, Answer::Found { .. } | Answer::NotFound { .. });
-            let answer =
-                (0..5).find_map(|_| self.request(machine, key, Operation::Get).filter(is_result));
-            assert!(matches!(answer, Some(Answer::Found { .. })), "{answer:?}");
+            self.check_key(machine, &Key(vec![key]));
         }
+    }
+
+    pub(super) fn check_key(&mut self, machine: usize, key: &Key) {
+        let is_result = |it: &Answer| matches!(it, Answer::Found { .. } | Answer::NotFound { .. });
+        let answer =
+            (0..5).find_map(|_| self.request(machine, key, Operation::Get).filter(is_result));
+        assert!(matches!(answer, Some(Answer::Found { .. })), "{answer:?}");
     }
 
     pub(super) fn commit(&mut self, machine: usize) -> bool {

@@ -4,6 +4,10 @@
 //! The book follows a new cluster only if all its addresses answer as the new one, and no known
 //! member answers as the old one.
 
+mod addresses;
+
+pub use addresses::Addresses;
+
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
@@ -15,7 +19,15 @@ use std::time::Instant;
 /// What a node says about its cluster.
 pub struct Identity {
     pub cluster: LayoutHash,
-    pub members: Vec<SocketAddr>,
+    pub members: Addresses,
+}
+
+impl Identity {
+    /// Reads the answer of the node at `asked` to `Digests::Layout`.
+    pub fn of(asked: SocketAddr, status: &Status) -> Option<Identity> {
+        let cluster = status.members.as_ref()?.membership.cluster();
+        Some(Identity { cluster, members: Addresses::told_by(asked, status) })
+    }
 }
 
 pub type Answers = BTreeMap<SocketAddr, Identity>;
@@ -85,7 +97,7 @@ impl Book {
         }
         let ours = Vec::from_iter(answers.values().filter(|it| Some(it.cluster) == self.cluster));
         if !ours.is_empty() {
-            self.members = ours.iter().flat_map(|it| it.members.iter().copied()).collect();
+            self.members = ours.iter().flat_map(|it| it.members.all()).collect();
         }
         for (entry, &address) in self.entries.iter_mut().zip(resolved) {
             let cluster = cluster_at(&address);
@@ -119,18 +131,12 @@ pub fn ask(caller: &mut Caller, nodes: &[SocketAddr]) -> Answers {
     {
         if let Frame::Examined { nonce, status } = frame
             && nonce == asked
-            && let Some(identity) = identity(from, &status)
+            && let Some(identity) = Identity::of(from, &status)
         {
             answers.insert(from, identity);
         }
     }
     answers
-}
-
-pub(super) fn identity(node: SocketAddr, status: &Status) -> Option<Identity> {
-    let members =
-        dynamo_shell::internal::addresses(status, node).into_iter().map(|(_, at)| at).collect();
-    Some(Identity { cluster: status.members.as_ref()?.membership.cluster(), members })
 }
 
 #[cfg(test)]
@@ -143,7 +149,8 @@ mod tests {
 
     /// `answers` has ports and their clusters. Returns the ports in use afterwards.
     fn after(book: &mut Book, resolved: [u16; 2], answers: &[(u16, u8)]) -> Vec<u16> {
-        let identity = |it| Identity { cluster: LayoutHash([it; _]), members: Vec::new() };
+        let identity =
+            |it| Identity { cluster: LayoutHash([it; _]), members: Addresses::default() };
         let answers = answers.iter().map(|&(port, it)| (at(port), identity(it))).collect();
         book.update(&resolved.map(at), &answers);
         book.nodes(0).iter().map(SocketAddr::port).collect()
