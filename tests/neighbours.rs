@@ -1,7 +1,7 @@
-//! A node's address passes to a node of another cluster.
+//! A node's address passes to a node of another cluster, or a list has nodes of two.
 
-use crate::support::{Cluster, patient, wait_until};
-use dynamo_node::client::{Client, Key, Quorum, Read};
+use crate::support::{Cluster, PATIENCE, patient, wait_until};
+use dynamo_node::client::{Bulk, Client, Key, Quorum, Read};
 use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
 
@@ -51,4 +51,79 @@ fn a_client_follows_another_cluster_only_when_its_own_is_gone() {
         replace(&mut cluster, 1);
         wait_until("the client follows", || put(&mut client, "after"));
     }
+}
+
+/// Starts the clusters "mail" and "shop". Returns them, and `--node` with the node of each.
+fn mail_and_shop() -> ([Cluster; 2], String) {
+    let plan = Plan { cluster: Settings::new(1, 1, 1), ..patient(1) };
+    let clusters = ["mail", "shop"].map(|name| {
+        let cluster =
+            Cluster::start_changed(&plan, &|it| it.configs[0].cluster.name = Some(name.into()));
+        wait_until("a put", || put(&mut cluster.client(0), name));
+        cluster
+    });
+    let both = format!("--node {},{}", clusters[0].address(0), clusters[1].address(0));
+    (clusters, both)
+}
+
+#[test]
+fn commands_refuse_the_nodes_of_two_clusters_and_name_both() {
+    let ([mail, _shop], both) = mail_and_shop();
+    for (code, verb) in [
+        (64, "get k --no-context"),
+        (64, "put k v --no-context"),
+        (64, "delete k --no-context"),
+        (64, "keys"),
+        (64, "export -"),
+        (64, "import -"),
+        (64, "bench --seconds 0.01 --no-fill"),
+        (64, "admin status"),
+        (2, "status --wait 0"),
+    ] {
+        // A node that answers too late counts as dead.
+        wait_until(verb, || {
+            let output = mail.command(&format!("{verb} {both}")).output().unwrap();
+            let said = String::from_utf8_lossy(&output.stderr);
+            let parts = ["are of different clusters", "\"mail\"", "\"shop\""];
+            output.status.code() == Some(code) && parts.iter().all(|it| said.contains(it))
+        });
+    }
+}
+
+#[test]
+fn commands_accept_only_the_named_cluster() {
+    let ([mail, shop], both) = mail_and_shop();
+    let in_shop = |verb: &str| mail.succeeds(&format!("{verb} {both} --cluster shop"));
+    in_shop("put cart apples --no-context");
+    assert_eq!(in_shop("keys"), "cart\nshop\n");
+    for verb in ["status --wait 60", "admin status"] {
+        let said = in_shop(verb);
+        assert!(said.contains(&shop.address(0).to_string()), "{said}");
+        assert!(!said.contains(&mail.address(0).to_string()), "{said}");
+    }
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let gateway = format!("resp --listen {}", taken.local_addr().unwrap());
+    for verb in ["put k v --no-context", "export -", "status", "admin weight n0 2", &gateway] {
+        wait_until(verb, || {
+            let output = mail.command(verb).env("DYNAMO_CLUSTER", "shop").output().unwrap();
+            assert!(!output.status.success(), "{verb}");
+            String::from_utf8_lossy(&output.stderr).contains("is of the cluster \"mail\"")
+        });
+    }
+    let id = mail.members(0).membership.cluster();
+    assert_eq!(mail.succeeds(&format!("keys --cluster {id}")), "mail\n");
+}
+
+#[test]
+fn the_library_accepts_only_the_named_cluster() {
+    let ([mail, shop], _) = mail_and_shop();
+    let both = [mail.address(0), shop.address(0)];
+    let mut lost = mail.client(0).with_cluster("shop");
+    assert!(!put(&mut lost, "k") && lost.ping().unwrap().is_none());
+    let mut client = Client::connect(&both).unwrap().with_cluster("shop");
+    wait_until("a put", || put(&mut client, "k"));
+    assert!(mail.values(0, "k").is_empty() && !shop.values(0, "k").is_empty());
+    let bulk = |nodes| Bulk::connect_to_cluster("shop", nodes, None, PATIENCE);
+    assert_eq!(bulk(&both).unwrap().name_of_cluster(), shop.bulk().name_of_cluster());
+    assert!(bulk(&both[..1]).is_err());
 }

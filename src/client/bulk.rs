@@ -9,7 +9,7 @@
 //! **An import** sends each object to all of its owners, which merge it. An import is therefore
 //! safe to repeat, and never undoes a later write.
 
-use crate::book::Addresses;
+use crate::book::{Addresses, Book};
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::scan::{Copies, MAX_OBJECTS, Scan, Span};
@@ -27,6 +27,10 @@ use std::time::{Duration, Instant};
 
 /// The delay before the first retry of a request. It doubles with each retry.
 const REPEAT_AFTER: Duration = Duration::from_millis(100);
+
+const NO_NODES: &str = "no node is named";
+const SILENCE: &str =
+    "none of the nodes answers; is the cluster running, and with the same secrets?";
 
 /// A client that talks to all members of a cluster, for scans and imports.
 #[derive(Debug)]
@@ -58,7 +62,26 @@ impl Bulk {
         secrets: Option<&Secrets>,
         timeout: Duration,
     ) -> Result<Bulk> {
+        ensure!(!nodes.is_empty(), NO_NODES);
         Bulk::connect_to(None, nodes, secrets, timeout)
+    }
+
+    /// Like [`Bulk::connect`], but accepts only the cluster with this `name` in `[cluster]`, or
+    /// with this id.
+    ///
+    /// # Errors
+    /// No node of that cluster answers.
+    pub fn connect_to_cluster(
+        name: &str,
+        nodes: &[SocketAddr],
+        secrets: Option<&Secrets>,
+        timeout: Duration,
+    ) -> Result<Bulk> {
+        let mut caller = Caller::towards(*nodes.first().context(NO_NODES)?)?.sealed(secrets);
+        let mut book = Book::new(nodes, Some(name));
+        let answers = book.survey(&mut caller, timeout);
+        book.check(&answers)?;
+        Bulk::connect_to(book.cluster(), &book.nodes(0), secrets, timeout)
     }
 
     pub(super) fn connect_to(
@@ -67,8 +90,7 @@ impl Bulk {
         secrets: Option<&Secrets>,
         timeout: Duration,
     ) -> Result<Bulk> {
-        let mut caller =
-            Caller::towards(*nodes.first().context("no node is named")?)?.sealed(secrets);
+        let mut caller = Caller::towards(*nodes.first().context(SILENCE)?)?.sealed(secrets);
         let deadline = Instant::now() + timeout;
         while Instant::now() < deadline {
             for &node in nodes {
@@ -93,7 +115,7 @@ impl Bulk {
                 }
             }
         }
-        bail!("none of the nodes answers; is the cluster running, and with the same secrets?")
+        bail!(SILENCE)
     }
 
     /// Makes scans read only the copies and hints of `node`, which need not be a member.

@@ -1,9 +1,11 @@
-//! Keeps a client with the cluster that it first meets. It follows another one only as `book/` allows.
+//! Keeps a client with the cluster that it first meets, or that its user names. It follows another one only as `book/` allows.
 
 use super::book::{self, Book, Identity};
 use super::{Client, POLL_EVERY};
+use crate::wire::caller::PING_TIMEOUT;
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
+use dynamo_protocol::membership::LayoutHash;
 use std::io::Result;
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -16,6 +18,31 @@ pub(super) struct Members {
 }
 
 impl Client {
+    /// Accepts only the cluster with this `name` in `[cluster]`, or with this id. Nodes of other
+    /// clusters count as dead.
+    #[must_use]
+    pub fn with_cluster(mut self, name: &str) -> Client {
+        self.wanted = Some(name.into());
+        self.follow(None);
+        self
+    }
+
+    /// Returns whether the client may send requests. A named cluster must answer first.
+    pub(super) fn finds_cluster(&mut self) -> bool {
+        if self.wanted.is_none() || self.caller.cluster().is_some() {
+            return true;
+        }
+        let mut book = Book::new(&self.nodes, self.wanted.as_deref());
+        let round_trips = if self.is_sealed { 2 } else { 1 };
+        let answers = book.survey(&mut self.caller, PING_TIMEOUT * round_trips);
+        if let Err(why) = book.check(&answers) {
+            tracing::warn!("{why}");
+            return false;
+        }
+        self.follow(book.cluster());
+        book.cluster().is_some()
+    }
+
     /// Asks `node` for the members if it is time. The answer is read during a request.
     pub(super) fn poll_members(&mut self, node: SocketAddr) -> Result<()> {
         let Some(members) = self.members.as_mut().filter(|_| self.routing.is_none()) else {
@@ -31,10 +58,10 @@ impl Client {
     /// Takes the members from a node's `status`. Returns false if the node is of another cluster.
     pub(super) fn learn_members(&mut self, node: SocketAddr, status: &Status) -> bool {
         let Some(identity) = Identity::of(node, status) else { return true };
-        if self.caller.cluster().is_some_and(|ours| ours != identity.cluster) {
+        if self.caller.cluster().is_some_and(|ours| ours != identity.cluster.id) {
             return false;
         }
-        self.caller.keep_to(Some(identity.cluster));
+        self.caller.keep_to(Some(identity.cluster.id));
         if let Some(members) = &mut self.members {
             members.addresses = identity.members.all().collect();
         }
@@ -49,7 +76,7 @@ impl Client {
         if !self.nodes.iter().all(|node| self.caller.is_foreign(*node)) {
             return false;
         }
-        let mut book = Book::new(&self.nodes);
+        let mut book = Book::new(&self.nodes, self.wanted.as_deref());
         book.meet(old);
         let asked = [&self.nodes[..], &members.addresses].concat();
         book.update(&self.nodes, &book::ask(&mut self.caller, &asked));
@@ -58,11 +85,15 @@ impl Client {
         }
         tracing::warn!("all nodes belong to another cluster now, and the client follows it");
         members.addresses = book.members();
-        self.caller.keep_to(book.cluster());
+        self.follow(book.cluster());
+        true
+    }
+
+    fn follow(&mut self, cluster: Option<LayoutHash>) {
+        self.caller.keep_to(cluster);
         self.identities.clear();
         if let Some(routing) = &mut self.routing {
             routing.forget(Instant::now());
         }
-        true
     }
 }

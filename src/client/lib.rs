@@ -80,12 +80,15 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 ///
 /// The client keeps the cluster that it first meets. It follows a new one only if all its nodes
 /// belong to the new one, and no known member of the old one answers.
+/// [`Client::with_cluster`] names the only one that it accepts.
 #[derive(Debug)]
 pub struct Client {
     caller: Caller,
     nodes: Vec<SocketAddr>,
     /// `None` if a gateway chooses the cluster.
     members: Option<clusters::Members>,
+    /// The name or id that the cluster must have.
+    wanted: Option<String>,
     /// The node that was asked last, or that [`Client::next_node`] has chosen.
     current: SocketAddr,
     /// The node that the client tries first, unless the client suspects that node to be down.
@@ -132,6 +135,7 @@ impl Client {
         Ok(Client {
             caller,
             members: Some(clusters::Members::default()),
+            wanted: None,
             nodes: distinct(nodes),
             current: *first,
             preferred: *first,
@@ -227,6 +231,9 @@ impl Client {
     /// Returns the nodes to ask for `key`, in the order in which to try them. First fetches the
     /// layout if it is time to refresh it.
     fn candidates(&mut self, key: &Key, is_put: bool) -> std::io::Result<Vec<SocketAddr>> {
+        if !self.finds_cluster() {
+            return Ok(Vec::new());
+        }
         self.poll_layout()?;
         let is_local = self.level(is_put).is_some_and(Level::is_local);
         let nodes = match self.routing.as_ref().filter(|_| !is_local) {
@@ -281,6 +288,9 @@ impl Client {
     /// # Errors
     /// `Io` if the socket fails.
     pub fn ping(&mut self) -> Result<Option<NodeId>, ClientError> {
+        if !self.finds_cluster() {
+            return Ok(None);
+        }
         let node = self.node();
         let pong = self.caller.ping(node, PING_TIMEOUT).map_err(ClientError::Io)?;
         let Some((id, clock_ms)) = pong else {

@@ -132,7 +132,10 @@ impl Cluster {
         let nodes = Vec::from_iter(self.addresses().iter().map(ToString::to_string)).join(",");
         let mut command = Command::new(program());
         command.args(words.split(' ')).current_dir(self.folder()).stdin(Stdio::null());
-        command.env("DYNAMO_NODES", nodes).env_remove("DYNAMO_SECRETS");
+        command
+            .env("DYNAMO_NODES", nodes)
+            .env_remove("DYNAMO_SECRETS")
+            .env_remove("DYNAMO_CLUSTER");
         command
     }
 

@@ -91,6 +91,7 @@ fn start_core(config: &NodeConfig, bootstrap: bool) -> Result<Core, NodeError> {
 }
 
 fn shell_of(
+    config: &NodeConfig,
     about: About,
     bound: SocketAddr,
     started: (Node<RecordedDisk>, Effects),
@@ -98,6 +99,7 @@ fn shell_of(
 ) -> Shell<RecordedDisk> {
     let mut shell = Shell::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
     shell.store_id = Some(shell.node().store().log().last().life.store());
+    dynamo_shell::internal::name_cluster(&mut shell, config.cluster.name.clone());
     dynamo_shell::internal::listen(&mut shell, bound, is_local);
     shell
 }
@@ -154,7 +156,7 @@ impl Server {
         let about =
             About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
         self.shell =
-            shell_of(about, self.socket.plain.udp.local_addr()?, started, self.clock.now());
+            shell_of(config, about, self.socket.plain.udp.local_addr()?, started, self.clock.now());
         if let Some(secrets) = secrets {
             self.shell.seal(secrets.clone(), rand::random());
         }
@@ -188,7 +190,7 @@ impl Server {
         let about = config.about(protocol, started.0.id())?;
         Ok(Server {
             name: config.name().into(),
-            shell: shell_of(about, listen, started, clock.now()),
+            shell: shell_of(config, about, listen, started, clock.now()),
             socket,
             poll,
             clock,

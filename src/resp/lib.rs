@@ -8,7 +8,7 @@
 //! | module | purpose |
 //! |---|---|
 //! | `line`, `tls` | a connection's bytes, its deadlines, and whether its client has given up |
-//! | `book`, `lookups` | the nodes' addresses, and the cluster that they must lead to |
+//! | `lookups` | the nodes' addresses, and the cluster that they must lead to |
 //! | `pauses` | notices a pause of the process |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | lists all commands, and implements those that concern the connection |
@@ -107,16 +107,27 @@ impl Gateway {
     /// Fails if the settings cannot be used, for example if a TLS file cannot be read, or if the
     /// nodes are of different clusters.
     pub fn new(settings: Settings) -> Result<Gateway> {
-        Gateway::with_names(settings, Vec::new(), |_| ())
+        Gateway::with_names(settings, Vec::new(), None, |_| ())
     }
 
-    fn with_names(settings: Settings, names: Vec<String>, log: fn(&str)) -> Result<Gateway> {
+    /// Like [`Gateway::new`], but serves only the cluster with this `name` in `[cluster]`, or with
+    /// this id. Fails if only nodes of other clusters answer.
+    pub fn for_cluster(settings: Settings, name: &str) -> Result<Gateway> {
+        Gateway::with_names(settings, Vec::new(), Some(name), |_| ())
+    }
+
+    fn with_names(
+        settings: Settings,
+        names: Vec<String>,
+        cluster: Option<&str>,
+        log: fn(&str),
+    ) -> Result<Gateway> {
         let is_possible = cfg!(feature = "tls") || settings.tls.is_none();
         anyhow::ensure!(is_possible, "this build has no TLS; build with `--features tls`");
         Ok(Gateway {
             #[cfg(feature = "tls")]
             tls: settings.tls.as_ref().map(tls::Tls::read).transpose()?,
-            lookups: lookups::Lookups::start(&settings, names, log)?,
+            lookups: lookups::Lookups::start(&settings, names, cluster, log)?,
             settings,
             cursors: Mutex::default(),
             writes: writes::Writes::default(),

@@ -1,8 +1,8 @@
 //! Keeps the gateway's book up to date: resolves the host names, and asks each address for its cluster.
 
 use crate::Settings;
-use anyhow::{Result, bail};
-use dynamo_client::internal::{Book, ask, choose_address};
+use anyhow::Result;
+use dynamo_client::internal::{Answers, Book, ask, choose_address};
 use dynamo_client::wire::caller::Caller;
 use dynamo_protocol::membership::LayoutHash;
 use std::net::{SocketAddr, ToSocketAddrs as _};
@@ -23,25 +23,25 @@ impl Lookups {
     pub(crate) fn start(
         settings: &Settings,
         names: Vec<String>,
+        cluster: Option<&str>,
         log: fn(&str),
     ) -> Result<Arc<Lookups>> {
-        let book = RwLock::new(Book::new(&settings.nodes));
+        let book = RwLock::new(Book::new(&settings.nodes, cluster));
         let lookups = Arc::new(Lookups { book, names });
         let Some(caller) = settings.nodes.iter().find_map(|it| Caller::towards(*it).ok()) else {
             return Ok(lookups);
         };
         let mut caller = caller.sealed(settings.secrets.as_ref());
-        lookups.update(&mut caller, &settings.nodes);
-        let ours = lookups.book().nodes(0);
-        if let Some(other) = settings.nodes.iter().find(|it| !ours.contains(it)) {
-            bail!("{} and {other} are of different clusters; name the nodes of one", ours[0]);
-        }
+        let answers = ask(&mut caller, &settings.nodes);
+        lookups.update(&settings.nodes, &answers);
+        lookups.book().check(&answers)?;
         let weak = Arc::downgrade(&lookups);
         thread::Builder::new().spawn(move || {
             loop {
                 thread::sleep(EVERY);
                 let Some(lookups) = weak.upgrade() else { return };
-                for line in lookups.update(&mut caller, &lookups.resolve()) {
+                let resolved = lookups.resolve();
+                for line in lookups.update(&resolved, &lookups.ask(&mut caller, &resolved)) {
                     log(&line);
                 }
             }
@@ -68,14 +68,19 @@ impl Lookups {
         addresses
     }
 
-    fn update(&self, caller: &mut Caller, resolved: &[SocketAddr]) -> Vec<String> {
+    /// Also asks the known members, if only other clusters answer.
+    fn ask(&self, caller: &mut Caller, resolved: &[SocketAddr]) -> Answers {
         let mut answers = ask(caller, resolved);
         if !answers.is_empty()
-            && answers.values().all(|it| self.book().is_foreign(Some(it.cluster)))
+            && answers.values().all(|it| self.book().is_foreign(Some(it.cluster.id)))
         {
             let members = self.book().members();
             answers.extend(ask(caller, &members));
         }
-        self.book.write().unwrap_or_else(PoisonError::into_inner).update(resolved, &answers)
+        answers
+    }
+
+    fn update(&self, resolved: &[SocketAddr], answers: &Answers) -> Vec<String> {
+        self.book.write().unwrap_or_else(PoisonError::into_inner).update(resolved, answers)
     }
 }

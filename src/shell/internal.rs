@@ -1,6 +1,8 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
+pub use crate::node::examine::name_cluster;
 pub use crate::node::hosts::listen;
+pub use crate::wire::cluster::Cluster;
 
 use crate::log::{Log, files::Files};
 use crate::wire::codec::{self, Frame, Header, Refused};

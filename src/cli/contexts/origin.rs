@@ -5,7 +5,7 @@
 //! user has never read. To detect this, a saved context also records the random id that each node's
 //! store got when it was created.
 
-use dynamo_node::wire::status::Status;
+use dynamo_node::client::internal::Identity;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -17,14 +17,17 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    /// Records the cluster hash and the store id from a node's status. Ignores a node whose cluster
-    /// differs from that of the first node recorded.
-    pub(crate) fn learn(&mut self, status: &Status) {
-        let Some(members) = &status.members else { return };
-        let cluster = members.membership.cluster().to_string();
-        if *self.cluster.get_or_insert_with(|| cluster.clone()) == cluster {
-            self.stores.extend(status.store_id().map(|id| (members.me.name.clone(), id)));
+    /// Takes the cluster hash and the store ids from the answers of nodes. Ignores a node whose
+    /// cluster differs from that of the first.
+    pub(crate) fn of<'a>(answers: impl Iterator<Item = &'a Identity>) -> Origin {
+        let mut origin = Origin::default();
+        for answer in answers {
+            let cluster = answer.cluster.id.to_string();
+            if *origin.cluster.get_or_insert_with(|| cluster.clone()) == cluster {
+                origin.stores.extend(answer.store.clone());
+            }
         }
+        origin
     }
 
     pub(crate) fn is_known(&self) -> bool {

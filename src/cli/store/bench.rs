@@ -1,6 +1,6 @@
 //! `dynamo bench`: throughput and latency of a running store.
 
-use super::connect::Contact;
+use super::connect::{Contact, Found};
 use super::{allow_many_files, fail, say, table, tell, write};
 use crate::bench::etcd::{self, Etcd};
 use crate::bench::redis::Redis;
@@ -74,7 +74,9 @@ pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
     );
     allow_many_files();
     heed_interruptions()?;
-    let outcome = match measure(&args) {
+    let is_dynamo = args.redis.is_none() && args.etcd.is_empty();
+    let nodes = if is_dynamo { args.contact.find()? } else { Found::default() };
+    let outcome = match measure(&args, &nodes) {
         Ok(outcome) => outcome,
         Err(error) => return fail(&error, args.json),
     };
@@ -93,8 +95,8 @@ pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
     Ok(if is_whole { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn measure(args: &BenchArgs) -> Result<Outcome> {
-    let clients = (0..args.load.clients.into()).map(|number| client(args, number));
+fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
+    let clients = (0..args.load.clients.into()).map(|number| client(args, found, number));
     let mut clients: Vec<_> = clients.collect::<Result<_>>()?;
     let style = ProgressStyle::with_template("{msg}: {human_pos}  {elapsed}")?;
     let progress = &ProgressBar::new_spinner().with_style(style).with_message("keys written");
@@ -108,7 +110,7 @@ fn measure(args: &BenchArgs) -> Result<Outcome> {
     Ok(bench.measure(&mut clients))
 }
 
-fn client(args: &BenchArgs, number: usize) -> Result<Box<dyn Store>> {
+fn client(args: &BenchArgs, found: &Found, number: usize) -> Result<Box<dyn Store>> {
     let contact @ Contact { timeout, .. } = &args.contact;
     if let Some(address) = args.redis {
         return Ok(Box::new(Remote::new(address, *timeout, Redis::new(args.wait))));
@@ -116,10 +118,10 @@ fn client(args: &BenchArgs, number: usize) -> Result<Box<dyn Store>> {
     if let Some(address) = args.etcd.iter().cycle().nth(number) {
         return Ok(Box::new(Remote::new(*address, *timeout, Etcd::default())));
     }
-    let mut client = contact.client()?;
-    (0..number % contact.nodes.len()).for_each(|_| client.next_node());
+    let mut client = contact.client(found)?;
+    (0..number.checked_rem(found.nodes.len()).unwrap_or(0)).for_each(|_| client.next_node());
     let client = if args.partition_aware { client.partition_aware() } else { client };
-    let bulk = (args.load.workload == Workload::E).then(|| contact.bulk()).transpose()?;
+    let bulk = (args.load.workload == Workload::E).then(|| contact.bulk(found)).transpose()?;
     Ok(Box::new(Dynamo { client, bulk }))
 }
 

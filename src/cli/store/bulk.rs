@@ -102,7 +102,8 @@ pub(crate) struct ImportArgs {
 }
 
 pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
-    let listed = args.contact.bulk().and_then(|mut cluster| {
+    let nodes = args.contact.find_among(&args.contact.addresses())?;
+    let listed = args.contact.bulk(&nodes).and_then(|mut cluster| {
         let mut next = Some(Key::default());
         while let Some(from) = next {
             let copies = cluster.scan(&Span {
@@ -132,7 +133,11 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
         is_piped || args.resume || !args.file.exists(),
         "{name} exists; name a new file, or go on with --resume"
     );
-    let cluster = args.kept_by.map_or_else(|| args.contact.bulk(), |it| args.contact.bulk_of(it));
+    let given = args.kept_by.map_or_else(|| args.contact.addresses(), |it| vec![it]);
+    let mut cluster = args.contact.bulk(&args.contact.find_among(&given)?);
+    if let Some(node) = args.kept_by {
+        cluster = cluster.and_then(|it| it.only_of(node));
+    }
     let mut cluster = match cluster {
         Ok(cluster) => cluster,
         Err(error) => return fail(&error, args.json),
@@ -190,8 +195,9 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
             File::open(&args.file).with_context(|| format!("cannot read {name}"))?,
         )),
     };
+    let nodes = args.contact.find_among(&args.contact.addresses())?;
     let (versioning, mut cluster) =
-        match args.contact.bulk().and_then(|mut it| Ok((it.versioning()?, it))) {
+        match args.contact.bulk(&nodes).and_then(|mut it| Ok((it.versioning()?, it))) {
             Ok(found) => found,
             Err(error) => return fail(&error, args.json),
         };

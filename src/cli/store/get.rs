@@ -61,7 +61,8 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     let key = Key::from(args.key.as_str());
     let contexts = args.connect.contexts(&args.key);
     contexts.forget();
-    let mut client = args.connect.client()?;
+    let nodes = args.connect.find()?;
+    let mut client = args.connect.client(&nodes)?;
     client.set_read_level(&args.level);
     let read = match args.connect.get(&mut client, &key) {
         Ok(read) => read,
@@ -78,7 +79,7 @@ pub(crate) fn run(args: GetArgs) -> Result<ExitCode> {
     // Save the context before printing the value: a program that reads the value from a pipe may
     // run `dynamo put` immediately.
     if let Read::Found { context, .. } | Read::NotFound { context, .. } = &read {
-        let origin = contexts.are_kept().then(|| args.connect.origin(Origin::is_known));
+        let origin = contexts.are_kept().then(|| args.connect.origin(&nodes, Origin::is_known));
         match contexts.store_with(context, origin.unwrap_or_default()) {
             Err(error) if contexts.are_of_callers() => {
                 tell(format_args!("{error:#}. The next put is blind"));

@@ -1,6 +1,6 @@
 //! `dynamo put` and `dynamo delete`: write a key.
 
-use super::connect::ConnectArgs;
+use super::connect::{ConnectArgs, Found};
 use super::levels::WriteLevel;
 use super::{replicas, say, tell};
 use crate::contexts::Loaded;
@@ -96,9 +96,11 @@ fn write(
 ) -> Result<ExitCode> {
     let contexts = connect.contexts(key);
     let loaded = if replace { None } else { contexts.load()? };
-    let is_foreign = loaded.as_ref().is_some_and(|it| is_of_another_cluster(connect, it, key));
+    let nodes = connect.find()?;
+    let is_foreign =
+        loaded.as_ref().is_some_and(|it| is_of_another_cluster(connect, &nodes, it, key));
     let loaded = loaded.filter(|_| !is_foreign);
-    let (mut client, name) = (connect.client()?, Key::from(key));
+    let (mut client, name) = (connect.client(&nodes)?, Key::from(key));
     client.set_write_level(level);
     client.set_read_level(level.of_replace());
     let context = if replace {
@@ -164,9 +166,10 @@ fn not_applied(connect: &ConnectArgs, why: &str) -> Result<ExitCode> {
 
 /// Whether the nodes' answers show that a saved context comes from a different cluster. If so,
 /// prints a warning. If no node answers, the put will fail and report that.
-fn is_of_another_cluster(connect: &ConnectArgs, loaded: &Loaded, key: &str) -> bool {
+fn is_of_another_cluster(connect: &ConnectArgs, nodes: &Found, loaded: &Loaded, key: &str) -> bool {
     let read = loaded.origin();
-    let is_other = read.is_known() && read.is_other(&connect.origin(|here| read.is_same(here)));
+    let is_other =
+        read.is_known() && read.is_other(&connect.origin(nodes, |here| read.is_same(here)));
     if is_other {
         eprintln!(
             "what was read of {key:?} is of another cluster at these addresses, and is not used"

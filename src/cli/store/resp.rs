@@ -56,7 +56,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     let nodes = args.contact.addresses();
     let names = args.contact.nodes.iter().map(|it| it.name.clone()).collect();
-    let RespArgs { listen, patience, contact: Contact { timeout, sealing, .. }, .. } = args;
+    let RespArgs { listen, patience, contact: Contact { timeout, sealing, wanted, .. }, .. } = args;
     let (password, tls) =
         (args.password_file.map(password).transpose()?, args.tls_cert.zip(args.tls_key));
     ensure!(
@@ -66,7 +66,8 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
     );
     let (secrets, max_connections) = (sealing.secrets, args.max_connections.get());
     let settings = Settings { nodes, secrets, timeout, patience, max_connections, password, tls };
-    let gateway = dynamo_resp::internal::gateway(settings, names, |line| tell(line))?;
+    let gateway =
+        dynamo_resp::internal::gateway(settings, names, wanted.name(), |line| tell(line))?;
     let listener = match TcpListener::bind(listen) {
         Ok(listener) => listener,
         Err(error) => {

@@ -1,10 +1,11 @@
 //! `dynamo status`: shows the state of nodes, and whether the cluster is fully healthy (*whole*).
 
-use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
+use super::connect::{NODES, Sealing, TIMEOUT_MS, Wanted, address, milliseconds};
 use super::{say, tell};
 use crate::hex;
 use anyhow::{Result, anyhow};
 use comfy_table::Table;
+use dynamo_node::client::internal::unwanted;
 use dynamo_node::wire::caller::PING_TIMEOUT;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::membership::Membership;
@@ -12,6 +13,7 @@ use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
 use dynamo_shell::admin::survey::{Round, Survey, state, suspects};
 use dynamo_shell::counters::Counters;
+use dynamo_shell::internal::Cluster;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -75,6 +77,8 @@ pub(crate) struct StatusArgs {
     json: bool,
     #[command(flatten)]
     sealing: Sealing,
+    #[command(flatten)]
+    wanted: Wanted,
 }
 
 pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
@@ -116,6 +120,24 @@ impl StatusArgs {
     fn asks_named_nodes(&self) -> bool {
         !self.nodes.is_empty() && self.wait.is_none()
     }
+
+    fn accepts(&self, status: &Status) -> bool {
+        self.wanted
+            .name()
+            .is_none_or(|name| Cluster::of(status).is_some_and(|it| it.is_called(name)))
+    }
+
+    /// Fails if only other clusters than that of `--cluster` have answered.
+    fn check(&self, round: &Round) -> Result<()> {
+        let answers = || round.iter().filter_map(|(node, status)| Some((*node, status.as_ref()?)));
+        if let Some(name) = self.wanted.name()
+            && !answers().any(|(_, status)| self.accepts(status))
+            && let Some((node, other)) = answers().find_map(|it| Some((it.0, Cluster::of(it.1)?)))
+        {
+            return Err(unwanted(name, node, &other));
+        }
+        Ok(())
+    }
 }
 
 /// Polls the nodes until the cluster is fully healthy, or until the `--wait` time is over. If all
@@ -130,7 +152,12 @@ fn survey(args: &StatusArgs) -> Result<Survey> {
             nodes = members(args, &known)?;
         }
         let digests = if args.deep { Digests::Objects } else { Digests::Roots };
-        survey.add(ask(&args.sealing, &nodes, digests, args.timeout)?);
+        let round = ask(&args.sealing, &nodes, digests, args.timeout)?;
+        match args.check(&round) {
+            Ok(()) => survey.add(round),
+            Err(error) if Instant::now() >= end => return Err(error),
+            Err(_) => survey.add(nodes.iter().map(|node| (*node, None)).collect()),
+        }
         rounds += 1;
         let compares_again = survey.is_complete() && !args.deep && rounds < ROUNDS;
         if survey.is_whole() || (!compares_again && Instant::now() >= end) {
@@ -173,12 +200,13 @@ fn default_nodes() -> Result<Vec<SocketAddr>> {
 
 /// Returns the addresses of all members, according to the first node in `known` that answers. If
 /// none answers, returns `known`. Adds the nodes that the user has named, if they are on the other
-/// side of a split.
+/// side of a split, or of another cluster that `--cluster` does not rule out.
 fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
     let sealing = &args.sealing;
     let are_named = !args.nodes.is_empty() || std::env::var_os("DYNAMO_NODES").is_some();
     for (place, &node) in known.iter().enumerate() {
         if let Some(status) = sealing.examine(node, Digests::Layout, PING_TIMEOUT)?
+            && args.accepts(&status)
             && let Some(its) = &status.members
         {
             let addresses = dynamo_shell::internal::addresses(&status, node);
@@ -187,7 +215,7 @@ fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
             for (other, status) in
                 ask(sealing, &Vec::from_iter(others.copied()), Digests::Layout, PING_TIMEOUT)?
             {
-                let theirs = status.and_then(|status| status.members);
+                let theirs = status.filter(|it| args.accepts(it)).and_then(|status| status.members);
                 members
                     .extend(theirs.filter(|it| serves_apart(it, &its.membership)).map(|_| other));
             }
@@ -201,9 +229,11 @@ fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
 /// leaving does not count.
 fn serves_apart(Members { me, membership, .. }: &Members, known: &Membership) -> bool {
     let stays = membership.change().map_or(membership.current(), |it| &it.layout).has(me.id);
-    membership.cluster() == known.cluster()
-        && !known.has(me.id)
-        && (membership.is_rival_of(known) || (stays && membership.current().has(me.id)))
+    let serves = stays && membership.current().has(me.id);
+    if membership.cluster() != known.cluster() {
+        return serves;
+    }
+    !known.has(me.id) && (membership.is_rival_of(known) || serves)
 }
 
 fn table(all: &[(SocketAddr, Option<Status>)]) -> Table {

@@ -2,35 +2,21 @@
 //! a gateway share one book.
 //!
 //! The book follows a new cluster only if all its addresses answer as the new one, and no known
-//! member answers as the old one.
+//! member answers as the old one. If the user has named a cluster, the book takes no other.
 
 mod addresses;
+mod survey;
 
 pub use addresses::Addresses;
+pub use survey::{Answers, Identity, STRAGGLERS, ask, ask_until};
 
-use crate::wire::caller::{Caller, PING_TIMEOUT};
-use crate::wire::codec::Frame;
-use crate::wire::status::{Digests, Status};
+use crate::wire::caller::Caller;
+use anyhow::{Result, bail};
 use dynamo_protocol::membership::LayoutHash;
-use std::collections::{BTreeMap, BTreeSet};
+use dynamo_shell::internal::Cluster;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::time::Instant;
-
-/// What a node says about its cluster.
-pub struct Identity {
-    pub cluster: LayoutHash,
-    pub members: Addresses,
-}
-
-impl Identity {
-    /// Reads the answer of the node at `asked` to `Digests::Layout`.
-    pub fn of(asked: SocketAddr, status: &Status) -> Option<Identity> {
-        let cluster = status.members.as_ref()?.membership.cluster();
-        Some(Identity { cluster, members: Addresses::told_by(asked, status) })
-    }
-}
-
-pub type Answers = BTreeMap<SocketAddr, Identity>;
+use std::time::{Duration, Instant};
 
 /// One of the nodes that the client was given.
 struct Entry {
@@ -42,14 +28,52 @@ struct Entry {
 
 pub struct Book {
     entries: Vec<Entry>,
+    /// The name or id that the cluster must have.
+    wanted: Option<String>,
     cluster: Option<LayoutHash>,
     members: BTreeSet<SocketAddr>,
 }
 
 impl Book {
-    pub fn new(nodes: &[SocketAddr]) -> Book {
+    pub fn new(nodes: &[SocketAddr], wanted: Option<&str>) -> Book {
         let entry = |&address| Entry { address, cluster: None, is_silent: false };
-        Book { entries: nodes.iter().map(entry).collect(), cluster: None, members: BTreeSet::new() }
+        let (entries, wanted) = (nodes.iter().map(entry).collect(), wanted.map(Into::into));
+        Book { entries, wanted, cluster: None, members: BTreeSet::new() }
+    }
+
+    /// Asks the given nodes for their cluster. Waits up to `timeout` for the first that is
+    /// acceptable, and then only briefly, so that a dead address costs little.
+    pub fn survey(&mut self, caller: &mut Caller, timeout: Duration) -> Answers {
+        let (nodes, began) = (self.given(), Instant::now());
+        let answers = ask_until(caller, &nodes, timeout, |answers| {
+            let is_found = answers.values().any(|it| self.accepts(&it.cluster));
+            is_found.then(|| survey::patience(&nodes, answers, began.elapsed()))
+        });
+        self.update(&nodes, &answers);
+        answers
+    }
+
+    /// Fails if the first `answers` leave a choice of clusters, or show only unwanted ones.
+    pub fn check(&self, answers: &Answers) -> Result<()> {
+        let answer = |it: &Entry| Some((it.address, &answers.get(&it.address)?.cluster));
+        let (accepted, others): (Vec<_>, Vec<_>) =
+            self.entries.iter().filter_map(answer).partition(|(_, it)| self.accepts(it));
+        if let Some((one, first)) = accepted.first() {
+            if let Some((other, second)) = accepted.iter().find(|(_, it)| it.id != first.id) {
+                bail!(
+                    "{one} and {other} are of different clusters, {first} and {second}; name the nodes of \
+                     one, or choose one with --cluster"
+                );
+            }
+        } else if let Some((wanted, (address, cluster))) = self.wanted.as_ref().zip(others.first())
+        {
+            return Err(unwanted(wanted, *address, cluster));
+        }
+        Ok(())
+    }
+
+    fn accepts(&self, cluster: &Cluster) -> bool {
+        self.wanted.as_ref().is_none_or(|wanted| cluster.is_called(wanted))
     }
 
     pub fn cluster(&self) -> Option<LayoutHash> {
@@ -71,6 +95,9 @@ impl Book {
 
     /// The addresses for a connection. To spread the load, each begins at another node that answers.
     pub fn nodes(&self, connection: usize) -> Vec<SocketAddr> {
+        if self.wanted.is_some() && self.cluster.is_none() {
+            return Vec::new();
+        }
         let ours = self.entries.iter().filter(|it| !self.is_foreign(it.cluster));
         let (silent, mut answering): (Vec<_>, Vec<_>) = ours.partition(|it| it.is_silent);
         let first = connection.checked_rem(answering.len()).unwrap_or(0);
@@ -86,16 +113,18 @@ impl Book {
     /// known members. Returns the lines for the log.
     pub fn update(&mut self, resolved: &[SocketAddr], answers: &Answers) -> Vec<String> {
         let mut log = Vec::new();
-        let cluster_at = |address: &SocketAddr| answers.get(address).map(|it| it.cluster);
-        let first = resolved.iter().find_map(cluster_at);
-        let is_gone = answers.values().all(|it| Some(it.cluster) != self.cluster);
+        let cluster_at = |address: &SocketAddr| answers.get(address).map(|it| it.cluster.id);
+        let mut answered = resolved.iter().filter_map(|at| answers.get(at));
+        let first = answered.find(|it| self.accepts(&it.cluster)).map(|it| it.cluster.id);
+        let is_gone = answers.values().all(|it| Some(it.cluster.id) != self.cluster);
         if self.cluster.is_none() {
             self.cluster = first;
         } else if is_gone && first.is_some() && resolved.iter().all(|at| cluster_at(at) == first) {
             self.cluster = first;
             log.push("all nodes belong to another cluster now, and the gateway follows it".into());
         }
-        let ours = Vec::from_iter(answers.values().filter(|it| Some(it.cluster) == self.cluster));
+        let ours =
+            Vec::from_iter(answers.values().filter(|it| Some(it.cluster.id) == self.cluster));
         if !ours.is_empty() {
             self.members = ours.iter().flat_map(|it| it.members.all()).collect();
         }
@@ -118,25 +147,12 @@ impl Book {
     }
 }
 
-/// Asks all `nodes` at once.
-pub fn ask(caller: &mut Caller, nodes: &[SocketAddr]) -> Answers {
-    let (asked, deadline) = (rand::random(), Instant::now() + PING_TIMEOUT);
-    for node in nodes {
-        // A node that cannot be asked counts as silent.
-        _ = caller.queue(*node, &Frame::Examine { nonce: asked, digests: Digests::Layout });
-    }
-    let mut answers = Answers::new();
-    while nodes.iter().any(|it| !answers.contains_key(it))
-        && let Ok(Some((from, frame))) = caller.receive(deadline)
-    {
-        if let Frame::Examined { nonce, status } = frame
-            && nonce == asked
-            && let Some(identity) = Identity::of(from, &status)
-        {
-            answers.insert(from, identity);
-        }
-    }
-    answers
+/// The error if only another cluster than the `wanted` one answers.
+pub fn unwanted(wanted: &str, address: SocketAddr, cluster: &Cluster) -> anyhow::Error {
+    anyhow::anyhow!(
+        "no node answers as the cluster {wanted:?}, and {address} is of the cluster {cluster}; correct the \
+         addresses or the name"
+    )
 }
 
 #[cfg(test)]
@@ -147,18 +163,22 @@ mod tests {
         ([127, 0, 0, 1], port).into()
     }
 
-    /// `answers` has ports and their clusters. Returns the ports in use afterwards.
+    /// Takes ports and their clusters. The cluster 7 is called "c7".
+    fn answered(answers: &[(u16, u8)]) -> Answers {
+        let cluster = |it| Cluster { id: LayoutHash([it; _]), name: Some(format!("c{it}")) };
+        let identity = |it| Identity { cluster: cluster(it), ..Identity::default() };
+        answers.iter().map(|&(port, it)| (at(port), identity(it))).collect()
+    }
+
+    /// Returns the ports in use afterwards.
     fn after(book: &mut Book, resolved: [u16; 2], answers: &[(u16, u8)]) -> Vec<u16> {
-        let identity =
-            |it| Identity { cluster: LayoutHash([it; _]), members: Addresses::default() };
-        let answers = answers.iter().map(|&(port, it)| (at(port), identity(it))).collect();
-        book.update(&resolved.map(at), &answers);
+        book.update(&resolved.map(at), &answered(answers));
         book.nodes(0).iter().map(SocketAddr::port).collect()
     }
 
     #[test]
     fn a_name_is_followed_once_the_cluster_answers_there() {
-        let book = &mut Book::new(&[at(1), at(2)]);
+        let book = &mut Book::new(&[at(1), at(2)], None);
         assert_eq!(after(book, [3, 2], &[(2, 7)]), [2, 1]);
         assert_eq!(after(book, [3, 2], &[(2, 7), (3, 8)]), [2]);
         assert_eq!(after(book, [3, 2], &[(2, 7)]), [2], "silence does not make it ours");
@@ -167,11 +187,23 @@ mod tests {
 
     #[test]
     fn another_cluster_is_followed_only_if_the_old_one_is_gone_and_all_addresses_agree() {
-        let book = &mut Book::new(&[at(1), at(2)]);
+        let book = &mut Book::new(&[at(1), at(2)], None);
         assert_eq!(after(book, [1, 2], &[(1, 7)]), [1, 2]);
         assert_eq!(after(book, [1, 2], &[(1, 8)]), [2]);
         assert!(after(book, [1, 2], &[(1, 8), (2, 9)]).is_empty());
         assert!(after(book, [1, 2], &[(1, 8), (2, 8), (3, 7)]).is_empty());
         assert_eq!(after(book, [1, 2], &[(1, 8), (2, 8)]), [1, 2]);
+    }
+
+    #[test]
+    fn a_named_cluster_is_the_only_one() {
+        for wanted in ["c7", "07070707"] {
+            let book = &mut Book::new(&[at(1), at(2)], Some(wanted));
+            assert!(after(book, [1, 2], &[(1, 8)]).is_empty());
+            assert!(book.check(&answered(&[(1, 8)])).is_err());
+            assert_eq!(after(book, [1, 2], &[(1, 8), (2, 7)]), [2]);
+            assert!(book.check(&answered(&[(1, 8), (2, 7)])).is_ok());
+            assert!(after(book, [1, 2], &[(1, 8), (2, 8)]).is_empty());
+        }
     }
 }

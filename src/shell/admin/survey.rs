@@ -4,8 +4,10 @@
 //! polls the nodes in several rounds. A range counts as equal once its owners report equal hashes
 //! in any one round. Each owner then holds every write that any owner held when the survey began.
 
+use crate::wire::cluster::Cluster;
 use crate::wire::status::{Members, Status, disagreements};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::ring::{RangeId, Ring};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -84,6 +86,17 @@ impl Survey {
         self.members().filter_map(|status| status.members.as_deref())
     }
 
+    /// For each cluster that has answered, the address of one member and the cluster's name.
+    fn clusters(&self) -> BTreeMap<LayoutHash, (&str, String)> {
+        let mut clusters = BTreeMap::new();
+        for status in self.members() {
+            if let Some((its, cluster)) = status.members.as_ref().zip(Cluster::of(status)) {
+                clusters.insert(cluster.id, (&*its.me.address, cluster.to_string()));
+            }
+        }
+        clusters
+    }
+
     fn faults(&self) -> Vec<String> {
         let mut faults = Vec::new();
         for (node, status) in &self.nodes {
@@ -97,12 +110,11 @@ impl Survey {
         let has_rival =
             |its: &&Members| layouts.values().any(|it| it.membership.is_rival_of(&its.membership));
         let heard = self.members().find_map(|it| it.members.as_deref().zip(it.rivals().next()));
-        let clusters = BTreeMap::from_iter(
-            self.views().map(|its| (its.membership.cluster(), &*its.me.address)),
-        );
+        let clusters = self.clusters();
         if clusters.len() > 1 {
-            let nodes = Vec::from_iter(clusters.into_values()).join(" and ");
-            faults.push(format!("{nodes} are of different clusters"));
+            let (nodes, names): (Vec<_>, Vec<_>) = clusters.into_values().unzip();
+            let (nodes, names) = (nodes.join(" and "), names.join(" and "));
+            faults.push(format!("{nodes} are of different clusters, {names}"));
         } else if layouts.values().any(has_rival) {
             faults.push(format!("the cluster is split: {all}"));
         } else if let Some((its, (node, layout))) = heard {

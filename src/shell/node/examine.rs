@@ -3,6 +3,7 @@
 
 use super::Shell;
 use crate::metrics::Metrics;
+use crate::wire::cluster::CLUSTER_NAME;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
     CUT_OFF, DISK_FULL, DOTTED, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, Members, REFILLS_ALL,
@@ -95,6 +96,11 @@ impl Census {
         }
         self.after.is_none() && (self.digests != Digests::Objects || self.objects.look(node))
     }
+}
+
+/// Sets the name that status answers report. The core knows only a hash of it.
+pub fn name_cluster(shell: &mut Shell, name: Option<String>) {
+    shell.cluster_name = name;
 }
 
 impl Shell {
@@ -223,6 +229,7 @@ impl Shell {
                 .chain((asked.digests == Digests::Layout).then_some((DOTTED, has_dots.into())))
                 .chain(quorums.filter(|_| asked.digests == Digests::Layout))
                 .map(|(name, value)| (name.into(), value))
+                .chain(self.cluster_name.iter().map(|name| (format!("{CLUSTER_NAME}{name}"), 1)))
                 .chain(moved.map(|(name, node)| (name, node.0)))
                 .chain(self.rivals().map(|(node, view)| (format!("{RIVAL}{view}"), node.0)))
                 .collect(),

@@ -21,7 +21,7 @@ mod commands;
 mod comparisons;
 mod detector;
 mod effects;
-mod examine;
+pub(crate) mod examine;
 mod founders;
 mod frames;
 mod health;
@@ -142,6 +142,7 @@ pub struct Shell<S: ?Sized = dyn Store> {
     pub is_faulty: bool,
     /// The random id of the node's store, reported as `STORE_ID` in status answers.
     pub store_id: Option<u64>,
+    cluster_name: Option<String>,
     examined: Examined,
     examinations: Examinations,
     confirmations: Confirmations,
@@ -213,6 +214,7 @@ impl<S: Store> Shell<S> {
             ambient: None,
             is_faulty: false,
             store_id: None,
+            cluster_name: None,
             examined: Examined::default(),
             examinations: Examinations::default(),
             confirmations: Confirmations::default(),

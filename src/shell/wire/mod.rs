@@ -12,6 +12,7 @@
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
 
+pub(crate) mod cluster;
 pub mod codec;
 pub mod endpoint;
 pub mod fragments;

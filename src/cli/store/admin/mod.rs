@@ -6,9 +6,9 @@ mod replication;
 mod room;
 mod show;
 
-use super::connect::{NODES, Sealing, TIMEOUT_MS, address, milliseconds};
+use super::connect::{Found, NODES, Sealing, TIMEOUT_MS, Wanted, address, milliseconds};
 use super::{fail, is_closed_output, say};
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, ensure};
 use clap::Subcommand;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::ids::NodeId;
@@ -36,23 +36,17 @@ Examples:
 pub(crate) struct AdminArgs {
     #[command(subcommand)]
     verb: Verb,
-    #[command(flatten)]
-    admin: Admin,
-}
-
-#[derive(clap::Args)]
-struct Admin {
     /// The node to contact, which also stores the staged plan. If DYNAMO_NODES lists several nodes,
-    /// the first one is used
+    /// the first one is used, and all must be of one cluster
     #[arg(
         long = "node",
         value_name = "ADDR",
         global = true,
         env = "DYNAMO_NODES",
-        value_parser = first_address,
+        value_parser = listed,
         default_value = NODES[0]
     )]
-    node: SocketAddr,
+    nodes: Listed,
     /// Time to wait for an answer, in milliseconds
     #[arg(
         long = "timeout-ms",
@@ -64,8 +58,23 @@ struct Admin {
     timeout: Duration,
     #[command(flatten)]
     sealing: Sealing,
+    #[command(flatten)]
+    wanted: Wanted,
     /// Print one JSON object
     #[arg(long, global = true)]
+    json: bool,
+}
+
+/// The nodes of `--node`; never empty.
+#[derive(Clone)]
+struct Listed(Vec<SocketAddr>);
+
+struct Admin {
+    node: SocketAddr,
+    /// The cluster that `node` must be of; `None` if the operator has given only its address.
+    cluster: Option<LayoutHash>,
+    timeout: Duration,
+    sealing: Sealing,
     json: bool,
 }
 
@@ -147,11 +156,25 @@ enum Verb {
     Hints,
 }
 
-fn first_address(text: &str) -> Result<SocketAddr, String> {
-    address(text.split([',', ' ']).next().unwrap_or(text))
+/// Only the first address must be valid.
+fn listed(text: &str) -> Result<Listed, String> {
+    let mut words = text.split([',', ' ']);
+    let first = address(words.next().unwrap_or(text))?;
+    Ok(Listed([first].into_iter().chain(words.filter_map(|it| address(it).ok())).collect()))
 }
 
-pub(crate) fn run(AdminArgs { verb, admin }: AdminArgs) -> Result<ExitCode> {
+fn silent(node: SocketAddr) -> anyhow::Error {
+    anyhow!("{node} does not answer; name another node with --node")
+}
+
+pub(crate) fn run(args: AdminArgs) -> Result<ExitCode> {
+    let AdminArgs { verb, nodes: Listed(given), timeout, sealing, wanted, json } = args;
+    let found = Found::among(&given, &wanted, &sealing, timeout)?;
+    // One node keeps the plan, so a silent node is not skipped.
+    let Some(&node) = given.iter().find(|it| found.nodes.contains(it)) else {
+        return fail(&silent(given[0]), json);
+    };
+    let admin = Admin { node, cluster: found.cluster, timeout, sealing, json };
     match admin.run(verb) {
         Err(error) if !is_closed_output(&error) => fail(&error, admin.json),
         ended => ended,
@@ -189,11 +212,14 @@ impl Admin {
 
     /// Fetches the status of the node at `--node`, and the membership that this node knows.
     fn asked(&self, digests: Digests) -> Result<(Status, Members)> {
-        let status =
-            self.sealing.examine(self.node, digests, self.timeout)?.with_context(|| {
-                format!("{} does not answer; name another node with --node", self.node)
-            })?;
+        let status = self.sealing.examine(self.node, digests, self.timeout)?;
+        let status = status.ok_or_else(|| silent(self.node))?;
         let members = status.members.clone().context("the cluster was not founded on a layout")?;
+        ensure!(
+            self.cluster.is_none_or(|it| it == members.membership.cluster()),
+            "{} is of another cluster than the other nodes; name one of those with --node",
+            self.node
+        );
         Ok((status, *members))
     }
 
@@ -222,8 +248,10 @@ impl Admin {
     /// Returns the cluster of the contacted node, and where that node finds `member`.
     fn locate(&self, member: &Member) -> Result<(LayoutHash, Option<SocketAddr>)> {
         let (status, members) = self.asked(Digests::Layout)?;
-        let moved = status.moved(self.node).remove(&member.id);
-        Ok((members.membership.cluster(), moved.or(member.address.parse().ok())))
+        let known = dynamo_shell::internal::addresses(&status, self.node);
+        let known = known.into_iter().find(|(node, _)| *node == member.id).map(|(_, at)| at);
+        // Only the plan has the address of a node that has yet to join.
+        Ok((members.membership.cluster(), known.or(member.address.parse().ok())))
     }
 
     fn print(&self, json: &Value, text: &str) -> Result<ExitCode> {

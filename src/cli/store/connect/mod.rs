@@ -1,11 +1,15 @@
 //! Options that all client subcommands share: the nodes to contact, the secrets, and where to save
 //! contexts.
 
+mod found;
 mod slow;
+
+pub(super) use found::{Found, NOBODY, Wanted};
 
 use crate::contexts::{Contexts, Origin};
 use anyhow::{Context, Result, anyhow};
 use clap::builder::{RangedU64ValueParser, TypedValueParser};
+use dynamo_node::client::internal::{Answers, STRAGGLERS, ask_until};
 use dynamo_node::client::{Bulk, Client, ClientError, Key, Read, Secrets};
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_node::wire::resolve;
@@ -14,7 +18,6 @@ use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::Quorum;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::mpsc;
 use std::time::Duration;
 
 /// The default for `--node`: the nodes of `dynamo cluster`.
@@ -23,12 +26,8 @@ pub(super) const NODES: [&str; 5] =
 
 pub(super) const TIMEOUT_MS: &str = "3000";
 
-/// Once enough nodes have answered, the command waits this long for further answers. A dead node
-/// delays the command by this time.
-const STRAGGLERS: Duration = Duration::from_millis(10);
-
-#[derive(Clone, clap::Args)]
-pub(super) struct Sealing {
+#[derive(clap::Args)]
+pub(crate) struct Sealing {
     /// A secrets file made by `dynamo secrets`. Needed if the nodes use secrets
     #[arg(long, value_name = "FILE", env = "DYNAMO_SECRETS", global = true, value_parser = secrets)]
     pub(super) secrets: Option<Secrets>,
@@ -64,6 +63,8 @@ pub(super) struct Contact {
     pub(super) timeout: Duration,
     #[command(flatten)]
     pub(super) sealing: Sealing,
+    #[command(flatten)]
+    pub(super) wanted: Wanted,
 }
 
 #[derive(clap::Args)]
@@ -131,51 +132,51 @@ impl Contact {
         self.nodes.iter().map(|it| it.address).collect()
     }
 
-    pub(super) fn bulk(&self) -> Result<Bulk> {
-        Bulk::connect(&self.addresses(), self.sealing.secrets.as_ref(), self.timeout)
+    /// Waits for the first answer as long as a client waits for a node that it has never heard.
+    pub(super) fn find(&self) -> Result<Found> {
+        let round_trips = if self.sealing.secrets.is_some() { 2 } else { 1 };
+        Found::among(&self.addresses(), &self.wanted, &self.sealing, PING_TIMEOUT * round_trips)
     }
 
-    pub(super) fn bulk_of(&self, node: SocketAddr) -> Result<Bulk> {
-        Bulk::connect(&[node], self.sealing.secrets.as_ref(), self.timeout)?.only_of(node)
+    /// Waits for the first answer as long as [`Bulk`] does.
+    pub(super) fn find_among(&self, nodes: &[SocketAddr]) -> Result<Found> {
+        Found::among(nodes, &self.wanted, &self.sealing, self.timeout.max(PING_TIMEOUT))
     }
 
-    pub(super) fn client(&self) -> Result<Client> {
-        let client = Client::connect(&self.addresses())
-            .context("cannot connect")?
-            .with_timeout(self.timeout);
-        Ok(self.sealing.secrets.iter().fold(client, Client::with_secrets))
+    pub(super) fn bulk(&self, found: &Found) -> Result<Bulk> {
+        found.bulk(&self.sealing, self.timeout)
+    }
+
+    pub(super) fn client(&self, found: &Found) -> Result<Client> {
+        found.client(&self.sealing, self.timeout)
     }
 }
 
 impl ConnectArgs {
-    pub(super) fn client(&self) -> Result<Client> {
-        let client = self.contact.client()?;
+    pub(super) fn find(&self) -> Result<Found> {
+        self.contact.find()
+    }
+
+    pub(super) fn client(&self, found: &Found) -> Result<Client> {
+        let client = self.contact.client(found)?;
         Ok(match self.quorum {
             Some(quorum) => client.with_quorum(quorum),
             None => client,
         })
     }
 
-    /// Asks all contact nodes in parallel which cluster they belong to. When the callback `enough`
-    /// returns true for the answers so far, the wait for each further answer is limited to
-    /// [`STRAGGLERS`].
-    pub(super) fn origin(&self, enough: impl Fn(&Origin) -> bool) -> Origin {
-        let (sender, answers) = mpsc::channel();
-        for node in self.contact.addresses() {
-            let (sender, sealing) = (sender.clone(), self.contact.sealing.clone());
-            let ask = move || {
-                sender.send(sealing.examine(node, Digests::Layout, PING_TIMEOUT).ok()??).ok()
-            };
-            // If the thread cannot be started, treat its node as not answering.
-            let _ = std::thread::Builder::new().spawn(ask);
+    /// Asks the nodes for their stores, unless the answers so far are `enough`. Once they are, the
+    /// wait for each further answer is limited to [`STRAGGLERS`].
+    pub(super) fn origin(&self, found: &Found, enough: impl Fn(&Origin) -> bool) -> Origin {
+        let of =
+            |answers: &Answers| Origin::of(found.nodes.iter().filter_map(|it| answers.get(it)));
+        let known = of(&found.answers);
+        if enough(&known) {
+            return known;
         }
-        drop(sender);
-        let mut origin = Origin::default();
-        let patience = |origin: &Origin| if enough(origin) { STRAGGLERS } else { Duration::MAX };
-        while let Ok(status) = answers.recv_timeout(patience(&origin)) {
-            origin.learn(&status);
-        }
-        origin
+        let Ok(mut caller) = self.contact.sealing.caller(NOBODY) else { return known };
+        let patience = |answers: &Answers| enough(&of(answers)).then_some(STRAGGLERS);
+        of(&ask_until(&mut caller, &found.nodes, PING_TIMEOUT, patience))
     }
 
     /// Asks `node` for its layout. Returns `None` if it does not answer.

@@ -48,7 +48,7 @@ impl Library {
     pub(super) fn new(given: Vec<SocketAddr>) -> Library {
         let epoch = Instant::now();
         Library {
-            book: Book::new(&given),
+            book: Book::new(&given, None),
             given,
             answers: Answers::new(),
             next_update: Duration::ZERO,

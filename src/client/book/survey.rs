@@ -1,0 +1,121 @@
+//! Asks addresses which cluster they belong to.
+
+use super::Addresses;
+use crate::wire::caller::{Caller, PING_TIMEOUT};
+use crate::wire::codec::Frame;
+use crate::wire::status::{Digests, Status};
+use dynamo_shell::internal::Cluster;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+/// The delay before a silent address is asked again. It doubles, up to [`PING_TIMEOUT`].
+const REPEAT_AFTER: Duration = Duration::from_millis(50);
+
+/// Once enough nodes have answered, the wait for the others is limited to this time.
+pub const STRAGGLERS: Duration = Duration::from_millis(10);
+
+/// The time that a client needs to fail over from a dead address.
+const FAILOVER: Duration = Duration::from_millis(30);
+
+/// At most this many addresses each extend a wait by [`FAILOVER`].
+const MAX_DOUBTED: usize = 3;
+
+/// What a node says about its cluster and itself.
+#[derive(Debug, Default)]
+pub struct Identity {
+    pub cluster: Cluster,
+    pub members: Addresses,
+    /// The version of the node's present layout.
+    pub version: u64,
+    /// The node's name, and the id of its store. Earlier versions do not tell the id.
+    pub store: Option<(String, u64)>,
+}
+
+impl Identity {
+    /// Reads the answer of the node at `asked` to `Digests::Layout`.
+    pub fn of(asked: SocketAddr, status: &Status) -> Option<Identity> {
+        let its = status.members.as_ref()?;
+        Some(Identity {
+            cluster: Cluster::of(status)?,
+            members: Addresses::told_by(asked, status),
+            version: its.membership.version(),
+            store: status.store_id().map(|id| (its.me.name.clone(), id)),
+        })
+    }
+}
+
+pub type Answers = BTreeMap<SocketAddr, Identity>;
+
+/// Asks all `nodes` at once, and waits up to [`PING_TIMEOUT`] for them.
+pub fn ask(caller: &mut Caller, nodes: &[SocketAddr]) -> Answers {
+    ask_until(caller, nodes, PING_TIMEOUT, |_| None)
+}
+
+/// Asks all `nodes` at once, and waits up to `timeout` for them. After each answer, `patience` may
+/// replace the rest of that time.
+pub fn ask_until(
+    caller: &mut Caller,
+    nodes: &[SocketAddr],
+    timeout: Duration,
+    patience: impl Fn(&Answers) -> Option<Duration>,
+) -> Answers {
+    let (asked, mut answers) = (rand::random(), Answers::new());
+    let (mut repeat, mut pause) = (Instant::now(), REPEAT_AFTER);
+    let mut deadline = repeat + timeout;
+    while nodes.iter().any(|it| !answers.contains_key(it)) {
+        if repeat <= Instant::now() {
+            for node in nodes.iter().filter(|it| !answers.contains_key(it)) {
+                // A node that cannot be asked counts as silent.
+                _ = caller.queue(*node, &Frame::Examine { nonce: asked, digests: Digests::Layout });
+            }
+            (repeat, pause) = (Instant::now() + pause, PING_TIMEOUT.min(2 * pause));
+        }
+        match caller.receive(deadline.min(repeat)) {
+            Ok(Some((from, Frame::Examined { nonce, status }))) if nonce == asked => {
+                if !answers.contains_key(&from) {
+                    answers.extend(Identity::of(from, &status).map(|it| (from, it)));
+                    deadline = patience(&answers).map_or(deadline, |it| Instant::now() + it);
+                }
+            }
+            Ok(Some(_)) => {}
+            Ok(None) if repeat < deadline => {}
+            Ok(None) | Err(_) => break,
+        }
+    }
+    answers
+}
+
+/// How long the silent ones of `nodes` may take to show a second cluster, `elapsed` after the first
+/// request. The wait is longer while at most half have answered, and these do not know the others.
+pub(super) fn patience(nodes: &[SocketAddr], answers: &Answers, elapsed: Duration) -> Duration {
+    // A host name often has an IPv6 address too, on which no node listens.
+    let is_in_use = |it: &&SocketAddr| answers.keys().any(|at| at.is_ipv4() == it.is_ipv4());
+    let nodes = Vec::from_iter(nodes.iter().filter(is_in_use));
+    let is_known = |at: SocketAddr| {
+        answers.contains_key(&at) || answers.values().any(|it| it.members.all().any(|it| it == at))
+    };
+    let mut doubted = 0;
+    if 2 * answers.len() <= nodes.len() {
+        doubted = nodes.iter().filter(|it| !is_known(***it)).count().min(MAX_DOUBTED);
+    }
+    STRAGGLERS + elapsed.min(FAILOVER) + FAILOVER * doubted as u32
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_minority_of_answers_extends_the_wait_for_unknown_addresses() {
+        let wait = |given: u16, answering: u16| {
+            let at = |port| SocketAddr::from(([127, 0, 0, 1], port));
+            let answers = (0..answering).map(|port| (at(port), Identity::default())).collect();
+            let mut nodes = Vec::from_iter((0..given).map(at));
+            nodes.push("[::1]:1".parse().unwrap());
+            patience(&nodes, &answers, Duration::ZERO) - STRAGGLERS
+        };
+        assert_eq!([wait(1, 1), wait(3, 2), wait(5, 3)], [Duration::ZERO; 3]);
+        assert_eq!([wait(2, 1), wait(4, 1), wait(5, 1)], [1, 3, 3].map(|it| FAILOVER * it));
+    }
+}
