@@ -253,3 +253,35 @@ fn a_change_is_refused_if_it_would_wait_for_hints_to_a_full_disk() {
     let (code, said) = cluster.admin(leaver, &["commit"]);
     assert!(code == Some(1) && said.contains(&format!("the disk is full on n{full};")), "{said}");
 }
+
+#[test]
+fn a_name_that_does_not_resolve_is_a_node_that_does_not_answer() {
+    let cluster = Cluster::start_plan(&single());
+    let nodes = format!("--node {NO_HOST},localhost:{}", cluster.address(0).port());
+    for verb in ["status --wait 60", "put k v --no-context", "get k --no-context", "export -"] {
+        let said = cluster.succeeds(&format!("{verb} {nodes}"));
+        assert!(said.contains(&format!("the host name {NO_HOST} does not resolve")), "{said}");
+    }
+    for verb in ["get k --no-context", "put k v --no-context", "keys", "bench", "status"] {
+        cluster.exits(1, &format!("{verb} --timeout-ms 100 --node {NO_HOST}"));
+    }
+    // The first node keeps the plan, so no other may stand in for it.
+    assert!(cluster.exits(1, &format!("admin plan {nodes}")).contains("does not answer"));
+    cluster.exits(1, &format!("admin join n1 {NO_HOST}"));
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let gateway = format!("resp --listen {} {nodes}", taken.local_addr().unwrap());
+    assert!(cluster.exits(1, &gateway).contains("cannot listen"));
+}
+
+#[test]
+fn a_node_whose_own_names_do_not_resolve_is_worth_another_start() {
+    let mut cluster = Cluster::start_plan(&single());
+    cluster.stop(0);
+    for key in ["listen", "metrics"] {
+        let file = cluster.write_config(&cluster.configs[0]);
+        let text = fs::read_to_string(&file).unwrap();
+        fs::write(file, format!("{key} = \"{NO_HOST}\"\n{text}")).unwrap();
+        cluster.spawn(0, &[]);
+        assert_eq!(cluster.ended(0), Some(1), "{}", cluster.log(0));
+    }
+}

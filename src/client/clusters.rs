@@ -79,7 +79,7 @@ impl Client {
         let mut book = Book::new(&self.nodes, self.wanted.as_deref());
         book.meet(old);
         let asked = [&self.nodes[..], &members.addresses].concat();
-        book.update(&self.nodes, &book::ask(&mut self.caller, &asked));
+        book.update_given(&book::ask(&mut self.caller, &asked));
         if book.cluster() == Some(old) {
             return false;
         }

@@ -25,6 +25,8 @@ mod gets;
 #[doc(hidden)]
 pub mod internal;
 mod levels;
+#[doc(hidden)]
+mod names;
 mod outcome;
 mod puts;
 mod recorder;

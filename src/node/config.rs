@@ -4,6 +4,7 @@
 //! the files of all nodes, and must never change. Later membership changes do not appear in them:
 //! the nodes store those on their disks.
 
+use super::config_file::ConfigFile;
 use super::faults::FaultConfig;
 use super::host_names::{self, UNRESOLVED};
 use crate::wire::resolve;
@@ -14,7 +15,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::ring::Member;
 use dynamo_shell::cluster::ClusterTable;
 use dynamo_shell::delays::Lengths;
-use dynamo_shell::file::{self, BadFile};
+use dynamo_shell::file::BadFile;
 use dynamo_shell::gossip::Pace;
 use dynamo_shell::node::About;
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
@@ -151,7 +152,7 @@ impl<Id> MemberConfig<Id> {
 }
 
 impl NodeConfig {
-    /// Reads and checks a configuration file.
+    /// Reads and checks a configuration file, and resolves its host names.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path) -> Result<NodeConfig, BadFile> {
         NodeConfig::read_allowing(file, false)
@@ -160,21 +161,7 @@ impl NodeConfig {
     /// Like `read`. With `remote`, acts as if the file had `allow-remote = true`.
     #[inline]
     pub fn read_allowing(file: &Path, remote: bool) -> Result<NodeConfig, BadFile> {
-        let bad = |problem| BadFile { place: file.display().to_string(), problem };
-        let text = dynamo_text::read(file, dynamo_text::MAX_BYTES)
-            .map_err(|error| bad(format!("{}; check --config", error.root_cause())))?;
-        let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
-        let text = with_plain_ids(&text);
-        let mut config = file::parse(file, &text, fits)?;
-        config.hosts = host_names::in_file(&text).chain(config.hosts).collect();
-        config.allow_remote |= remote;
-        config.check().map_err(|error| bad(error.to_string()))?;
-        // Resolve paths against the configuration file's folder. If they were relative to the
-        // working directory, a node started elsewhere would find an empty data folder.
-        config.data = file.with_file_name("").join(&config.data);
-        config.journal = config.journal.map(|journal| file.with_file_name("").join(journal));
-        config.secrets = config.secrets.map(|secrets| file.with_file_name("").join(secrets));
-        Ok(config)
+        ConfigFile::read(file, remote)?.resolve_and_finish()
     }
 
     /// Reads the file named by `secrets`, if any. The file must hold member secrets, not just
@@ -191,7 +178,7 @@ impl NodeConfig {
         Ok(Some(secrets))
     }
 
-    fn founders(&self) -> Vec<Member> {
+    pub(super) fn founders(&self) -> Vec<Member> {
         self.nodes.iter().map(|node| node.member(NodeId(node.id))).collect()
     }
 
@@ -343,7 +330,8 @@ fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()> {
     Ok(())
 }
 
-/// Parses the address of a member: IP address or host name, and a port.
+/// Parses the address of a member. A host name gets here only if another program deserialises the
+/// configuration itself: [`ConfigFile`] takes the names out first.
 fn address<'de, D: Deserializer<'de>>(from: D) -> Result<SocketAddr, D::Error> {
     let text = String::deserialize(from)?;
     let unresolved = |why| host_names::has_port(&text).then_some(UNRESOLVED).ok_or(why);
@@ -365,7 +353,7 @@ fn one() -> u32 {
 
 /// Rewrites `id = n7` to `id = 7` in the text of a configuration file. Operators may copy the first
 /// form from `dynamo admin status`.
-fn with_plain_ids(text: &str) -> String {
+pub(super) fn with_plain_ids(text: &str) -> String {
     let plain = |line: &str| {
         let (name, value) = line.split_once('=')?;
         let quotes = ['"', '\''];
@@ -525,6 +513,17 @@ address = "127.0.0.1:7401"
             let said = said(from, to);
             assert!(said.contains(expected), "{to:?}: {said}");
         }
+    }
+
+    #[test]
+    fn the_answer_of_a_name_server_does_not_make_a_file_bad() {
+        // The resolver reads "0" as 0.0.0.0.
+        for host in ["localhost:7401", "0:7400"] {
+            assert_eq!(said("127.0.0.1:7400", host), "fine");
+        }
+        let both = "127.0.0.1:7400\"\n[[nodes]]\nname = \"b\"\nid = 2\naddress = \"127.0.0.1:7401";
+        let twice = both.replace("127.0.0.1", "not..there").replace("7401", "7400");
+        assert!(said(both, &twice).contains("two nodes have the address not..there:7400"));
     }
 
     #[test]

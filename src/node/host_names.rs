@@ -1,24 +1,49 @@
-//! Recognises host names in a configuration file. `hosts.rs` resolves them.
+//! Takes the host names out of a configuration file, so that parsing it asks no name server.
 
+use dynamo_client::internal::Host;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
 
 /// The address of a member whose host name does not resolve. The kernel sends nothing to port 0.
 pub(super) const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 pub(super) fn has_port(host: &str) -> bool {
-    let parts = host.rsplit_once(':').filter(|(name, _)| !name.is_empty() && !name.contains(':'));
-    let is_name = parts.is_some_and(|(_, port)| port.parse::<u16>().is_ok_and(|port| port > 0));
-    is_name || host.parse::<SocketAddr>().is_ok()
+    host.parse().is_ok_and(|it: Host| it.port() > 0 || matches!(it, Host::Literal(_)))
 }
 
-/// Parses the text of a configuration file. Returns `(member name, host name)` for each member
-/// whose address is a host name.
+#[derive(Default)]
+pub(super) struct HostNames {
+    /// The names of the founders and the joiner that have a host name, each with it.
+    pub(super) members: Vec<(String, Host)>,
+    pub(super) listen: Option<Host>,
+    pub(super) metrics: Option<Host>,
+}
+
+/// Returns `text` with [`UNRESOLVED`] in place of each well-spelled host name, and those names.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
-pub(super) fn in_file(text: &str) -> impl Iterator<Item = (String, String)> + use<> {
-    let mut file: toml::Table = text.parse().unwrap_or_default();
-    let founders = file.get("nodes").and_then(|nodes| nodes.as_array().cloned());
-    founders.into_iter().flatten().chain(file.remove("joiner")).filter_map(|member| {
-        let (name, host) = (member.get("name")?.as_str()?, member.get("address")?.as_str()?);
-        host.parse::<SocketAddr>().is_err().then(|| (name.into(), host.into()))
-    })
+pub(super) fn take(text: &str) -> (String, HostNames) {
+    let (mut names, mut spans) = (HostNames::default(), Vec::new());
+    let Ok(file) = DeTable::parse(text).map(Spanned::into_inner) else {
+        return (text.into(), names);
+    };
+    let mut take = |value: Option<&Spanned<DeValue<'_>>>| {
+        let host = value?.get_ref().as_str()?.parse().ok();
+        let host = host.filter(|it| matches!(it, Host::Name(..)))?;
+        spans.push(value?.span());
+        Some(host)
+    };
+    (names.listen, names.metrics) = (take(file.get("listen")), take(file.get("metrics")));
+    let founders = file.get("nodes").and_then(|nodes| nodes.get_ref().as_array());
+    for member in founders.into_iter().flatten().chain(file.get("joiner")) {
+        let name = member.get_ref().get("name").and_then(|name| name.get_ref().as_str());
+        let host = take(member.get_ref().get("address"));
+        names.members.extend(name.map(String::from).zip(host));
+    }
+    let mut text = text.to_owned();
+    spans.sort_by_key(|span| span.start);
+    for span in spans.into_iter().rev() {
+        text.replace_range(span, &format!("\"{UNRESOLVED}\""));
+    }
+    (text, names)
 }

@@ -15,20 +15,15 @@ use super::recording::RecordedDisk;
 use super::wire::caller::{Caller, PING_TIMEOUT};
 use super::wire::seal::Secrets;
 use super::wire::status::Digests;
-use dynamo_client::internal::choose_address;
+use dynamo_client::internal::{Host, LOOK_UP_EVERY, choose_address};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Membership;
 use dynamo_shell::Shell;
 use mio::Waker;
 use std::collections::BTreeMap;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
-use std::time::Duration;
-
-/// The interval between two lookups of a host name. At the same interval, the node asks the
-/// cluster's initial members for their initial layout.
-const EVERY: Duration = Duration::from_secs(3);
 
 /// The addresses in the cluster's initial layout, by node id. Only members with a host name are
 /// listed.
@@ -97,7 +92,7 @@ impl Hosts {
         for (name, host) in others {
             let (name, host, mut has_warned) = (name.clone(), host.clone(), false);
             repeat(Arc::downgrade(&self.shared), waker.clone(), move |shared| {
-                let found = Vec::from_iter(host.to_socket_addrs().into_iter().flatten());
+                let found = host.parse().map(|it: Host| it.look_up()).unwrap_or_default();
                 if found.is_empty() && !has_warned {
                     tracing::warn!(
                         "the host name {host} of {name} does not resolve: this node keeps trying"
@@ -162,7 +157,7 @@ fn repeat(
             // Ignore a failure. The event loop then sees the result at its next datagram or timer.
             let _ = waker.wake();
             drop(shared);
-            thread::sleep(EVERY);
+            thread::sleep(LOOK_UP_EVERY);
         }
     };
     thread::Builder::new().spawn(run).map(drop)

@@ -13,7 +13,7 @@
 //! | `watermark` | notices a store that is older than what the node has acknowledged |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
 //! | `socket`, `sources`, `wire` | sockets of nodes and clients |
-//! | `hosts`, `host_names` | resolves the host names of members again |
+//! | `config_file`, `host_names`, `hosts` | resolve the host names of the configuration file, at the start and again |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
 //! | [`client`] | the client library (the crate `dynamo-client`) |
 //! | [`config`], `local` | the configuration file; a cluster of child processes on one machine |
@@ -26,6 +26,7 @@ pub mod carrier;
 #[doc(hidden)]
 mod compat;
 pub mod config;
+mod config_file;
 pub mod disk;
 pub mod faults;
 mod files;
@@ -82,6 +83,8 @@ pub enum NodeError {
 /// Items for the other crates of this project. They are not an API, and may change in any version.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::config_file::ConfigFile;
+
     /// The index and the process id of each running node.
     pub fn processes(cluster: &crate::local::LocalCluster) -> impl Iterator<Item = (usize, u32)> {
         cluster.processes()

@@ -38,6 +38,7 @@ mod writes;
 use anyhow::Result;
 use commands::Connection;
 use dynamo_client::Secrets;
+use dynamo_client::internal::Host;
 use line::{Encoding, Line, Stream};
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -107,27 +108,37 @@ impl Gateway {
     /// Fails if the settings cannot be used, for example if a TLS file cannot be read, or if the
     /// nodes are of different clusters.
     pub fn new(settings: Settings) -> Result<Gateway> {
-        Gateway::with_names(settings, Vec::new(), None, |_| ())
+        Gateway::with_addresses(settings, None)
     }
 
     /// Like [`Gateway::new`], but serves only the cluster with this `name` in `[cluster]`, or with
     /// this id. Fails if only nodes of other clusters answer.
     pub fn for_cluster(settings: Settings, name: &str) -> Result<Gateway> {
-        Gateway::with_names(settings, Vec::new(), Some(name), |_| ())
+        Gateway::with_addresses(settings, Some(name))
     }
 
-    fn with_names(
-        settings: Settings,
-        names: Vec<String>,
+    fn with_addresses(settings: Settings, cluster: Option<&str>) -> Result<Gateway> {
+        let hosts = Vec::from_iter(settings.nodes.iter().copied().map(Host::Literal));
+        Gateway::with_hosts(settings, &hosts, cluster, |_| ())
+    }
+
+    fn with_hosts(
+        mut settings: Settings,
+        hosts: &[Host],
         cluster: Option<&str>,
         log: fn(&str),
     ) -> Result<Gateway> {
         let is_possible = cfg!(feature = "tls") || settings.tls.is_none();
         anyhow::ensure!(is_possible, "this build has no TLS; build with `--features tls`");
+        let lookups = lookups::Lookups::start(&settings, hosts, cluster, log)?;
+        let resolved = lookups.book().given();
+        if !resolved.is_empty() {
+            settings.nodes = resolved;
+        }
         Ok(Gateway {
             #[cfg(feature = "tls")]
             tls: settings.tls.as_ref().map(tls::Tls::read).transpose()?,
-            lookups: lookups::Lookups::start(&settings, names, cluster, log)?,
+            lookups,
             settings,
             cursors: Mutex::default(),
             writes: writes::Writes::default(),

@@ -1,49 +1,54 @@
-//! Keeps the gateway's book up to date: resolves the host names, and asks each address for its cluster.
+//! Keeps the gateway's book up to date: asks each address of the host names for its cluster.
 
 use crate::Settings;
 use anyhow::Result;
-use dynamo_client::internal::{Answers, Book, ask, choose_address};
-use dynamo_client::wire::caller::Caller;
+use dynamo_client::internal::{Answers, Book, Host, LOOK_UP_EVERY, Names, ask};
+use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::membership::LayoutHash;
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
 use std::time::Duration;
 
-const EVERY: Duration = Duration::from_secs(3);
-
 pub(crate) struct Lookups {
     book: RwLock<Book>,
-    /// The nodes as the user wrote them.
-    names: Vec<String>,
+    names: Names,
 }
 
 impl Lookups {
     /// Asks the nodes now, and then on a thread that ends with the result.
     pub(crate) fn start(
         settings: &Settings,
-        names: Vec<String>,
+        hosts: &[Host],
         cluster: Option<&str>,
         log: fn(&str),
     ) -> Result<Arc<Lookups>> {
-        let book = RwLock::new(Book::new(&settings.nodes, cluster));
-        let lookups = Arc::new(Lookups { book, names });
+        let names = Names::watch(hosts);
+        if !names.wait(PING_TIMEOUT) && names.addresses().is_empty() {
+            names.wait(Duration::MAX);
+        }
+        let mut book = Book::new(&[], cluster);
         let Some(caller) = settings.nodes.iter().find_map(|it| Caller::towards(*it).ok()) else {
-            return Ok(lookups);
+            book.update(&names.of_each(), &Answers::new());
+            return Ok(Arc::new(Lookups { book: RwLock::new(book), names }));
         };
         let mut caller = caller.sealed(settings.secrets.as_ref());
-        let answers = ask(&mut caller, &settings.nodes);
-        lookups.update(&settings.nodes, &answers);
-        lookups.book().check(&answers)?;
-        let weak = Arc::downgrade(&lookups);
+        let resolved = names.of_each();
+        let answers = ask(&mut caller, &resolved.concat());
+        book.update(&resolved, &answers);
+        book.check(&answers)?;
+        let lookups = Arc::new(Lookups { book: RwLock::new(book), names });
+        let (weak, mut warned) = (Arc::downgrade(&lookups), lookups.names.warnings());
+        warned.iter().for_each(|line| log(line));
         thread::Builder::new().spawn(move || {
             loop {
-                thread::sleep(EVERY);
+                thread::sleep(LOOK_UP_EVERY);
                 let Some(lookups) = weak.upgrade() else { return };
-                let resolved = lookups.resolve();
-                for line in lookups.update(&resolved, &lookups.ask(&mut caller, &resolved)) {
-                    log(&line);
-                }
+                let (resolved, warnings) = (lookups.names.of_each(), lookups.names.warnings());
+                warnings.iter().filter(|it| !warned.contains(it)).for_each(|line| log(line));
+                warned = warnings;
+                let answers = lookups.ask(&mut caller, &resolved.concat());
+                lookups.update(&resolved, &answers).iter().for_each(|line| log(line));
             }
         })?;
         Ok(lookups)
@@ -58,16 +63,6 @@ impl Lookups {
         self.book.write().unwrap_or_else(PoisonError::into_inner).meet(cluster);
     }
 
-    /// A name keeps its address if the lookup fails, or still has that address.
-    fn resolve(&self) -> Vec<SocketAddr> {
-        let mut addresses = self.book().given();
-        for (address, name) in addresses.iter_mut().zip(&self.names) {
-            let found = Vec::from_iter(name.to_socket_addrs().into_iter().flatten());
-            *address = choose_address(Some(*address), &found).unwrap_or(*address);
-        }
-        addresses
-    }
-
     /// Also asks the known members, if only other clusters answer.
     fn ask(&self, caller: &mut Caller, resolved: &[SocketAddr]) -> Answers {
         let mut answers = ask(caller, resolved);
@@ -80,7 +75,7 @@ impl Lookups {
         answers
     }
 
-    fn update(&self, resolved: &[SocketAddr], answers: &Answers) -> Vec<String> {
+    fn update(&self, resolved: &[Vec<SocketAddr>], answers: &Answers) -> Vec<String> {
         self.book.write().unwrap_or_else(PoisonError::into_inner).update(resolved, answers)
     }
 }

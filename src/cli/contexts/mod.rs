@@ -86,7 +86,16 @@ impl Contexts {
     /// the context is saved there. Otherwise it is saved in the user's state folder, or not at all
     /// if `is_kept` is false.
     pub fn new(file: Option<&Path>, is_kept: bool, nodes: &[SocketAddr], key: &str) -> Contexts {
-        let mut nodes: Vec<String> = nodes.iter().map(SocketAddr::to_string).collect();
+        Contexts::of_hosts(file, is_kept, nodes.iter().map(SocketAddr::to_string).collect(), key)
+    }
+
+    /// Takes the nodes as they are spelled: a host name may resolve differently for the put.
+    pub(crate) fn of_hosts(
+        file: Option<&Path>,
+        is_kept: bool,
+        mut nodes: Vec<String>,
+        key: &str,
+    ) -> Contexts {
         nodes.sort();
         let (file, nodes) = (file.map(Path::to_path_buf), nodes.join(","));
         let mut contexts = Contexts { file, callers: Vec::new(), nodes, key: key.into() };

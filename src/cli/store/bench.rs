@@ -8,10 +8,9 @@ use crate::bench::stores::{Dynamo, Remote, Store};
 use crate::bench::{Bench, Load, Outcome, Tally, Workload, plot};
 use crate::{INTERRUPTED, heed_interruptions};
 use anyhow::{Context as _, Result, ensure};
-use dynamo_node::wire::resolve;
+use dynamo_node::client::internal::Host;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -42,14 +41,14 @@ pub(crate) struct BenchArgs {
     #[arg(long, conflicts_with_all = ["redis", "etcd"])]
     partition_aware: bool,
     /// Measure the Redis server or `dynamo resp` gateway at this address
-    #[arg(long, value_name = "ADDR", value_parser = resolve, conflicts_with = "etcd")]
-    redis: Option<SocketAddr>,
+    #[arg(long, value_name = "ADDR", conflicts_with = "etcd")]
+    redis: Option<Host>,
     /// Number of Redis replicas that each write waits for
     #[arg(long, value_name = "COUNT", default_value_t = 0, requires = "redis")]
     wait: u8,
     /// Measure the etcd at these addresses
-    #[arg(long, value_name = "ADDR", value_parser = resolve, value_delimiter = ',')]
-    etcd: Vec<SocketAddr>,
+    #[arg(long, value_name = "ADDR", value_delimiter = ',')]
+    etcd: Vec<Host>,
     /// Write a plot of the latency at each percentile to this file, as SVG
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
@@ -112,11 +111,11 @@ fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
 
 fn client(args: &BenchArgs, found: &Found, number: usize) -> Result<Box<dyn Store>> {
     let contact @ Contact { timeout, .. } = &args.contact;
-    if let Some(address) = args.redis {
-        return Ok(Box::new(Remote::new(address, *timeout, Redis::new(args.wait))));
+    if let Some(host) = &args.redis {
+        return Ok(Box::new(Remote::new(host.address()?, *timeout, Redis::new(args.wait))));
     }
-    if let Some(address) = args.etcd.iter().cycle().nth(number) {
-        return Ok(Box::new(Remote::new(*address, *timeout, Etcd::default())));
+    if let Some(host) = args.etcd.iter().cycle().nth(number) {
+        return Ok(Box::new(Remote::new(host.address()?, *timeout, Etcd::default())));
     }
     let mut client = contact.client(found)?;
     (0..number.checked_rem(found.nodes.len()).unwrap_or(0)).for_each(|_| client.next_node());

@@ -1,17 +1,17 @@
 //! `dynamo keys`, `dynamo export` and `dynamo import`.
 
-use super::connect::{Contact, address};
+use super::connect::{Contact, host};
 use super::get::escaped;
 use super::{fail, is_closed_output, say, tell};
 use crate::export::{Bytes, Export, Import};
 use crate::{heed_interruptions, is_interrupted};
 use anyhow::{Context as _, Result, anyhow, ensure};
+use dynamo_node::client::internal::Host;
 use dynamo_node::client::{Bulk, Key, Span};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write as _};
-use std::net::SocketAddr;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -63,8 +63,8 @@ pub(crate) struct ExportArgs {
     #[arg(long)]
     resume: bool,
     /// Export only the copies and hints of this node, such as those that a former member withholds
-    #[arg(long, value_name = "ADDR", value_parser = address)]
-    kept_by: Option<SocketAddr>,
+    #[arg(long, value_name = "ADDR", value_parser = host)]
+    kept_by: Option<Host>,
     /// Print the result as one JSON object
     #[arg(long)]
     json: bool,
@@ -102,7 +102,7 @@ pub(crate) struct ImportArgs {
 }
 
 pub(crate) fn keys(args: KeysArgs) -> Result<ExitCode> {
-    let nodes = args.contact.find_among(&args.contact.addresses())?;
+    let nodes = args.contact.find_among(&args.contact.nodes)?;
     let listed = args.contact.bulk(&nodes).and_then(|mut cluster| {
         let mut next = Some(Key::default());
         while let Some(from) = next {
@@ -133,10 +133,11 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
         is_piped || args.resume || !args.file.exists(),
         "{name} exists; name a new file, or go on with --resume"
     );
-    let given = args.kept_by.map_or_else(|| args.contact.addresses(), |it| vec![it]);
-    let mut cluster = args.contact.bulk(&args.contact.find_among(&given)?);
-    if let Some(node) = args.kept_by {
-        cluster = cluster.and_then(|it| it.only_of(node));
+    let given = args.kept_by.as_ref().map_or(&args.contact.nodes[..], std::slice::from_ref);
+    let found = args.contact.find_among(given)?;
+    let mut cluster = args.contact.bulk(&found);
+    if args.kept_by.is_some() {
+        cluster = cluster.and_then(|it| it.only_of(found.nodes[0]));
     }
     let mut cluster = match cluster {
         Ok(cluster) => cluster,
@@ -195,7 +196,7 @@ pub(crate) fn import(args: ImportArgs) -> Result<ExitCode> {
             File::open(&args.file).with_context(|| format!("cannot read {name}"))?,
         )),
     };
-    let nodes = args.contact.find_among(&args.contact.addresses())?;
+    let nodes = args.contact.find_among(&args.contact.nodes)?;
     let (versioning, mut cluster) =
         match args.contact.bulk(&nodes).and_then(|mut it| Ok((it.versioning()?, it))) {
             Ok(found) => found,

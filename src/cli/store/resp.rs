@@ -1,11 +1,11 @@
 //! `dynamo resp`: a gateway for the clients of Redis.
 
-use super::connect::{Contact, milliseconds};
+use super::connect::{Contact, NOBODY, milliseconds};
 use super::{allow_many_files, fail, tell};
 use anyhow::{Context as _, Result, ensure};
-use dynamo_node::wire::resolve;
+use dynamo_node::client::internal::Host;
 use dynamo_resp::Settings;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -25,8 +25,8 @@ Examples:
   dynamo resp --listen 0.0.0.0:6379 --password-file pw --tls-cert cert.pem --tls-key key.pem")]
 pub(crate) struct RespArgs {
     /// The address on which to listen for clients. A non-loopback address needs a password and TLS
-    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:6379", value_parser = resolve)]
-    listen: SocketAddr,
+    #[arg(long, value_name = "ADDR", default_value = "127.0.0.1:6379")]
+    listen: Host,
     /// A file whose first line is the password
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
@@ -54,9 +54,12 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
     // Each connection has a thread with its own heap, of which it uses far less than a huge page.
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::disable_transparent_huge_pages(true);
-    let nodes = args.contact.addresses();
-    let names = args.contact.nodes.iter().map(|it| it.name.clone()).collect();
-    let RespArgs { listen, patience, contact: Contact { timeout, sealing, wanted, .. }, .. } = args;
+    let listen = match args.listen.address() {
+        Ok(listen) => listen,
+        Err(error) => return fail(&anyhow::anyhow!("cannot listen: {error}"), false),
+    };
+    let RespArgs { patience, contact: Contact { nodes: hosts, timeout, sealing, wanted }, .. } =
+        args;
     let (password, tls) =
         (args.password_file.map(password).transpose()?, args.tls_cert.zip(args.tls_key));
     ensure!(
@@ -65,9 +68,10 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
          network that you trust --insecure"
     );
     let (secrets, max_connections) = (sealing.secrets, args.max_connections.get());
+    let nodes = vec![NOBODY];
     let settings = Settings { nodes, secrets, timeout, patience, max_connections, password, tls };
     let gateway =
-        dynamo_resp::internal::gateway(settings, names, wanted.name(), |line| tell(line))?;
+        dynamo_resp::internal::gateway(settings, &hosts, wanted.name(), |line| tell(line))?;
     let listener = match TcpListener::bind(listen) {
         Ok(listener) => listener,
         Err(error) => {

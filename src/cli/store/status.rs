@@ -1,11 +1,11 @@
 //! `dynamo status`: shows the state of nodes, and whether the cluster is fully healthy (*whole*).
 
-use super::connect::{NODES, Sealing, TIMEOUT_MS, Wanted, address, milliseconds};
+use super::connect::{NODES, Sealing, TIMEOUT_MS, Wanted, host, milliseconds};
 use super::{say, tell};
 use crate::hex;
 use anyhow::{Result, anyhow};
 use comfy_table::Table;
-use dynamo_node::client::internal::unwanted;
+use dynamo_node::client::internal::{Host, Names, unwanted};
 use dynamo_node::wire::caller::PING_TIMEOUT;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::membership::Membership;
@@ -16,7 +16,7 @@ use dynamo_shell::counters::Counters;
 use dynamo_shell::internal::Cluster;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -34,6 +34,9 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 /// The maximum number of nodes that are queried at once. Each takes a thread and a socket.
 const AT_ONCE: usize = 64;
+
+/// Stands for a host name that does not resolve. The kernel sends nothing to port 0.
+const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// Show the state of nodes, and whether the cluster is whole.
 ///
@@ -60,9 +63,9 @@ pub(crate) struct StatusArgs {
         value_name = "ADDR",
         num_args = 1..,
         value_delimiter = ',',
-        value_parser = address
+        value_parser = host
     )]
-    nodes: Vec<SocketAddr>,
+    nodes: Vec<Host>,
     /// Compare replicas by reading all their objects, instead of by their Merkle roots
     #[arg(long)]
     deep: bool,
@@ -82,7 +85,10 @@ pub(crate) struct StatusArgs {
 }
 
 pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
-    let survey = survey(&args)?;
+    let names =
+        Names::watch(&if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() });
+    let survey = survey(&args, &names)?;
+    names.warnings().into_iter().for_each(tell);
     let (mut reasons, is_whole) = (survey.reasons(), survey.is_whole());
     let is_partial = reasons.is_empty() && !is_whole;
     if is_partial {
@@ -143,13 +149,12 @@ impl StatusArgs {
 /// Polls the nodes until the cluster is fully healthy, or until the `--wait` time is over. If all
 /// members are healthy and only their Merkle roots differ, polling continues past that time, up to
 /// [`ROUNDS`] polls in total. With `--deep` there are no such extra polls.
-fn survey(args: &StatusArgs) -> Result<Survey> {
+fn survey(args: &StatusArgs, names: &Names) -> Result<Survey> {
     let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
-    let known = if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() };
-    let (mut survey, mut nodes, mut rounds) = (Survey::default(), known.clone(), 0);
+    let (mut survey, mut nodes, mut rounds) = (Survey::default(), Vec::new(), 0);
     loop {
-        if !args.asks_named_nodes() && !survey.is_complete() {
-            nodes = members(args, &known)?;
+        if !survey.is_complete() {
+            nodes = nodes_to_ask(args, names)?;
         }
         let digests = if args.deep { Digests::Objects } else { Digests::Roots };
         let round = ask(&args.sealing, &nodes, digests, args.timeout)?;
@@ -186,22 +191,51 @@ fn ask(
 }
 
 /// The nodes in `DYNAMO_NODES`, or those of `dynamo cluster`.
-fn default_nodes() -> Result<Vec<SocketAddr>> {
+fn default_nodes() -> Result<Vec<Host>> {
     let given = std::env::var("DYNAMO_NODES").unwrap_or_default();
     let known = match given.is_empty() {
         true => NODES.to_vec(),
         false => given.split(',').collect(),
     };
-    let known = known.into_iter().map(|node| {
-        address(node.trim()).map_err(|why| anyhow!("DYNAMO_NODES names {node:?}: {why}"))
-    });
+    let known = known
+        .into_iter()
+        .map(|node| host(node.trim()).map_err(|why| anyhow!("DYNAMO_NODES names {node:?}: {why}")));
     known.collect()
 }
 
-/// Returns the addresses of all members, according to the first node in `known` that answers. If
-/// none answers, returns `known`. Adds the nodes that the user has named, if they are on the other
+/// Returns all members, or the given nodes if the user asks only for them or none of them answers.
+fn nodes_to_ask(args: &StatusArgs, names: &Names) -> Result<Vec<SocketAddr>> {
+    if !args.asks_named_nodes() {
+        let are_all_known = names.wait(PING_TIMEOUT);
+        let mut found = members(args, given(names))?;
+        if found.is_none() && !are_all_known {
+            names.wait(Duration::MAX);
+            found = members(args, given(names))?;
+        }
+        if let Some(members) = found {
+            return Ok(members);
+        }
+    }
+    names.wait(Duration::MAX);
+    Ok(given(names))
+}
+
+/// Returns the addresses of each host, or [`UNRESOLVED`]. A node listens on one family of addresses.
+fn given(names: &Names) -> Vec<SocketAddr> {
+    let mut nodes = Vec::new();
+    for addresses in names.of_each() {
+        let first = addresses.first().copied().unwrap_or(UNRESOLVED);
+        nodes.push(first);
+        nodes.extend(addresses.iter().skip(1).filter(|it| it.is_ipv4() == first.is_ipv4()));
+    }
+    nodes
+}
+
+/// Returns the addresses of all members, according to the first node in `known` that answers, or
+/// `None` if none answers. Adds the nodes that the user has named, if they are on the other
 /// side of a split, or of another cluster that `--cluster` does not rule out.
-fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
+fn members(args: &StatusArgs, mut known: Vec<SocketAddr>) -> Result<Option<Vec<SocketAddr>>> {
+    known.retain(|it| *it != UNRESOLVED);
     let sealing = &args.sealing;
     let are_named = !args.nodes.is_empty() || std::env::var_os("DYNAMO_NODES").is_some();
     for (place, &node) in known.iter().enumerate() {
@@ -219,10 +253,10 @@ fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Vec<SocketAddr>> {
                 members
                     .extend(theirs.filter(|it| serves_apart(it, &its.membership)).map(|_| other));
             }
-            return Ok(members);
+            return Ok(Some(members));
         }
     }
-    Ok(known.to_vec())
+    Ok(None)
 }
 
 /// Whether a node serves as a member, although `known` does not list it. A node that is still

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// One of the nodes that the client was given.
+/// One of the addresses that the client was given.
 struct Entry {
     address: SocketAddr,
     /// The cluster that last answered there.
@@ -27,7 +27,8 @@ struct Entry {
 }
 
 pub struct Book {
-    entries: Vec<Entry>,
+    /// For each given node, the addresses of its host name.
+    entries: Vec<Vec<Entry>>,
     /// The name or id that the cluster must have.
     wanted: Option<String>,
     cluster: Option<LayoutHash>,
@@ -36,7 +37,7 @@ pub struct Book {
 
 impl Book {
     pub fn new(nodes: &[SocketAddr], wanted: Option<&str>) -> Book {
-        let entry = |&address| Entry { address, cluster: None, is_silent: false };
+        let entry = |&address| vec![Entry { address, cluster: None, is_silent: false }];
         let (entries, wanted) = (nodes.iter().map(entry).collect(), wanted.map(Into::into));
         Book { entries, wanted, cluster: None, members: BTreeSet::new() }
     }
@@ -49,7 +50,7 @@ impl Book {
             let is_found = answers.values().any(|it| self.accepts(&it.cluster));
             is_found.then(|| survey::patience(&nodes, answers, began.elapsed()))
         });
-        self.update(&nodes, &answers);
+        self.update_given(&answers);
         answers
     }
 
@@ -57,7 +58,7 @@ impl Book {
     pub fn check(&self, answers: &Answers) -> Result<()> {
         let answer = |it: &Entry| Some((it.address, &answers.get(&it.address)?.cluster));
         let (accepted, others): (Vec<_>, Vec<_>) =
-            self.entries.iter().filter_map(answer).partition(|(_, it)| self.accepts(it));
+            self.entries.iter().flatten().filter_map(answer).partition(|(_, it)| self.accepts(it));
         if let Some((one, first)) = accepted.first() {
             if let Some((other, second)) = accepted.iter().find(|(_, it)| it.id != first.id) {
                 bail!(
@@ -86,7 +87,7 @@ impl Book {
     }
 
     pub fn given(&self) -> Vec<SocketAddr> {
-        self.entries.iter().map(|it| it.address).collect()
+        self.entries.iter().flatten().map(|it| it.address).collect()
     }
 
     pub fn members(&self) -> Vec<SocketAddr> {
@@ -98,7 +99,7 @@ impl Book {
         if self.wanted.is_some() && self.cluster.is_none() {
             return Vec::new();
         }
-        let ours = self.entries.iter().filter(|it| !self.is_foreign(it.cluster));
+        let ours = self.entries.iter().flatten().filter(|it| !self.is_foreign(it.cluster));
         let (silent, mut answering): (Vec<_>, Vec<_>) = ours.partition(|it| it.is_silent);
         let first = connection.checked_rem(answering.len()).unwrap_or(0);
         answering.rotate_left(first);
@@ -109,17 +110,25 @@ impl Book {
         cluster.is_some() && cluster != self.cluster
     }
 
-    /// Takes the addresses to which the given names lead now, and the answers from there and from
+    /// Like [`Book::update`], for a book without host names.
+    pub fn update_given(&mut self, answers: &Answers) {
+        let addresses = |entries: &Vec<Entry>| entries.iter().map(|it| it.address).collect();
+        self.update(&Vec::from_iter(self.entries.iter().map(addresses)), answers);
+    }
+
+    /// Takes the addresses to which each given name leads now, and the answers from there and from
     /// known members. Returns the lines for the log.
-    pub fn update(&mut self, resolved: &[SocketAddr], answers: &Answers) -> Vec<String> {
+    pub fn update(&mut self, resolved: &[Vec<SocketAddr>], answers: &Answers) -> Vec<String> {
         let mut log = Vec::new();
-        let cluster_at = |address: &SocketAddr| answers.get(address).map(|it| it.cluster.id);
-        let mut answered = resolved.iter().filter_map(|at| answers.get(at));
-        let first = answered.find(|it| self.accepts(&it.cluster)).map(|it| it.cluster.id);
+        let answered = || resolved.iter().flatten().filter_map(|at| answers.get(at));
+        let first = answered().find(|it| self.accepts(&it.cluster)).map(|it| it.cluster.id);
         let is_gone = answers.values().all(|it| Some(it.cluster.id) != self.cluster);
+        let all_agree =
+            resolved.iter().all(|found| found.iter().any(|at| answers.contains_key(at)))
+                && answered().all(|it| Some(it.cluster.id) == first);
         if self.cluster.is_none() {
             self.cluster = first;
-        } else if is_gone && first.is_some() && resolved.iter().all(|at| cluster_at(at) == first) {
+        } else if is_gone && first.is_some() && all_agree {
             self.cluster = first;
             log.push("all nodes belong to another cluster now, and the gateway follows it".into());
         }
@@ -128,22 +137,44 @@ impl Book {
         if !ours.is_empty() {
             self.members = ours.iter().flat_map(|it| it.members.all()).collect();
         }
-        for (entry, &address) in self.entries.iter_mut().zip(resolved) {
-            let cluster = cluster_at(&address);
-            entry.is_silent = cluster.is_none();
-            if entry.is_silent || (entry.address, entry.cluster) == (address, cluster) {
-                continue;
-            }
-            if cluster != self.cluster {
+        self.entries.resize_with(resolved.len(), Vec::new);
+        for (place, found) in resolved.iter().enumerate() {
+            self.entries[place] = self.follow_name(&self.entries[place], found, answers, &mut log);
+        }
+        log
+    }
+
+    /// Returns the new entries of one name. It keeps its `old` addresses until a node answers at
+    /// one that was `found`.
+    fn follow_name(
+        &self,
+        old: &[Entry],
+        found: &[SocketAddr],
+        answers: &Answers,
+        log: &mut Vec<String>,
+    ) -> Vec<Entry> {
+        if !old.is_empty() && !found.iter().any(|at| answers.contains_key(at)) {
+            return old.iter().map(|it| Entry { is_silent: true, ..*it }).collect();
+        }
+        let mut entries = Vec::new();
+        for &address in found {
+            let before = old.iter().find(|it| it.address == address);
+            let known = before.and_then(|it| it.cluster);
+            let cluster = answers.get(&address).map(|it| it.cluster.id);
+            if cluster != known && self.is_foreign(cluster) {
                 log.push(format!(
                     "the node at {address} is of another cluster, and gets no requests"
                 ));
-            } else if entry.address != address {
-                log.push(format!("the host name of {} leads to {address} now", entry.address));
+            } else if let Some(first) = old.first().filter(|_| before.is_none()) {
+                log.push(format!("the host name of {} leads to {address} now", first.address));
             }
-            (entry.address, entry.cluster) = (address, cluster);
+            entries.push(Entry {
+                address,
+                cluster: cluster.or(known),
+                is_silent: cluster.is_none(),
+            });
         }
-        log
+        entries
     }
 }
 
@@ -172,7 +203,7 @@ mod tests {
 
     /// Returns the ports in use afterwards.
     fn after(book: &mut Book, resolved: [u16; 2], answers: &[(u16, u8)]) -> Vec<u16> {
-        book.update(&resolved.map(at), &answered(answers));
+        book.update(&resolved.map(|port| vec![at(port)]), &answered(answers));
         book.nodes(0).iter().map(SocketAddr::port).collect()
     }
 
@@ -193,6 +224,16 @@ mod tests {
         assert!(after(book, [1, 2], &[(1, 8), (2, 9)]).is_empty());
         assert!(after(book, [1, 2], &[(1, 8), (2, 8), (3, 7)]).is_empty());
         assert_eq!(after(book, [1, 2], &[(1, 8), (2, 8)]), [1, 2]);
+    }
+
+    #[test]
+    fn every_address_of_a_name_is_used() {
+        let mut book = Book::new(&[], None);
+        let resolved = [vec![at(1), at(2), at(3)], Vec::new()];
+        book.update(&resolved, &answered(&[(2, 7), (3, 7)]));
+        assert_eq!(book.nodes(0), [2, 3, 1].map(at));
+        book.update(&[vec![at(4), at(3)], vec![at(5)]], &answered(&[(3, 7), (5, 7)]));
+        assert_eq!(book.nodes(0), [3, 5, 4].map(at));
     }
 
     #[test]

@@ -18,7 +18,8 @@ pub mod transfers {
     pub type Transfers = dynamo_shell::wire::transfers::Transfers<std::time::Instant>;
 }
 
-use std::net::{SocketAddr, ToSocketAddrs};
+use crate::names::{Host, no_address};
+use std::net::SocketAddr;
 use std::time::SystemTime;
 
 /// The system clock, in microseconds since 1970.
@@ -35,15 +36,7 @@ pub fn now_ms() -> u64 {
 /// Parses an address: an IP address or host name, and a port. Prefers a host's IPv4 address,
 /// because nodes listen there by default.
 pub fn resolve(text: &str) -> Result<SocketAddr, String> {
-    if let Ok(address) = text.parse() {
-        return Ok(address);
-    }
-    let wrong = |why: String| {
-        format!("{text:?} is not an address ({why}); write one and a port, as in 127.0.0.1:7400")
-    };
-    let all = text.to_socket_addrs().map_err(|error| wrong(error.to_string()))?;
-    let all: Vec<SocketAddr> = all.collect();
-    crate::internal::choose_address(None, &all).ok_or_else(|| wrong("the host has none".into()))
+    text.parse::<Host>()?.address().map_err(|why| no_address(text, why))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! The `dynamo admin` subcommands that stage a layout change, or control a change in progress.
 
 use super::{Admin, find, member_called};
-use crate::store::connect::address;
+use crate::store::connect::host;
 use anyhow::{Context, Result, bail};
+use dynamo_node::client::internal::Host;
 use dynamo_node::wire::status::{Digests, Members};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step, plan};
@@ -16,8 +17,8 @@ pub(super) struct JoinArgs {
     /// The new node's name
     name: String,
     /// The new node's address
-    #[arg(value_parser = address)]
-    address: SocketAddr,
+    #[arg(value_parser = host)]
+    address: Host,
     /// The new node's id. Needed if the node is not running yet [default: the id of the node at
     /// that address]
     #[arg(long)]
@@ -160,6 +161,7 @@ impl Admin {
     /// omit.
     pub(super) fn newcomer(&self, args: JoinArgs) -> Result<Member> {
         let JoinArgs { name, address, id, weight, zone } = args;
+        let address = address.address()?;
         let members = self.members()?;
         let is_called = |member: &Member| member.name == name;
         if members.membership.members().any(is_called) {

@@ -6,15 +6,17 @@ mod replication;
 mod room;
 mod show;
 
-use super::connect::{Found, NODES, Sealing, TIMEOUT_MS, Wanted, address, milliseconds};
+use super::connect::{Found, NODES, Sealing, TIMEOUT_MS, Wanted, host, milliseconds};
 use super::{fail, is_closed_output, say};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Subcommand;
+use dynamo_node::client::internal::{Host, Names};
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, Step};
 use dynamo_protocol::ring::Member;
 use serde_json::Value;
+use std::fmt::Display;
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -67,7 +69,7 @@ pub(crate) struct AdminArgs {
 
 /// The nodes of `--node`; never empty.
 #[derive(Clone)]
-struct Listed(Vec<SocketAddr>);
+struct Listed(Vec<Host>);
 
 struct Admin {
     node: SocketAddr,
@@ -108,8 +110,8 @@ enum Verb {
         /// The member's name
         name: String,
         /// Its new address
-        #[arg(value_parser = address)]
-        address: SocketAddr,
+        #[arg(value_parser = host)]
+        address: Host,
     },
     /// Change N, R and W (staged until `commit`)
     Replication(replication::ReplicationArgs),
@@ -159,20 +161,37 @@ enum Verb {
 /// Only the first address must be valid.
 fn listed(text: &str) -> Result<Listed, String> {
     let mut words = text.split([',', ' ']);
-    let first = address(words.next().unwrap_or(text))?;
-    Ok(Listed([first].into_iter().chain(words.filter_map(|it| address(it).ok())).collect()))
+    let first = host(words.next().unwrap_or(text))?;
+    Ok(Listed([first].into_iter().chain(words.filter_map(|it| host(it).ok())).collect()))
 }
 
-fn silent(node: SocketAddr) -> anyhow::Error {
+fn silent(node: impl Display) -> anyhow::Error {
     anyhow!("{node} does not answer; name another node with --node")
+}
+
+/// Chooses the first host that is not of an unwanted cluster. One node keeps the plan, so a silent
+/// host is not skipped, and the order in which a name server lists addresses does not count.
+fn first_node(names: &Names, found: &Found) -> Result<SocketAddr> {
+    for (host, addresses) in names.hosts().iter().zip(names.of_each()) {
+        if addresses.is_empty() {
+            return Err(silent(host));
+        }
+        let ours = addresses.into_iter().filter(|it| found.nodes.contains(it));
+        if let Some(node) = ours.min_by_key(|it| (!found.answers.contains_key(it), *it)) {
+            return Ok(node);
+        }
+    }
+    Err(silent(&names.hosts()[0]))
 }
 
 pub(crate) fn run(args: AdminArgs) -> Result<ExitCode> {
     let AdminArgs { verb, nodes: Listed(given), timeout, sealing, wanted, json } = args;
-    let found = Found::among(&given, &wanted, &sealing, timeout)?;
-    // One node keeps the plan, so a silent node is not skipped.
-    let Some(&node) = given.iter().find(|it| found.nodes.contains(it)) else {
-        return fail(&silent(given[0]), json);
+    let names = Names::watch(&given);
+    names.wait_for_first(1, Duration::MAX);
+    let found = Found::among(&names, &wanted, &sealing, timeout)?;
+    let node = match first_node(&names, &found) {
+        Ok(node) => node,
+        Err(error) => return fail(&error, json),
     };
     let admin = Admin { node, cluster: found.cluster, timeout, sealing, json };
     match admin.run(verb) {
@@ -193,7 +212,7 @@ impl Admin {
             Verb::Zone { name, zone } => {
                 self.stage(Step::Zone { node: self.planned(&name)?, zone })
             }
-            Verb::Address { name, address } => self.address(&name, address),
+            Verb::Address { name, address } => self.address(&name, address.address()?),
             Verb::Replication(args) => self.replicate(args),
             Verb::Plan => self.plan(),
             Verb::Commit(args) => self.commit(&args),

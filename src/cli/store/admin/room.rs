@@ -10,6 +10,7 @@ use dynamo_protocol::ring::{Layout, Replication, Ring};
 use dynamo_protocol::settings::Settings;
 use dynamo_shell::admin::room::{Statuses, full_in_change, full_in_plan};
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// How long to wait for one member, so that a dead one delays the command only a little.
@@ -79,7 +80,7 @@ impl Admin {
                 .members()
                 .iter()
                 .any(|it| (it.id, &it.address) == (*id, &member.address));
-            let listed = crate::store::connect::address(&member.address).ok();
+            let listed = member.address.parse().ok().filter(|it: &SocketAddr| it.port() != 0);
             let listed = listed.filter(|_| !is_old || !moved.contains_key(id));
             let is_it = |it: &Status| super::is_of(it, known.membership.cluster(), *id);
             for address in moved.get(id).copied().into_iter().chain(listed) {

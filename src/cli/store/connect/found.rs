@@ -2,8 +2,9 @@
 
 use super::{NODES, Sealing};
 use anyhow::{Context as _, Result};
-use dynamo_node::client::internal::{self, Answers, Book};
+use dynamo_node::client::internal::{self, Answers, Book, Host, Names};
 use dynamo_node::client::{Bulk, Client};
+use dynamo_node::wire::caller::PING_TIMEOUT;
 use dynamo_protocol::membership::LayoutHash;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -35,16 +36,35 @@ impl Found {
     /// Waits up to `timeout` for the first answer. Fails if the addresses lead to two clusters, or
     /// only to an unwanted one. That is bad input.
     pub(crate) fn among(
-        given: &[SocketAddr],
+        names: &Names,
         wanted: &Wanted,
         sealing: &Sealing,
         timeout: Duration,
     ) -> Result<Found> {
         // Several local clusters may share the default ports.
-        let is_default = given.iter().map(ToString::to_string).eq(NODES);
-        if wanted.name().is_none() && (given.len() == 1 || is_default) {
-            return Ok(Found { nodes: given.to_vec(), ..Found::default() });
+        let is_default = names.hosts().iter().map(Host::to_string).eq(NODES);
+        let mut found = Found::default();
+        // A slow name is needed only if no other leads to the cluster.
+        if !names.wait(PING_TIMEOUT) {
+            found = Found::check(&names.addresses(), wanted, sealing, timeout)?;
         }
+        if found.nodes.is_empty() {
+            names.wait(Duration::MAX);
+            found.nodes = names.addresses();
+            if wanted.name().is_some() || (found.nodes.len() > 1 && !is_default) {
+                found = Found::check(&found.nodes, wanted, sealing, timeout)?;
+            }
+        }
+        names.warnings().into_iter().for_each(crate::tell);
+        Ok(found)
+    }
+
+    fn check(
+        given: &[SocketAddr],
+        wanted: &Wanted,
+        sealing: &Sealing,
+        timeout: Duration,
+    ) -> Result<Found> {
         let mut book = Book::new(given, wanted.name());
         let mut answers = book.survey(&mut sealing.caller(NOBODY)?, timeout);
         book.check(&answers)?;

@@ -9,10 +9,9 @@ pub(super) use found::{Found, NOBODY, Wanted};
 use crate::contexts::{Contexts, Origin};
 use anyhow::{Context, Result, anyhow};
 use clap::builder::{RangedU64ValueParser, TypedValueParser};
-use dynamo_node::client::internal::{Answers, STRAGGLERS, ask_until};
+use dynamo_node::client::internal::{Answers, Host, Names, STRAGGLERS, ask_until};
 use dynamo_node::client::{Bulk, Client, ClientError, Key, Read, Secrets};
 use dynamo_node::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_node::wire::resolve;
 use dynamo_node::wire::status::{Digests, Status};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::Quorum;
@@ -33,17 +32,6 @@ pub(crate) struct Sealing {
     pub(super) secrets: Option<Secrets>,
 }
 
-/// A node as the user wrote it, and its address at the start.
-#[derive(Clone)]
-pub(super) struct Given {
-    pub(super) name: String,
-    address: SocketAddr,
-}
-
-fn given(text: &str) -> Result<Given, String> {
-    Ok(Given { name: text.into(), address: address(text)? })
-}
-
 #[derive(clap::Args)]
 pub(super) struct Contact {
     /// Nodes to ask, one after the other until one answers
@@ -54,10 +42,10 @@ pub(super) struct Contact {
         value_delimiter = ',',
         value_terminator = crate::END_OF_NODES,
         env = "DYNAMO_NODES",
-        value_parser = given,
+        value_parser = host,
         default_values = NODES
     )]
-    pub(super) nodes: Vec<Given>,
+    pub(super) nodes: Vec<Host>,
     /// Time to wait for an answer, in milliseconds
     #[arg(long = "timeout-ms", value_name = "MS", default_value = TIMEOUT_MS, value_parser = milliseconds())]
     pub(super) timeout: Duration,
@@ -94,13 +82,14 @@ pub(super) fn milliseconds() -> impl TypedValueParser<Value = Duration> {
     RangedU64ValueParser::<u64>::new().range(1..=600_000).map(Duration::from_millis)
 }
 
-pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+/// Reads the spelling of a node's address.
+pub(super) fn host(text: &str) -> Result<Host, String> {
     let hint = |why| format!("{why} (a key or value goes before --node, or after --)");
-    let address = resolve(text).map_err(hint)?;
-    if address.port() == 0 || address.ip().is_unspecified() {
-        return Err(format!("no node has the address {address}; name host and port"));
+    let host: Host = text.parse().map_err(hint)?;
+    if host.port() == 0 || matches!(host, Host::Literal(at) if at.ip().is_unspecified()) {
+        return Err(format!("no node has the address {host}; name host and port"));
     }
-    Ok(address)
+    Ok(host)
 }
 
 fn secrets(file: &str) -> Result<Secrets, String> {
@@ -128,19 +117,25 @@ impl Sealing {
 }
 
 impl Contact {
-    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
-        self.nodes.iter().map(|it| it.address).collect()
-    }
-
     /// Waits for the first answer as long as a client waits for a node that it has never heard.
     pub(super) fn find(&self) -> Result<Found> {
         let round_trips = if self.sealing.secrets.is_some() { 2 } else { 1 };
-        Found::among(&self.addresses(), &self.wanted, &self.sealing, PING_TIMEOUT * round_trips)
+        Found::among(
+            &Names::watch(&self.nodes),
+            &self.wanted,
+            &self.sealing,
+            PING_TIMEOUT * round_trips,
+        )
     }
 
     /// Waits for the first answer as long as [`Bulk`] does.
-    pub(super) fn find_among(&self, nodes: &[SocketAddr]) -> Result<Found> {
-        Found::among(nodes, &self.wanted, &self.sealing, self.timeout.max(PING_TIMEOUT))
+    pub(super) fn find_among(&self, hosts: &[Host]) -> Result<Found> {
+        Found::among(
+            &Names::watch(hosts),
+            &self.wanted,
+            &self.sealing,
+            self.timeout.max(PING_TIMEOUT),
+        )
     }
 
     pub(super) fn bulk(&self, found: &Found) -> Result<Bulk> {
@@ -209,6 +204,7 @@ impl ConnectArgs {
     }
 
     pub(super) fn contexts(&self, key: &str) -> Contexts {
-        Contexts::new(self.context.as_deref(), !self.no_context, &self.contact.addresses(), key)
+        let hosts = self.contact.nodes.iter().map(Host::to_string).collect();
+        Contexts::of_hosts(self.context.as_deref(), !self.no_context, hosts, key)
     }
 }

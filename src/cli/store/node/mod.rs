@@ -4,8 +4,8 @@ mod monitor;
 
 use super::{allow_many_files, tell};
 use anyhow::Result;
-use dynamo_node::config::NodeConfig;
 use dynamo_node::disk::Disk;
+use dynamo_node::internal::ConfigFile;
 use dynamo_node::{NodeError, Server};
 use std::fmt::Display;
 use std::io::Read;
@@ -91,28 +91,36 @@ pub(crate) struct NodeArgs {
 pub(crate) fn run(args: NodeArgs) -> Result<ExitCode> {
     log(args.json);
     allow_many_files();
-    let mut config = NodeConfig::read_allowing(&args.config, args.insecure)?;
+    let mut file = ConfigFile::read(&args.config, args.insecure)?;
     // Read the secrets file now, so that an invalid file gives the exit code for bad input. That
     // code tells a supervisor not to restart the node.
-    config.read_secrets()?;
-    if let Some(warning) = config.secrets.as_deref().and_then(super::secrets::exposure) {
+    file.config.read_secrets()?;
+    if let Some(warning) = file.config.secrets.as_deref().and_then(super::secrets::exposure) {
         tracing::warn!("{warning}");
     }
-    config.journal = args.journal.or(config.journal);
+    let name = file.config.name().to_owned();
     let failed = |error: &dyn Display| {
         match args.json {
-            true => tracing::error!(node = config.name(), "{error}"),
-            false => tell(format_args!("error: node {}: {error}", config.name())),
+            true => tracing::error!(node = name, "{error}"),
+            false => tell(format_args!("error: node {name}: {error}")),
         }
         Ok(ExitCode::FAILURE)
     };
     let probe = Arc::new(OnceLock::new());
-    if let Some(address) = config.metrics {
+    if let Err(error) = file.resolve_metrics() {
+        return failed(&error);
+    }
+    if let Some(address) = file.config.metrics {
         match TcpListener::bind(address) {
             Ok(listener) => monitor::serve(listener, probe.clone()),
             Err(error) => return failed(&NodeError::Listen(address, error)),
         }
     }
+    if let Err(error) = file.resolve() {
+        return failed(&error);
+    }
+    let mut config = file.finish()?;
+    config.journal = args.journal.or(config.journal);
     if args.restored {
         Disk::open(&config.data)?.disown()?;
     }

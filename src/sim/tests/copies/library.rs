@@ -21,7 +21,6 @@ const FOR_BOOK: u64 = 1;
 const FOR_ROUTING: u64 = 2;
 
 pub(super) struct Library {
-    given: Vec<SocketAddr>,
     book: Book,
     answers: Answers,
     next_update: Duration,
@@ -49,7 +48,6 @@ impl Library {
         let epoch = Instant::now();
         Library {
             book: Book::new(&given, None),
-            given,
             answers: Answers::new(),
             next_update: Duration::ZERO,
             routing: Routing::new(epoch),
@@ -113,12 +111,12 @@ impl Library {
     }
 
     fn update_book(&mut self, endpoint: &mut Endpoint, now: Duration) {
-        self.book.update(&self.given, &std::mem::take(&mut self.answers));
+        self.book.update_given(&std::mem::take(&mut self.answers));
         if let Some(cluster) = self.book.cluster() {
             internal::bind(endpoint, Some(cluster));
         }
-        for node in &self.given {
-            endpoint.queue(*node, &examine(FOR_BOOK), now);
+        for node in self.book.given() {
+            endpoint.queue(node, &examine(FOR_BOOK), now);
         }
         self.next_update = now + UPDATE_BOOK_EVERY;
     }

@@ -1,0 +1,216 @@
+//! Host names, for clients and nodes. Parsing reads only the spelling, because the answer of a name
+//! server can change: a name that does not resolve is a node that does not answer, not bad input.
+
+use std::fmt;
+use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs as _};
+use std::str::FromStr;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+/// The interval between two lookups of a host name.
+pub const LOOK_UP_EVERY: Duration = Duration::from_secs(3);
+
+/// An IP address or a host name, and a port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Host {
+    Literal(SocketAddr),
+    Name(String, u16),
+}
+
+/// A host name has no address at present.
+#[derive(Debug, thiserror::Error)]
+#[error("the host name {0} does not resolve")]
+pub struct Unresolved(Host);
+
+impl FromStr for Host {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Host, String> {
+        if let Ok(address) = text.parse() {
+            return Ok(Host::Literal(address));
+        }
+        let (name, port) =
+            text.rsplit_once(':').ok_or_else(|| no_address(text, "it has no port"))?;
+        let port = port.parse().map_err(|_| no_address(text, "its port is not valid"))?;
+        let is_name = !name.is_empty() && !name.contains([':', '/', ' ']);
+        // The resolver also reads an IPv6 address without brackets, and with the name of an interface.
+        let is_ipv6 = name.split('%').next().is_some_and(|it| it.parse::<Ipv6Addr>().is_ok());
+        if !is_name && !is_ipv6 {
+            return Err(no_address(text, "its host is not valid"));
+        }
+        Ok(Host::Name(name.into(), port))
+    }
+}
+
+pub(crate) fn no_address(text: &str, why: impl fmt::Display) -> String {
+    format!("{text:?} is not an address ({why}); write one and a port, as in 127.0.0.1:7400")
+}
+
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Host::Literal(address) => address.fmt(f),
+            Host::Name(name, port) => write!(f, "{name}:{port}"),
+        }
+    }
+}
+
+impl Host {
+    pub fn port(&self) -> u16 {
+        match self {
+            Host::Literal(address) => address.port(),
+            Host::Name(_, port) => *port,
+        }
+    }
+
+    /// Looks up one address, for example to listen on. Blocks while the name server is silent.
+    pub fn address(&self) -> Result<SocketAddr, Unresolved> {
+        self.all().first().copied().ok_or_else(|| Unresolved(self.clone()))
+    }
+
+    /// Looks up all addresses of a node. Some name servers answer `0.0.0.0` for a blocked name.
+    pub fn look_up(&self) -> Vec<SocketAddr> {
+        let mut found = self.all();
+        found.retain(|it| !it.ip().is_unspecified() || matches!(self, Host::Literal(_)));
+        found
+    }
+
+    /// IPv4 addresses come first, because nodes listen there by default.
+    fn all(&self) -> Vec<SocketAddr> {
+        let mut found = match self {
+            Host::Literal(address) => vec![*address],
+            Host::Name(name, port) => {
+                (name.as_str(), *port).to_socket_addrs().into_iter().flatten().collect()
+            }
+        };
+        found.sort_by_key(SocketAddr::is_ipv6);
+        crate::distinct(&found)
+    }
+}
+
+/// Looks up each host name on a thread of its own, again and again, until this value is dropped.
+pub struct Names {
+    hosts: Vec<Host>,
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    /// One for each host.
+    lookups: Mutex<Vec<Lookup>>,
+    has_news: Condvar,
+}
+
+#[derive(Clone, Default)]
+struct Lookup {
+    /// A failed lookup keeps the old addresses.
+    addresses: Vec<SocketAddr>,
+    /// `None` until the first lookup has ended.
+    resolves: Option<bool>,
+}
+
+impl Shared {
+    fn lookups(&self) -> MutexGuard<'_, Vec<Lookup>> {
+        self.lookups.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn record(&self, place: usize, found: Vec<SocketAddr>) {
+        let lookup = &mut self.lookups()[place];
+        lookup.resolves = Some(!found.is_empty());
+        if !found.is_empty() {
+            lookup.addresses = found;
+        }
+        self.has_news.notify_all();
+    }
+}
+
+impl Names {
+    pub fn watch(hosts: &[Host]) -> Names {
+        Names::watch_with(hosts, Host::look_up)
+    }
+
+    fn watch_with(hosts: &[Host], look_up: fn(&Host) -> Vec<SocketAddr>) -> Names {
+        let lookups = Mutex::new(vec![Lookup::default(); hosts.len()]);
+        let shared = Arc::new(Shared { lookups, has_news: Condvar::new() });
+        for (place, host) in hosts.iter().enumerate() {
+            let (weak, name) = (Arc::downgrade(&shared), host.clone());
+            let repeat = move || {
+                while weak.strong_count() > 0 {
+                    let found = look_up(&name);
+                    weak.upgrade().inspect(|shared| shared.record(place, found));
+                    thread::sleep(LOOK_UP_EVERY);
+                }
+            };
+            if matches!(host, Host::Literal(_)) || thread::Builder::new().spawn(repeat).is_err() {
+                shared.record(place, look_up(host));
+            }
+        }
+        Names { hosts: hosts.into(), shared }
+    }
+
+    /// Waits up to `limit` for the first lookup of every host. Returns whether all have ended.
+    pub fn wait(&self, limit: Duration) -> bool {
+        self.wait_for_first(self.hosts.len(), limit)
+    }
+
+    /// Like [`Names::wait`], for the first `count` hosts.
+    pub fn wait_for_first(&self, count: usize, limit: Duration) -> bool {
+        let is_open =
+            |all: &mut Vec<Lookup>| all.iter().take(count).any(|it| it.resolves.is_none());
+        let waited = self.shared.has_news.wait_timeout_while(self.shared.lookups(), limit, is_open);
+        !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+    }
+
+    pub fn hosts(&self) -> &[Host] {
+        &self.hosts
+    }
+
+    /// The addresses of each host; none if it has never resolved.
+    pub fn of_each(&self) -> Vec<Vec<SocketAddr>> {
+        self.shared.lookups().iter().map(|it| it.addresses.clone()).collect()
+    }
+
+    pub fn addresses(&self) -> Vec<SocketAddr> {
+        crate::distinct(&self.of_each().concat())
+    }
+
+    /// One sentence for each name whose latest lookup has failed, or whose first has not ended.
+    pub fn warnings(&self) -> Vec<String> {
+        let lookups = self.shared.lookups();
+        let failed = self.hosts.iter().zip(&*lookups).filter(|(_, it)| it.resolves != Some(true));
+        failed.map(|(host, _)| format!("warning: {}", Unresolved(host.clone()))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_spelling_is_read() {
+        for text in ["not..there:7400", "db_1:1", "127.0.0.1:1", "[::1]:1", "fe80::1%eth0:1"] {
+            assert_eq!(text.parse::<Host>().unwrap().to_string(), text);
+        }
+        for text in ["db", "db:", ":1", "db:70000", "a b:1", "udp://db:1"] {
+            assert!(text.parse::<Host>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_silent_name_delays_no_other_and_a_name_keeps_all_its_addresses() {
+        let look_up = |host: &Host| {
+            while host.port() == 0 {
+                thread::park();
+            }
+            Vec::from_iter((1..host.port()).map(|port| SocketAddr::from(([127, 0, 0, 1], port))))
+        };
+        let hosts = [1, 0, 3].map(|port| Host::Name("db".into(), port));
+        let names = Names::watch_with(&hosts, look_up);
+        assert!(names.wait_for_first(1, Duration::MAX));
+        while names.addresses().is_empty() {
+            assert!(!names.wait(Duration::from_millis(1)));
+        }
+        assert_eq!(Vec::from_iter(names.of_each().iter().map(Vec::len)), [0, 0, 2]);
+        assert_eq!(names.warnings().len(), 2);
+    }
+}

@@ -1,0 +1,101 @@
+//! Reads a node's configuration file in stages: first its text, and then its host names. The answer
+//! of a name server can change, so it must not make the file bad input.
+
+use super::config::{NodeConfig, with_plain_ids};
+use super::host_names::{self, HostNames, UNRESOLVED};
+use dynamo_client::internal::{Names, Unresolved};
+use dynamo_shell::file::{self, BadFile};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// A configuration whose host names may not be resolved yet.
+pub struct ConfigFile {
+    /// It has `0.0.0.0:0` in place of each name that is not resolved.
+    pub config: NodeConfig,
+    names: HostNames,
+    path: PathBuf,
+}
+
+fn bad(file: &Path, problem: impl ToString) -> BadFile {
+    BadFile { place: file.display().to_string(), problem: problem.to_string() }
+}
+
+impl ConfigFile {
+    /// Asks no name server. With `remote`, acts as if the file had `allow-remote = true`.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
+    pub fn read(file: &Path, remote: bool) -> Result<ConfigFile, BadFile> {
+        let text = dynamo_text::read(file, dynamo_text::MAX_BYTES)
+            .map_err(|error| bad(file, format!("{}; check --config", error.root_cause())))?;
+        let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
+        let (text, names) = host_names::take(&with_plain_ids(&text));
+        let mut config = file::parse(file, &text, fits)?;
+        let mut seen = BTreeSet::new();
+        for (name, host) in &names.members {
+            // A joiner may take the address of a founder that is dead or has left.
+            if config.nodes.iter().any(|it| it.name == *name) && !seen.insert(host.to_string()) {
+                return Err(bad(file, format!("two nodes have the address {host}")));
+            }
+            config.hosts.entry(name.clone()).or_insert_with(|| host.to_string());
+        }
+        config.allow_remote |= remote;
+        if names.listen.is_none() {
+            config.check().map_err(|error| bad(file, error))?;
+        }
+        // Resolve paths against the configuration file's folder. If they were relative to the
+        // working directory, a node started elsewhere would find an empty data folder.
+        config.data = file.with_file_name("").join(&config.data);
+        config.journal = config.journal.map(|journal| file.with_file_name("").join(journal));
+        config.secrets = config.secrets.map(|secrets| file.with_file_name("").join(secrets));
+        Ok(ConfigFile { config, names, path: file.into() })
+    }
+
+    /// Resolves only `metrics`, so that a node can serve `/livez` during the other lookups.
+    pub fn resolve_metrics(&mut self) -> Result<(), Unresolved> {
+        if let Some(host) = self.names.metrics.take() {
+            self.config.metrics = Some(host.address()?);
+        }
+        Ok(())
+    }
+
+    /// Resolves all names. Fails only for `metrics` and `listen`.
+    pub fn resolve(&mut self) -> Result<(), Unresolved> {
+        self.resolve_metrics()?;
+        if let Some(host) = self.names.listen.take() {
+            self.config.listen = Some(host.address()?);
+        }
+        self.resolve_members();
+        Ok(())
+    }
+
+    /// Looks the members up in parallel. A founder stays unresolved if another has its address: one
+    /// of their records is stale, and `hosts.rs` follows both.
+    fn resolve_members(&mut self) {
+        let mut members = std::mem::take(&mut self.names.members);
+        members.sort_by_key(|(name, _)| name != self.config.name());
+        let names = Names::watch(&Vec::from_iter(members.iter().map(|(_, host)| host.clone())));
+        names.wait(Duration::MAX);
+        let NodeConfig { nodes, joiner, .. } = &mut self.config;
+        for ((name, _), found) in members.iter().zip(names.of_each()) {
+            let address = found.first().copied().unwrap_or(UNRESOLVED);
+            if let Some(joiner) = joiner.as_mut().filter(|it| it.name == *name) {
+                joiner.address = address;
+            } else if nodes.iter().all(|it| it.address != address)
+                && let Some(founder) = nodes.iter_mut().find(|it| it.name == *name)
+            {
+                founder.address = address;
+            }
+        }
+    }
+
+    /// Checks the configuration with its resolved addresses.
+    pub fn finish(self) -> Result<NodeConfig, BadFile> {
+        self.config.check().map_err(|error| bad(&self.path, error))?;
+        Ok(self.config)
+    }
+
+    pub(super) fn resolve_and_finish(mut self) -> Result<NodeConfig, BadFile> {
+        self.resolve().map_err(|error| bad(&self.path, error))?;
+        self.finish()
+    }
+}
