@@ -253,3 +253,15 @@ fn installed_release_keeps_n_r_and_w_from_changing() {
     let status = cluster.obeyed(2, &["status"]);
     assert!(status.contains("N=3 R=2 W=2\n"), "{committed}\n{status}");
 }
+
+#[test]
+fn a_commit_waits_until_every_member_has_the_layout() {
+    // The messages of n0 are slow, so the others end each stage after it.
+    let cluster = Cluster::start_changed(&crate::support::patient(3), &|cluster| {
+        cluster.configs[0].faults = Some(toml::from_str("latency = { constant = 300 }").unwrap());
+    });
+    cluster.succeeds("status --wait 60");
+    cluster.succeeds("admin replication --n 3 --r 1 --w 1");
+    cluster.succeeds("admin commit --wait 60");
+    assert!((0..3).all(|node| cluster.members(node).membership.version() == 1));
+}

@@ -4,6 +4,7 @@ use super::Addresses;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
+use dynamo_protocol::ids::NodeId;
 use dynamo_shell::internal::Cluster;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -22,10 +23,11 @@ const FAILOVER: Duration = Duration::from_millis(30);
 const MAX_DOUBTED: usize = 3;
 
 /// What a node says about its cluster and itself.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Identity {
     pub cluster: Cluster,
     pub members: Addresses,
+    pub node: NodeId,
     /// The version of the node's present layout.
     pub version: u64,
     /// The node's name, and the id of its store. Earlier versions do not tell the id.
@@ -39,9 +41,18 @@ impl Identity {
         Some(Identity {
             cluster: Cluster::of(status)?,
             members: Addresses::told_by(asked, status),
+            node: its.me.id,
             version: its.membership.version(),
             store: status.store_id().map(|id| (its.me.name.clone(), id)),
         })
+    }
+}
+
+#[cfg(test)]
+impl Default for Identity {
+    fn default() -> Identity {
+        let (cluster, members) = Default::default();
+        Identity { cluster, members, node: NodeId(0), version: 0, store: None }
     }
 }
 

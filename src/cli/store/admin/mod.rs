@@ -5,6 +5,7 @@ mod plan;
 mod replication;
 mod room;
 mod show;
+mod spread;
 
 use super::connect::{Found, NODES, Sealing, TIMEOUT_MS, Wanted, host, milliseconds};
 use super::{fail, is_closed_output, say};

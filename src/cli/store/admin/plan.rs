@@ -18,14 +18,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// Interval between polls of the progress of a change.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 pub(super) struct CommitArgs {
     /// The plan's hash, as `dynamo admin plan` printed it. If the plan has changed since then,
     /// nothing is committed
     plan: Option<String>,
-    /// Wait until the change is complete, at most this many seconds [default: 600]
+    /// Wait until the change is complete at every member, at most this many seconds [default: 600]
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "600")]
     wait: Option<u64>,
     /// Commit even if the change can neither end nor be aborted until a silent member is back
@@ -106,7 +106,7 @@ impl Admin {
             return self.print(&json!({ "result": "proposed", "layout": long }), &text);
         };
         let deadline = started + Duration::from_secs(seconds);
-        let (before, members) = (members, self.follow(version, deadline)?);
+        let (before, (status, members)) = (members, self.follow(version, deadline)?);
         if members.membership.current() == before.membership.current() {
             bail!("the change was withdrawn; the plan is still staged");
         }
@@ -115,21 +115,31 @@ impl Admin {
         {
             bail!("another plan was committed at the same time; yours is still staged");
         }
+        let silent = self.await_members((&status, &members), version, deadline)?;
         let took = started.elapsed();
-        let text =
+        let mut text =
             format!("layout {version} {short} is settled after {:.1} s\n", took.as_secs_f64());
+        if !silent.is_empty() {
+            text += &format!(
+                "no answer from {}, which may still have the old layout\n",
+                silent.join(" ")
+            );
+        }
         let took = took.as_millis() as u64;
-        self.print(&json!({ "result": "settled", "layout": long, "ms": took }), &text)
+        self.print(
+            &json!({ "result": "settled", "layout": long, "ms": took, "silent": silent }),
+            &text,
+        )
     }
 
     /// Polls the node until layout `version` is in effect, and prints the progress of the change.
-    fn follow(&self, version: u64, deadline: Instant) -> Result<Members> {
+    fn follow(&self, version: u64, deadline: Instant) -> Result<(Status, Members)> {
         let mut told = format!("{} does not answer", self.node);
         loop {
             // A busy or restarting node may not answer. In that case, try again at the next poll.
-            if let Ok(members) = self.members() {
+            if let Ok((status, members)) = self.asked(Digests::Layout) {
                 if members.membership.version() >= version {
-                    return Ok(members);
+                    return Ok((status, members));
                 }
                 let now = waits_for(&members);
                 if now != told {
