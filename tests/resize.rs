@@ -265,3 +265,21 @@ fn a_commit_waits_until_every_member_has_the_layout() {
     cluster.succeeds("admin commit --wait 60");
     assert!((0..3).all(|node| cluster.members(node).membership.version() == 1));
 }
+
+#[test]
+fn a_change_of_one_idle_node_ends() {
+    let settings = Settings::new(1, 1, 1);
+    let plan = Plan { cluster: settings, ..crate::support::patient(1) };
+    let mut cluster = Cluster::start_changed(&plan, &|cluster| {
+        // No timer gives the core an input meanwhile.
+        let config = &mut cluster.configs[0];
+        (config.exchange_ms, config.journal) = (3_600_000, Some("j".into()));
+    });
+    for zone in ["east", "west"] {
+        cluster.succeeds(&format!("admin zone n0 {zone}"));
+        cluster.succeeds("admin commit --wait 30");
+    }
+    cluster.stop(0);
+    #[cfg(feature = "lab")]
+    cluster.succeeds("audit j");
+}

@@ -17,6 +17,22 @@ impl Shell {
             self.step(Input::Timer(Timer::Gossip(peer)));
             self.ask_all_awaited();
         }
+        self.advance_alone();
+    }
+
+    /// The core enters at most one stage of a change for each input, and the only member of a cluster gets no
+    /// gossip. So this gives it an input that has no other effect, for each stage that it has finished.
+    fn advance_alone(&mut self) {
+        while let Some(known) = self.node.membership().filter(|it| it.change().is_some())
+            && known.members().all(|member| member.id == self.me.id)
+            && self.node.has_done()
+        {
+            let before = known.digest();
+            self.step(Input::Timer(Timer::Gossip(self.me.id)));
+            if self.node.membership().is_some_and(|it| it.digest() == before) {
+                return;
+            }
+        }
     }
 
     /// A stage of a change ends when one node has heard all others. Random gossip alone takes n log n rounds for
