@@ -16,7 +16,12 @@ fn a_founder_moves_before_the_first_change() {
 #[test]
 #[ignore = "`.ci/thorough procedures` runs it"]
 fn a_grown_cluster_is_restored_on_new_machines() {
-    let mut cluster = filled(3, false);
+    restore_on_new_machines(false);
+    restore_on_new_machines(true);
+}
+
+fn restore_on_new_machines(reap: bool) {
+    let mut cluster = filled(3, reap);
     let joiner = cluster.start_joiner();
     join(&cluster, joiner);
     let addresses = [(); 4].map(|()| free_address());
@@ -25,6 +30,7 @@ fn a_grown_cluster_is_restored_on_new_machines() {
         let config = &mut cluster.configs[node];
         config.nodes.iter_mut().zip(addresses).for_each(|(it, new)| it.address = new);
         config.joiner.iter_mut().for_each(|it| it.address = addresses[3]);
+        config.cluster.reap = false;
         config.hosts.insert("n3".into(), addresses[3].to_string());
         cluster.write_config(&cluster.configs[node]);
         cluster.spawn(node, &["--restored"]);
@@ -33,4 +39,12 @@ fn a_grown_cluster_is_restored_on_new_machines() {
     admin(&cluster, &format!("address n0 {}", addresses[0]));
     admin(&cluster, "commit --wait 60");
     assert_whole(&cluster, 0);
+    for node in 0..4 {
+        cluster.stop(node);
+        start_with(&mut cluster, node, |config| {
+            config.hosts.clear();
+            config.cluster.reap = reap;
+        });
+        assert_whole(&cluster, node);
+    }
 }
