@@ -7,7 +7,6 @@
 use super::{Deadline, Method, Report};
 use crate::clock::Instant;
 use crate::cluster_model::internal::{decided_by_setup, premises_of, unmet_while};
-use crate::cluster_model::numbers::counted;
 use crate::cluster_model::placements::has_changes;
 use crate::cluster_model::{ClusterModel, Demand, Unmet};
 use crate::scenario::Property;
@@ -76,13 +75,8 @@ impl Report {
     /// The first of `reasons`, with its choice of `down` unless each choice has one.
     fn naming_the_choice(&self, reasons: Vec<(Down, String)>) -> Option<String> {
         let (down, reason) = reasons.first()?;
-        Some(match reasons.len() {
-            all if all == self.choices().len() => reason.clone(),
-            1 => format!("with {down} down, {reason}"),
-            some => {
-                format!("with {down} down, and in {}, {reason}", counted(some - 1, "other choice"))
-            }
-        })
+        let is_in_all = reasons.len() == self.choices().len();
+        Some(if is_in_all { reason.clone() } else { format!("with {down} down, {reason}") })
     }
 
     /// The placements for each choice of the nodes that are down. Most scenarios have one choice.
@@ -115,13 +109,15 @@ impl Report {
             _ => self.reached().any(|it| Some(it) == demand.mechanism()),
         };
         let asked = Demand::of_scenario(&self.model).filter(|it| !is_covered(it));
-        let wanted = BTreeSet::from_iter(asked.chain(premises));
+        let mut wanted = BTreeSet::from_iter(asked.chain(premises));
         let (deadline, began) = (Deadline::start(self.details.limits_left), Instant::now());
         let goes_on = || deadline.met().is_none() || began.elapsed() < GRACE;
         let is_whole = holding().any(|it| self.method(it) == Some(Method::Exhaustive));
         let mut missing = Missing::new();
         for (down, models) in &choices {
             for mut it in unmet_in_all(models, wanted.clone(), &goes_on) {
+                // A search that reaches its limit takes long, and one such choice is enough.
+                wanted.retain(|demand| it.is_certain || *demand != it.demand);
                 it.is_certain |= is_whole && self.steps(it.demand) == Some(0);
                 missing.push((*down, it));
             }

@@ -247,7 +247,7 @@ impl Demand {
 }
 
 fn line_premises(model: &ClusterModel) -> Vec<ClientOutcome> {
-    sought_line(model.scenario()).map(premises).unwrap_or_default()
+    sought_line(model.scenario()).map(|line| premises(line, model.scenario())).unwrap_or_default()
 }
 
 /// The premises of `property`, or of the outcome that `model` seeks. The most telling comes first.

@@ -1,7 +1,7 @@
 //! The premise of each property. If no run has it, the property cannot fail, and its `holds` is empty.
 
 use crate::client::Answered;
-use crate::{ClusterModel, Puts, State};
+use crate::{ClusterModel, State};
 use dynamo_scenario::{Op, Property};
 
 /// What must happen before a property can fail.
@@ -66,7 +66,6 @@ impl ClusterModel {
     pub(crate) fn occurs(&self, premise: Premise, state: &State, answers: &[Answered]) -> bool {
         let (ghost, plan) = (&state.run.ghost, self.plan());
         let writes = |key| ghost.called.shared(plan.puts_of(key)).len();
-        let has_value = |puts: Puts| puts.iter().any(|put| !plan.is_delete(put));
         // The final read waits until no message is in flight, so it races with no write.
         let mut reads = answers.iter().filter(|it| it.returned.is_some() && !it.is_final);
         match premise {
@@ -74,11 +73,11 @@ impl ClusterModel {
             Premise::Write => !ghost.called.is_empty(),
             Premise::TwoWrites => (0..plan.keys().len()).any(|key| writes(key) > 1),
             Premise::Acknowledgement => !ghost.acknowledged.is_empty(),
-            Premise::Replacement => has_value(ghost.overwritten_by(ghost.acknowledged)),
+            Premise::Replacement => !ghost.overwritten_by(ghost.acknowledged).is_empty(),
             Premise::ReadOfWrittenKey => reads.any(|it| writes(it.key) > 0),
             Premise::ReadAfterWrite => reads.any(|it| !it.acknowledged.is_empty()),
             Premise::ReadAfterOwnWrite => reads.any(|it| !it.own.is_empty()),
-            Premise::ReadAfterRead => reads.any(|it| has_value(ghost.covered_by(it.previous))),
+            Premise::ReadAfterRead => reads.any(|it| !it.previous.is_empty()),
             Premise::Fault => !state.spent.is_none(),
         }
     }

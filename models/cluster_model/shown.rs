@@ -34,6 +34,8 @@ pub(crate) struct Copy {
     pub(crate) key: usize,
     /// The puts that this copy can hold, see `ClusterModel::possible_put`.
     pub(crate) held: Puts,
+    /// The puts whose ids the versions carry, whatever their values.
+    pub(crate) labels: Puts,
     /// The number of versions in this copy.
     pub(crate) siblings: usize,
     /// Whether one put has created two of these versions.
@@ -205,7 +207,8 @@ impl ClusterModel {
         let puts = || object.siblings().filter_map(|written| self.possible_put(of_key, written));
         let (held, siblings) = (set_of(puts()), object.siblings().count());
         let has_twins = puts().count() > held.len();
-        Some(Copy { key, held, siblings, has_twins, home, object: object.clone() })
+        let labels = set_of(object.siblings().filter_map(|it| self.plan().put_of_request(it.by)));
+        Some(Copy { key, held, labels, siblings, has_twins, home, object: object.clone() })
     }
 
     /// Returns the dots (write identifiers) in `objects`. Each dot is paired with the number of the

@@ -156,7 +156,7 @@ impl ClusterModel {
 
     fn tidy_up_and_mark(&self, before: &State, after: &mut State, marks: &mut Marks) {
         self.tidy_up(before, after);
-        if !self.falsely_refused(after).is_empty() {
+        if self.false_refusal(after).is_some() {
             marks.add(FALSE_REFUSAL);
         }
     }

@@ -136,6 +136,13 @@ fn a_never_needs_the_answers_that_it_builds_on() {
         (["put a w=all", "get a"], down, "c0.1 = stored, c0.2 != v1", "the put c0.1 succeeds"),
         (["put a", "put a w=all"], down, "c0.1 = stored, c0.2 = stored", "the put c0.2 succeeds"),
         (["put a", "get a"], "", "c0.1 = failed, c0.2 = v1", "the put c0.1 fails"),
+        (["put a@0", "get a"], "faults.down = [0]", "c0.2 = v1", "the put c0.1 succeeds"),
+        (
+            ["put a w=all", "get a"],
+            down,
+            "c0.1 != refused, c0.2 = failed",
+            "the put c0.1 is not refused",
+        ),
         // These ask whether a request can fail or succeed, so "never" is their answer.
         (["put a w=all", "get a"], down, "c0.1 = stored", ""),
         (["put a", "get a"], "", "c0.1 = stored, c0.2 = failed", ""),
@@ -159,9 +166,13 @@ fn each_choice_of_the_nodes_that_are_down_needs_a_witness() {
 }
 
 #[test]
-fn a_tombstone_alone_is_no_value() {
-    let steps = ["delete a@0", "get a@0", "get a@0", "put a@0"];
-    for property in ["no-resurrection", "monotonic-reads"] {
-        assert!(why_empty(&steps, "", property).is_some(), "{property}");
+fn a_never_with_two_gets_needs_the_value_of_the_first() {
+    for (first, is_empty) in [("get a@0", false), ("get a@1", true)] {
+        let rest = "faults = { partitions = 1, lasting = 'on' }\nsetup = ['partition 1']\n\
+                    outcomes = { 'c0.2 = v1, c0.3 = none' = 'never' }";
+        let report = report(&["put a@0", first, "get a@0"], rest, None);
+        assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
+        let why = report.outcomes()[0].search.report.why_empty(Property::Linearizable);
+        assert_eq!(why.is_some_and(|it| it.contains("the get c0.2 returns v1")), is_empty);
     }
 }

@@ -63,7 +63,7 @@ impl Packed {
         marks: &mut Marks,
     ) {
         let scene = &self.parts.scenes[state.scene];
-        let ask = || !self.model.falsely_refused(&self.unpack_without_network(state)).is_empty();
+        let ask = || self.model.false_refusal(&self.unpack_without_network(state)).is_some();
         if refused(&scene.run.ghost).is_empty()
             || !caches.false_refusals.answer(self.shown(state).wrapping_add(scene.ghost), ask)
         {

@@ -3,25 +3,30 @@
 //!
 //! Every search looks for a false refusal, even if the scenario does not list the property.
 
-use crate::identify::set_of;
-use crate::{ClusterModel, Puts, State};
+use crate::{ClusterModel, State};
 use dynamo_judge::internal::refused;
+use dynamo_protocol::ids::NodeId;
 use dynamo_scenario::{Fault, Property, Scenario};
 
 impl ClusterModel {
-    /// The puts that were refused, and that a copy or a hint on any disk holds.
-    pub(crate) fn falsely_refused(&self, state: &State) -> Puts {
+    /// A refused put, and a node with a copy or a hint that has the put's value or its id.
+    pub(crate) fn false_refusal(&self, state: &State) -> Option<(usize, NodeId)> {
         let refused = refused(&state.run.ghost);
         if refused.is_empty() {
-            return refused;
+            return None;
         }
-        let disks = self.disks(state);
-        let copies = disks.iter().flat_map(|disk| &disk.copies);
-        set_of(copies.flat_map(|copy| copy.held.shared(refused).iter()))
+        for (node, disk) in (0..).map(NodeId).zip(&self.disks(state)) {
+            for copy in &disk.copies {
+                if let Some(put) = copy.held.with(copy.labels).shared(refused).iter().next() {
+                    return Some((put, node));
+                }
+            }
+        }
+        None
     }
 
     pub(crate) fn judge_refusals(&self, state: &mut State) {
-        if !self.falsely_refused(state).is_empty() && self.asks(Property::NoFalseFailure) {
+        if self.false_refusal(state).is_some() && self.asks(Property::NoFalseFailure) {
             state.violated.judge(Property::NoFalseFailure, false);
         }
     }

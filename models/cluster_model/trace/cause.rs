@@ -32,11 +32,10 @@ pub fn cause(run: &Trace, line: Option<&ClientOutcome>) -> String {
 
 /// A clause on a refused put that a node stores, if that is how `run` violates its property.
 pub fn false_refusal(run: &Trace) -> Option<String> {
-    let put = run.model.falsely_refused(run.last()).iter().next()?;
-    let holder = run.last().nodes.iter().position(|host| run.puts_on(host).has(put))?;
+    let (put, holder) = run.model.false_refusal(run.last())?;
     let name = run.model.plan().put_name(put);
     (run.property == Some(Property::NoFalseFailure))
-        .then(|| format!("the client was told that {name} is refused, but n{holder} stores it"))
+        .then(|| format!("the client was told that {name} is refused, but {holder} stores it"))
 }
 
 /// A sentence on a put that went to a dead node, because its sender had not noticed the crash.

@@ -56,10 +56,11 @@ const TABLE: &[Row] = table! {
     answers_only_once | "put k@0, get k@1" | "no-false-failure" | "c0.1 = stored, c0.2 = failed" | ALL;
     denies_its_membership | "put k@0, get k@1" | "no-false-failure available-writes available-reads" | "c0.1 = refused" | ALL;
     refuses_and_applies | "put k@0, get k@1" | "no-false-failure regular linearizable" | "c0.1 = refused" | ALL;
+    refuses_and_deletes | "put k@0" | "no-false-failure" | "" | ALL;
     corrupts_replicas | "put k@0, put j@0, get k@0, put k@0" | "unique-dots durable-f" | "" | ALL;
     only_pretends_to_replicate | "put k@0" | "durable-f converges can-converge" | "" | ALL;
     keeps_a_false_hint | "put k@0, put k@0" | "unique-dots converges" | "" | ALL;
-    revives_v1 | "put k@0, get k@0, delete k@0, get k@0" | "no-resurrection" | "" | ALL;
+    revives_its_first_version | "put k@0, get k@0, delete k@0, get k@0" | "no-resurrection" | "" | ALL;
     forgets_at_a_get | "put k@0, get k@0" | "only-merges" | "" | ALL;
 };
 

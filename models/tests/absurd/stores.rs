@@ -31,18 +31,30 @@ fn stored(id: RequestId) -> Effects {
     reply(id, Answer::Stored { replicas: Replicas::default() })
 }
 
+/// The model takes this id for the same step of the same client, and the nodes for a new request.
+fn in_a_new_session(id: RequestId) -> RequestId {
+    RequestId { client: ClientId(id.client.0 + 1600), ..id }
+}
+
 /// Lets `change` replace the siblings in each answer to a get.
 fn with_siblings(mut effects: Effects, change: fn(RequestId, &mut Vec<Written>)) -> Effects {
     for effect in &mut effects.0 {
         let Effect::Reply { id, answer } = effect else { continue };
         let (mut siblings, context, replicas) = match answer.clone() {
             Answer::Found { siblings, context, replicas } => (siblings, context, replicas),
-            Answer::NotFound { context, replicas, .. } => (Vec::new(), context, replicas),
+            Answer::NotFound { deletes, context, replicas } => {
+                let tombstones = deletes.into_iter().map(|by| Written { by, value: None });
+                (tombstones.collect(), context, replicas)
+            }
             _ => continue,
         };
         change(*id, &mut siblings);
-        *answer = match siblings.is_empty() {
-            true => Answer::NotFound { deletes: Vec::new(), context, replicas },
+        *answer = match siblings.iter().all(|it| it.value.is_none()) {
+            true => Answer::NotFound {
+                deletes: siblings.iter().map(|it| it.by).collect(),
+                context,
+                replicas,
+            },
             false => Answer::Found { siblings, context, replicas },
         };
     }
@@ -105,11 +117,10 @@ pub(super) fn empties_carts(node: &mut Node<Disk>, mut input: Input) -> Effects 
     node.handle(input)
 }
 
-/// The second time, the put comes from a session that no client has.
 pub(super) fn stores_twice(node: &mut Node<Disk>, mut input: Input) -> Effects {
     let mut effects = node.handle(input.clone());
     if let Some(again) = request(&mut input).filter(|it| it.operation != Operation::Get) {
-        again.id.client = ClientId(again.id.client.0 + 1600);
+        again.id = in_a_new_session(again.id);
         effects.0.extend(node.handle(input).0);
     }
     effects
@@ -174,6 +185,13 @@ pub(super) fn refuses_and_applies(node: &mut Node<Disk>, input: Input) -> Effect
     effects
 }
 
+pub(super) fn refuses_and_deletes(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    if let Some((_, _, value)) = put(&mut input) {
+        *value = None;
+    }
+    refuses_and_applies(node, input)
+}
+
 pub(super) fn corrupts_replicas(node: &mut Node<Disk>, mut input: Input) -> Effects {
     if let Input::Peer { message: Message::SameLayout(message), .. } = &mut input
         && let SameLayout::Replicate { object, .. } = message
@@ -234,15 +252,22 @@ pub(super) fn keeps_a_false_hint(node: &mut Node<Disk>, input: Input) -> Effects
     node.handle(input)
 }
 
-/// A get puts the first value back, over all that the node has.
-pub(super) fn revives_v1(node: &mut Node<Disk>, mut input: Input) -> Effects {
-    if let Some(request) = request(&mut input).filter(|it| it.operation == Operation::Get)
-        && let Some(Record::Object(copy)) =
-            node.store().get(&RecordKey::Object(request.key.clone()))
-        && copy.siblings().all(|it| it.value != Some("v1".into()))
-    {
-        request.operation =
-            Operation::Put { context: Some(copy.context()), value: Some("v1".into()) };
+/// Each node hides its first copy in a hint. A get writes the version of that copy again, over all others.
+pub(super) fn revives_its_first_version(node: &mut Node<Disk>, mut input: Input) -> Effects {
+    let (own, hidden) =
+        (RecordKey::Object("k".into()), RecordKey::Hint { home: NodeId(9), key: "k".into() });
+    match (node.store().get(&own), node.store().get(&hidden)) {
+        (Some(copy), None) => node.store_mut().put(hidden, copy, Durability::Durable),
+        (Some(Record::Object(copy)), Some(Record::Object(first))) => {
+            if let Some(request) = request(&mut input).filter(|it| it.operation == Operation::Get)
+                && let Some(old) = first.siblings().find(|old| copy.siblings().all(|it| it != *old))
+            {
+                request.id = in_a_new_session(old.by);
+                request.operation =
+                    Operation::Put { context: Some(copy.context()), value: old.value.clone() };
+            }
+        }
+        _ => {}
     }
     node.handle(input)
 }

@@ -109,18 +109,13 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
 /// The versions that gets have returned during the load: each label, with the hash of its key and value.
 pub(super) type Returned = BTreeSet<(RequestId, u64)>;
 
-/// Describes the versions in `returned` whose label names a write with another value. The client
-/// takes such a version for that write, and a later put hides the difference from the final reads.
+/// Describes the versions in `returned` that no client has sent. A client takes such a version for
+/// the write that its label names, and a later put hides the difference from the final reads.
 pub(super) fn altered(writes: &[Write], returned: &Returned) -> Vec<String> {
-    let mut altered = Vec::new();
-    for Write { id, key, value, .. } in writes {
-        let mut its = returned.range((*id, 0)..=(*id, u64::MAX)).peekable();
-        let sent = its.peek().map(|_| fingerprint(&(key, value)));
-        if its.any(|it| Some(it.1) != sent) {
-            altered.push(format!("a get returned {id} with another key or value"));
-        }
-    }
-    altered
+    let sent =
+        Returned::from_iter(writes.iter().map(|it| (it.id, fingerprint(&(&it.key, &it.value)))));
+    let line = |(id, _): &(RequestId, u64)| format!("a get returned what {id} has not sent");
+    returned.difference(&sent).map(line).collect()
 }
 
 #[cfg(test)]

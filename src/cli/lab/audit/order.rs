@@ -191,7 +191,7 @@ impl Order {
                 "This assumes that the nodes' clocks differ by less than {:.3} ms: by these clocks, the get in line {get} began that long after the answer in line {answer}, at another node.",
                 gap_us as f64 / 1000.0
             ),
-            None => "This assumes that the nodes' clocks agree, because they order the requests at different nodes.".into(),
+            None => "If this rests on the order of requests at different nodes, it assumes that their clocks agree.".into(),
         })
     }
 
