@@ -242,6 +242,7 @@ fn the_path_of_the_readme_answers_what_was_asked() {
     );
     let (_, text) =
         ask("check --n 3 --quorum STRICT --faults DOWN=1 --with Down --property regular");
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
     assert!(text.contains("With one more node down,") && text.contains("any 2"), "{text}");
     let (_, text) = ask("promises --like Cassandra-Quorum --nodes 7");
     assert!(text.contains("cluster of 7 nodes") && !text.contains("3 nodes"), "{text}");

@@ -275,5 +275,5 @@ fn a_fault_that_the_setup_has_ended_excuses_nothing() {
         |end| check(BOTH, "put k@0,put k@0", &(rest(end) + ";expect.no-false-failure = 'refuted'"));
     assert_eq!(asked(", 'recover 0'").outcome(), Outcome::AsExpected);
     assert!(asked("").why_empty(Property::NoFalseFailure).unwrap().contains("lasting fault"));
-    assert!(!is_possible(BOTH, "put k@0,put k@0", &rest(", 'recover 0'"), "c0.2 != refused"));
+    assert!(!is_possible(BOTH, "put k@0,put k@0", &rest(", 'recover 0'"), "c0.2 != timed-out"));
 }
