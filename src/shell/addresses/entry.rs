@@ -1,5 +1,6 @@
 //! All that this node knows about the address of one node.
 
+use super::layouts::Listed;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
@@ -8,7 +9,7 @@ pub(super) struct Entry {
     /// Whether the present or the next layout has the node.
     pub(super) is_member: bool,
     /// Its addresses in the present layout and in the next one.
-    pub(super) listed: [Option<SocketAddr>; 2],
+    pub(super) listed: Listed,
     /// Its address under `[[nodes]]` in this node's file.
     pub(super) founder: Option<SocketAddr>,
     /// Where its host name or `[hosts]` leads.
@@ -27,11 +28,11 @@ impl Entry {
     }
 
     pub(super) fn lists(&self, address: SocketAddr) -> bool {
-        self.listed.contains(&Some(address))
+        self.listed.has(address)
     }
 
     pub(super) fn all_listed(&self) -> BTreeSet<SocketAddr> {
-        self.listed.into_iter().flatten().filter(is_real).collect()
+        [self.listed.present, self.listed.next].into_iter().flatten().filter(is_real).collect()
     }
 
     /// A founder's IP address may be stale, and belong to another node or to the member's old
@@ -42,7 +43,7 @@ impl Entry {
 
     /// Whether a commit has left this member without an address, and the file has none either.
     pub(super) fn is_nowhere(&self) -> bool {
-        let is_blank = self.listed[0].is_some() && self.all_listed().is_empty();
+        let is_blank = self.listed.present.is_some() && self.all_listed().is_empty();
         is_blank && self.founder.is_none() && self.host.is_none()
     }
 }

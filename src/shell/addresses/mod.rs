@@ -10,7 +10,10 @@
 //! send from any address, and the answer goes there. The core sends it the present layout, takes its
 //! hints, and ignores the rest.
 
+mod calls;
+mod clients;
 mod entry;
+mod layouts;
 mod own;
 #[cfg(test)]
 mod tests;
@@ -21,7 +24,8 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{LayoutHash, Membership, Step, View};
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::ring::Layout;
-use entry::{Entry, is_real};
+use entry::Entry;
+use layouts::{Layouts, Listed, address_in};
 use own::Own;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -33,6 +37,17 @@ pub(crate) const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSP
 /// The maximum number of non-members whose last address is remembered.
 const MAX_STRANGERS: usize = 64;
 
+/// What the book makes of the sender of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sender {
+    /// A member at one of its addresses, or with a later layout that lists it at this one.
+    Member,
+    /// A node that is not known as a member at this address. Answers go there.
+    Stranger,
+    /// The message must not reach the core.
+    Refused,
+}
+
 #[derive(Debug)]
 pub(crate) struct AddressBook {
     me: NodeId,
@@ -41,8 +56,8 @@ pub(crate) struct AddressBook {
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
     /// Whether the present layout and the next one list this node where it is.
-    is_placed: [bool; 2],
-    /// Nobody calls a former member, so one with hints needs the layout if its file is of no help.
+    is_placed: Layouts<bool>,
+    /// Whether this node is a former member with hints. Nobody calls it, so it has to find the members.
     has_left_with_hints: bool,
     /// The digest of the membership that the entries follow.
     digest: Option<LayoutHash>,
@@ -62,7 +77,7 @@ impl AddressBook {
             own: Own { file: address, socket: None },
             entries: founders.into_iter().map(entry).collect(),
             strangers: VecDeque::new(),
-            is_placed: [false; 2],
+            is_placed: Layouts::default(),
             has_left_with_hints: false,
             digest: None,
             view: View::default(),
@@ -86,10 +101,10 @@ impl AddressBook {
         for (node, entry) in &mut self.entries {
             let before = entry.all_listed();
             entry.is_member = membership.has(*node);
-            entry.listed = listed(membership, *node);
-            if entry.is_member && entry.listed == [None; 2] {
+            entry.listed = Listed::of(membership, *node);
+            if entry.is_member && entry.listed == Listed::default() {
                 // The layout of a scenario has no addresses.
-                entry.listed[0] = entry.founder;
+                entry.listed.present = entry.founder;
             }
             // A former member hears from nobody unasked, so it must follow a move by the layout alone.
             let has_stayed = entry.is_member && before == entry.all_listed();
@@ -139,19 +154,10 @@ impl AddressBook {
     }
 
     fn place_myself(&mut self) {
-        let listed = self.entries.get(&self.me).map_or([None; 2], |it| it.listed);
-        self.is_placed = listed.map(|it| it.is_some_and(|at| self.own.is_at(at)));
+        let listed = self.entries.get(&self.me).map(|it| it.listed).unwrap_or_default();
+        let is_here = |listed: Option<SocketAddr>| listed.is_some_and(|at| self.own.is_at(at));
+        self.is_placed = Layouts { present: is_here(listed.present), next: is_here(listed.next) };
         self.choose_calls();
-    }
-
-    /// Whether the present layout (0) or the next one (1) is near.
-    fn is_near(&self, layout: usize) -> bool {
-        let is_there = |it: &Entry| it.heard.is_some() && it.heard == it.listed[layout];
-        self.is_placed[layout] || self.entries.values().any(is_there)
-    }
-
-    pub(crate) fn is_away(&self) -> bool {
-        !self.is_near(0)
     }
 
     /// Whether host names put the member elsewhere, and another member at `address`. Containers take
@@ -159,52 +165,6 @@ impl AddressBook {
     fn has_lost(&self, entry: &Entry, address: SocketAddr) -> bool {
         entry.host.is_some_and(|host| host != address)
             && self.entries.values().any(|other| other.host == Some(address))
-    }
-
-    /// Whether the addresses of the present layout, and of the next one, belong to this cluster. At
-    /// version 0, a merge can join the layout from a copy's files with a change of the original.
-    fn are_ours(&self) -> [bool; 2] {
-        let staying =
-            Vec::from_iter(self.entries.values().filter_map(|it| it.listed[0].zip(it.listed[1])));
-        let moves_all = !staying.is_empty() && staying.iter().all(|(old, new)| old != new);
-        [self.is_near(0), self.is_near(1) || (self.is_near(0) && !moves_all)]
-    }
-
-    /// Whether the file has members, and none of them where a layout has it, as in a copy.
-    fn file_contradicts(&self) -> bool {
-        let members = self.entries.values().filter(|it| it.is_member);
-        let agrees = Vec::from_iter(members.filter_map(|it| Some(it.lists(it.file()?))));
-        !agrees.is_empty() && !agrees.contains(&true)
-    }
-
-    /// Whether a former member keeps its hints, because it cannot tell its cluster from the original of a copy.
-    pub(crate) fn withholds_hints(&self) -> bool {
-        self.has_left_with_hints && self.file_contradicts() && self.is_away()
-    }
-
-    fn choose_calls(&mut self) {
-        let must_call = self.has_left_with_hints && !self.file_contradicts();
-        let follows = if must_call { [true; 2] } else { self.are_ours() };
-        let all = Vec::from_iter(self.entries.values().map(|it| self.calls(it, follows)));
-        for (entry, called) in self.entries.values_mut().zip(all) {
-            entry.called = called;
-        }
-    }
-
-    fn calls(&self, entry: &Entry, follows: [bool; 2]) -> BTreeSet<SocketAddr> {
-        if !entry.is_member {
-            return BTreeSet::from_iter(entry.founder.and(entry.file()));
-        }
-        let mut called = BTreeSet::from_iter(entry.heard.or(entry.host));
-        if entry.heard.is_some_and(|at| !entry.lists(at)) {
-            return called;
-        }
-        for (listed, is_followed) in entry.listed.into_iter().zip(follows) {
-            if is_followed || listed == entry.file() {
-                called.extend(listed.filter(|at| is_real(at) && !self.has_lost(entry, *at)));
-            }
-        }
-        called
     }
 
     /// The addresses to which messages for `node` go.
@@ -240,38 +200,48 @@ impl AddressBook {
         &all - &self.of(self.me)
     }
 
-    /// Whether to accept a message that claims to be from `node`, and pass it to the core.
-    pub(crate) fn believes(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> bool {
+    /// Decides whether a message that claims to be from `node` counts. If so, later messages for that
+    /// node may go to `address`.
+    pub(crate) fn admit(&mut self, node: NodeId, address: SocketAddr, says: &Message) -> Sender {
         let member = self.entries.get(&node).filter(|it| it.is_member);
         if member.is_some_and(|it| it.heard == Some(address)) {
-            return true;
+            return Sender::Member;
         }
         if self.knows(node, address) || member.is_some_and(Entry::is_nowhere) {
             self.entries.entry(node).or_default().heard = Some(address);
             self.choose_calls();
-            return true;
+            return Sender::Member;
         }
-        let is_listed = |news| listed(news, node).contains(&Some(address));
-        // A node that is outside does not know the members yet.
-        let is_outside = !self.is_inside();
-        let is_believed = match says {
-            Message::AnyLayout(AnyLayout::Gossip { .. }) if is_outside => true,
-            Message::AnyLayout(AnyLayout::News(news)) if is_outside => {
-                self.entries.get(&node).and_then(Entry::file) == Some(address) || is_listed(news)
-            }
-            Message::AnyLayout(AnyLayout::News(news)) if member.is_some() => {
-                return self.view.is_before(&news.view()) && is_listed(news);
-            }
-            _ => member.is_none(),
-        };
-        if is_believed {
+        let sender = self.sender_at_unknown(node, address, says);
+        if sender == Sender::Stranger {
             self.strangers.retain(|(who, _)| *who != node);
             self.strangers.push_back((node, address));
             if self.strangers.len() > MAX_STRANGERS {
                 self.strangers.pop_front();
             }
         }
-        is_believed
+        sender
+    }
+
+    /// Classifies a sender that this node does not know as a member at `address`.
+    fn sender_at_unknown(&self, node: NodeId, address: SocketAddr, says: &Message) -> Sender {
+        let entry = self.entries.get(&node);
+        let is_member = entry.is_some_and(|it| it.is_member);
+        let is_listed = |news| Listed::of(news, node).has(address);
+        // A node that is outside does not know the members yet.
+        let is_outside = !self.is_inside();
+        let (sender, counts) = match says {
+            Message::AnyLayout(AnyLayout::Gossip { .. }) if is_outside => (Sender::Stranger, true),
+            Message::AnyLayout(AnyLayout::News(news)) if is_outside => {
+                (Sender::Stranger, entry.and_then(Entry::file) == Some(address) || is_listed(news))
+            }
+            // This node has missed the member's move.
+            Message::AnyLayout(AnyLayout::News(news)) if is_member => {
+                (Sender::Member, self.view.is_before(&news.view()) && is_listed(news))
+            }
+            _ => (Sender::Stranger, !is_member),
+        };
+        if counts { sender } else { Sender::Refused }
     }
 
     /// Whether `node` is a member, and the file, a layout or the plan has it at `address`.
@@ -308,39 +278,6 @@ impl AddressBook {
         self.entries.get(&node).filter(|_| node != self.me)?.file()
     }
 
-    /// The members that a client must not look for by the layouts, each with its address.
-    pub(crate) fn moved(&self) -> Vec<(NodeId, SocketAddr)> {
-        let are_ours = self.are_ours();
-        let is_away = are_ours != [true; 2];
-        let mut moved = Vec::new();
-        if are_ours == [true, false] {
-            moved.extend(self.heard(self.me).map(|at| (self.me, at)));
-        }
-        for (node, entry) in self.entries.iter().filter(|it| it.1.is_member && *it.0 != self.me) {
-            let address = match entry.heard {
-                Some(at) if is_away || !entry.lists(at) || entry.file() == Some(at) => at,
-                None if is_away => {
-                    let guess = entry.called.first().copied().or(entry.file());
-                    guess.filter(|at| !self.is_taken(*at)).unwrap_or(NOWHERE)
-                }
-                None if entry.all_listed().iter().all(|at| self.is_taken(*at)) => {
-                    entry.file().filter(|at| !self.is_taken(*at)).unwrap_or(NOWHERE)
-                }
-                _ => continue,
-            };
-            if entry.all_listed() != [address].into() {
-                moved.push((*node, address));
-            }
-        }
-        moved
-    }
-
-    /// Whether this node, or a member that it has heard, is at `address`.
-    fn is_taken(&self, address: SocketAddr) -> bool {
-        self.heard(self.me) == Some(address)
-            || self.entries.values().any(|it| it.heard == Some(address))
-    }
-
     /// Whether a known layout lists `address` for `node`.
     pub(crate) fn lists(&self, node: NodeId, address: SocketAddr) -> bool {
         self.entries.get(&node).is_some_and(|it| it.lists(address))
@@ -356,15 +293,14 @@ impl AddressBook {
         self.places().into_iter().map(|(address, _)| address).collect()
     }
 
-    /// Returns the address and id of every current or initial member. This node's own id stands for
-    /// any node. It replaces the id of a founder that has left, and all ids while this node is not a
-    /// member, because those addresses may have changed hands.
-    pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, NodeId)> {
+    /// Returns the address and id of every current or initial member. The id is `None` if the address
+    /// may have changed hands: for a founder that has left, and for all while this node is not a member.
+    pub(crate) fn places(&self) -> BTreeSet<(SocketAddr, Option<NodeId>)> {
         let mut places = BTreeSet::new();
         for (node, entry) in
             self.entries.iter().filter(|(_, it)| it.is_member || it.founder.is_some())
         {
-            let id = if self.is_inside() && entry.is_member { *node } else { self.me };
+            let id = (self.is_inside() && entry.is_member).then_some(*node);
             let listed = entry.all_listed().into_iter().filter(|at| !self.has_lost(entry, *at));
             for address in listed.chain(entry.file()).chain(entry.staged) {
                 places.insert((address, id));
@@ -372,16 +308,6 @@ impl AddressBook {
         }
         places
     }
-}
-
-fn address_in(layout: &Layout, node: NodeId) -> Option<SocketAddr> {
-    layout.members().iter().find(|member| member.id == node)?.address.parse().ok()
-}
-
-/// The addresses of `node` in the present layout and in the next one.
-fn listed(membership: &Membership, node: NodeId) -> [Option<SocketAddr>; 2] {
-    let next = membership.change().and_then(|change| address_in(&change.layout, node));
-    [address_in(membership.current(), node), next]
 }
 
 /// All addresses of each member of `layouts`. Ignores texts that are not addresses.

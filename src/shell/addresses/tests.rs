@@ -31,6 +31,10 @@ fn gossip() -> Message {
     Message::AnyLayout(AnyLayout::Gossip { digest: LayoutHash::default(), done: false, asks: true })
 }
 
+fn believes(book: &mut AddressBook, node: NodeId, address: SocketAddr, says: &Message) -> bool {
+    book.admit(node, address, says) != Sender::Refused
+}
+
 fn all_of(book: &AddressBook, node: u64) -> Vec<SocketAddr> {
     book.of(NodeId(node)).iter().copied().collect()
 }
@@ -38,8 +42,8 @@ fn all_of(book: &AddressBook, node: u64) -> Vec<SocketAddr> {
 #[test]
 fn a_message_from_another_address_is_not_a_members() {
     let (mut book, _) = book(0, &[(0, 10), (1, 11)]);
-    assert!(book.believes(NodeId(1), at(11), &gossip()));
-    assert!(!book.believes(NodeId(1), at(12), &gossip()));
+    assert!(believes(&mut book, NodeId(1), at(11), &gossip()));
+    assert!(!believes(&mut book, NodeId(1), at(12), &gossip()));
     assert!(book.trusted().contains(&at(11)) && !book.trusted().contains(&at(12)));
     assert_eq!(all_of(&book, 1), [at(11)], "what is not believed is not answered");
 }
@@ -51,13 +55,13 @@ fn a_member_has_two_addresses_while_it_moves() {
     for _stage in ["proposed", "moving", "reading"] {
         assert!(book.learn(&membership));
         assert_eq!(all_of(&book, 1), [at(11), at(21)]);
-        assert!(book.believes(NodeId(1), at(11), &gossip()));
-        assert!(book.believes(NodeId(1), at(21), &gossip()));
+        assert!(believes(&mut book, NodeId(1), at(11), &gossip()));
+        assert!(believes(&mut book, NodeId(1), at(21), &gossip()));
         membership = membership.advance();
     }
     assert!(book.learn(&membership));
     assert_eq!(all_of(&book, 1), [at(21)]);
-    assert!(!book.believes(NodeId(1), at(11), &gossip()));
+    assert!(!believes(&mut book, NodeId(1), at(11), &gossip()));
 }
 
 #[test]
@@ -65,7 +69,10 @@ fn a_member_at_a_new_address_is_believed_with_the_layout_that_moved_it() {
     let (mut book, founding) = book(0, &[(0, 10), (1, 11)]);
     let later = founding.propose(layout(&[(0, 10), (1, 21)])).advance().advance().advance();
     let news = Message::AnyLayout(AnyLayout::News(Arc::new(later)));
-    assert!(book.believes(NodeId(1), at(21), &news) && !book.believes(NodeId(1), at(22), &news));
+    assert!(
+        believes(&mut book, NodeId(1), at(21), &news)
+            && !believes(&mut book, NodeId(1), at(22), &news)
+    );
     assert_eq!(all_of(&book, 1), [at(11)], "the core has not adopted it yet");
 }
 
@@ -75,15 +82,15 @@ fn messages_follow_a_host_name_unless_the_member_is_heard_where_the_layout_says(
     assert!(book.resolve(NodeId(1), at(21)) && !book.resolve(NodeId(1), at(21)));
     assert_eq!(all_of(&book, 1), [at(11), at(21)], "it was heard at neither");
     for port in [11, 21] {
-        assert!(book.believes(NodeId(1), at(port), &gossip()));
+        assert!(believes(&mut book, NodeId(1), at(port), &gossip()));
         assert_eq!(all_of(&book, 1), [at(port)]);
         assert!(book.moved().into_iter().eq((port == 21).then_some((NodeId(1), at(21)))));
     }
     assert!(book.resolve(NodeId(2), at(11)));
-    assert!(!book.believes(NodeId(1), at(11), &gossip()), "another member has the address");
+    assert!(!believes(&mut book, NodeId(1), at(11), &gossip()), "another member has the address");
     assert!(book.resolve(NodeId(1), at(31)));
-    assert!(!book.believes(NodeId(1), at(21), &gossip()));
-    assert!(book.believes(NodeId(2), at(11), &gossip()));
+    assert!(!believes(&mut book, NodeId(1), at(21), &gossip()));
+    assert!(believes(&mut book, NodeId(2), at(11), &gossip()));
     assert_eq!([all_of(&book, 1), all_of(&book, 2)], [[at(31)], [at(11)]]);
 }
 
@@ -92,19 +99,19 @@ fn a_founders_address_in_the_file_counts_until_it_is_heard_where_the_layout_says
     let (mut book, founding) = book(0, &[(0, 20), (1, 21)]);
     book.learn(&founding.propose(layout(&[(0, 10), (1, 11)])).advance().advance().advance());
     assert_eq!((all_of(&book, 1), book.untried(NodeId(1))), (vec![at(11)], Some(at(21))));
-    assert!(!book.believes(NodeId(1), at(22), &gossip()));
+    assert!(!believes(&mut book, NodeId(1), at(22), &gossip()));
     for port in [21, 11] {
-        assert!(book.believes(NodeId(1), at(port), &gossip()));
+        assert!(believes(&mut book, NodeId(1), at(port), &gossip()));
         assert_eq!((all_of(&book, 1), book.untried(NodeId(1))), (vec![at(port)], None));
         assert!(book.moved().into_iter().eq((port == 21).then_some((NodeId(1), at(21)))));
     }
-    assert!(!book.believes(NodeId(1), at(21), &gossip()), "its old machine may still run");
+    assert!(!believes(&mut book, NodeId(1), at(21), &gossip()), "its old machine may still run");
 }
 
 #[test]
 fn messages_follow_a_move_in_the_layout_before_the_member_is_heard_again() {
     let (mut book, founding) = book(0, &[(0, 10), (1, 11)]);
-    assert!(book.believes(NodeId(1), at(11), &gossip()));
+    assert!(believes(&mut book, NodeId(1), at(11), &gossip()));
     book.learn(&founding.propose(layout(&[(0, 10), (1, 21)])).advance().advance().advance());
     assert_eq!(all_of(&book, 1), [at(21)]);
 }
@@ -129,11 +136,11 @@ fn a_former_member_is_answered_at_the_address_it_writes_from() {
     }
     assert!(book.learn(&membership));
     assert_eq!(all_of(&book, 2), [at(12)], "it is in the configuration");
-    assert!(book.places().iter().all(|(_, node)| *node != NodeId(2)));
-    assert!(book.believes(NodeId(2), at(99), &gossip()));
+    assert!(book.places().iter().all(|(_, node)| *node != Some(NodeId(2))));
+    assert!(believes(&mut book, NodeId(2), at(99), &gossip()));
     assert_eq!(all_of(&book, 2), [at(12), at(99)]);
     for id in 100..100 + 2 * MAX_STRANGERS as u64 {
-        assert!(book.believes(NodeId(id), at(7), &gossip()));
+        assert!(believes(&mut book, NodeId(id), at(7), &gossip()));
     }
     assert_eq!(book.strangers.len(), MAX_STRANGERS);
     assert_eq!(all_of(&book, 2), [at(12)], "the oldest stranger is forgotten");
@@ -144,15 +151,15 @@ fn a_non_member_accepts_layouts_only_from_members() {
     let (mut book, founding) = book(7, &[(0, 10), (1, 11)]);
     let proposed = founding.propose(layout(&[(1, 21), (5, 15), (7, 17)]));
     let news = Message::AnyLayout(AnyLayout::News(Arc::new(proposed.clone())));
-    assert!(book.believes(NodeId(5), at(15), &news), "by what it says it is a member there");
-    assert!(book.believes(NodeId(1), at(21), &news));
-    assert!(book.believes(NodeId(1), at(11), &news));
-    assert!(!book.believes(NodeId(5), at(16), &news));
-    assert!(!book.believes(NodeId(8), at(18), &news));
-    assert!(book.believes(NodeId(8), at(18), &gossip()), "it may ask, and is answered");
-    assert_eq!(book.places(), [(at(10), NodeId(7)), (at(11), NodeId(7))].into());
+    assert!(believes(&mut book, NodeId(5), at(15), &news), "by what it says it is a member there");
+    assert!(believes(&mut book, NodeId(1), at(21), &news));
+    assert!(believes(&mut book, NodeId(1), at(11), &news));
+    assert!(!believes(&mut book, NodeId(5), at(16), &news));
+    assert!(!believes(&mut book, NodeId(8), at(18), &news));
+    assert!(believes(&mut book, NodeId(8), at(18), &gossip()), "it may ask, and is answered");
+    assert_eq!(book.places(), [(at(10), None), (at(11), None)].into());
     assert!(book.learn(&proposed));
-    assert!(!book.believes(NodeId(1), at(99), &gossip()), "now this node is inside");
+    assert!(!believes(&mut book, NodeId(1), at(99), &gossip()), "now this node is inside");
 }
 
 #[test]
@@ -176,6 +183,15 @@ fn a_change_that_moves_every_member_is_followed_once_one_is_heard_there() {
     book.learn(&founding.propose(layout(&[(0, 20), (1, 21), (2, 22)])));
     assert_eq!(all_of(&book, 2), [at(12)]);
     assert_eq!(book.moved(), [(NodeId(0), at(10)), (NodeId(1), at(11)), (NodeId(2), at(12))]);
-    assert!(book.believes(NodeId(1), at(21), &gossip()));
+    assert!(believes(&mut book, NodeId(1), at(21), &gossip()));
     assert_eq!(all_of(&book, 2), [at(12), at(22)]);
+}
+
+#[test]
+#[should_panic = "an away node calls n1 at 127.0.0.1:21"]
+fn a_call_to_the_layout_of_the_original_stops_the_node() {
+    let (mut book, founding) = book(0, &[(0, 10), (1, 11)]);
+    book.learn(&founding.propose(layout(&[(0, 20), (1, 21)])).advance().advance().advance());
+    book.entries.get_mut(&NodeId(1)).unwrap().called.insert(at(21));
+    book.assert_calls_are_safe();
 }

@@ -65,7 +65,7 @@ impl Shell {
             }
             Frame::Peer { from, view, message } => {
                 self.watch_layout(from, view, &message);
-                if !self.believes((from, address), view, &message) {
+                if !self.admit_sender((from, address), view, &message) {
                     return;
                 }
                 // A former member gossips before it hands off its objects, which may be large.

@@ -1,13 +1,15 @@
 //! Decides whether a peer's message counts, and handles those from unknown addresses.
 
 use super::Shell;
+use crate::addresses::Sender;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, View};
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 
 impl Shell {
-    pub(super) fn believes(
+    /// Returns whether the message may go to the core.
+    pub(super) fn admit_sender(
         &mut self,
         (from, address): (NodeId, SocketAddr),
         view: View,
@@ -20,7 +22,7 @@ impl Shell {
             self.refuse_address(from, address);
             return false;
         }
-        if self.book.believes(from, address, message) {
+        if self.book.admit(from, address, message) != Sender::Refused {
             return true;
         }
         self.refuse_address(from, address);

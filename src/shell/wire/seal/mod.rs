@@ -68,8 +68,9 @@ const REKEY_AFTER: u64 = if cfg!(test) { 1 << 11 } else { 1 << 23 };
 pub struct Seal {
     secrets: Secrets,
     me: u64,
-    /// On a node, the address and id of each member. On a client, `None`.
-    pub(crate) members: Option<BTreeSet<(SocketAddr, NodeId)>>,
+    /// On a node, the address and id of each member; an address without an id is for any new node. On a
+    /// client, `None`.
+    pub(crate) members: Option<BTreeSet<(SocketAddr, Option<NodeId>)>>,
     random: blake3::OutputReader,
     /// The secret salt from which handshake tickets are computed. It changes whenever channels are
     /// dropped. Otherwise an old ticket could reopen a channel, which would then reuse its nonces.
@@ -280,11 +281,12 @@ impl Seal {
         // A client accepts a peer only if both use secrets of the same role. Otherwise an attacker
         // with a client secret could pretend to be a node when an operator connects.
         let Some(members) = &self.members else { return role == Some(self.secrets.role()) };
-        let mut there = members.range((address, NodeId(0))..=(address, NodeId(u64::MAX)));
+        let mut there = members.range((address, None)..=(address, Some(NodeId(u64::MAX))));
         if there.clone().next().is_none() {
             return true;
         }
-        let is_sender = |(_, node): &(SocketAddr, NodeId)| node.0 == name.sender;
+        let is_sender =
+            |(_, node): &(SocketAddr, Option<NodeId>)| *node == Some(NodeId(name.sender));
         // Accept the member that has this address. Also accept a sender whose id belongs to no
         // member, because a new node may have taken over the address.
         let is_right = there.any(is_sender) || !members.iter().any(is_sender);

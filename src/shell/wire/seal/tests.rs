@@ -19,7 +19,7 @@ fn secrets(numbers: &[u8]) -> Secrets {
 /// pass a different value of `life`.
 fn end(me: u64, life: u64, numbers: &[u8]) -> Seal {
     let seed = blake3::hash(format!("{me} {life}").as_bytes()).into();
-    let members = (me < 3).then(|| (0..3).map(|node| (at(node), NodeId(node))).collect());
+    let members = (me < 3).then(|| (0..3).map(|node| (at(node), Some(NodeId(node)))).collect());
     Seal { members, ..Seal::new(secrets(numbers), me, seed) }
 }
 
