@@ -137,6 +137,9 @@ impl Survey {
 /// Describes a node's first problem as a phrase to follow its name, such as `keeps 3 hints`.
 /// Returns `None` if the node is healthy, or is not a member and holds nothing.
 fn fault(status: &Status) -> Option<String> {
+    if let Some((its, (node, address))) = status.members.as_ref().zip(status.dropped_sender()) {
+        return Some(format!("drops messages of {} from {address}", its.name_of(node)));
+    }
     Some(match state(status) {
         NO_MEMBER if status.hints > 0 => format!("has left, but keeps {} hints", status.hints),
         NO_MEMBER => return None,

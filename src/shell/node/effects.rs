@@ -8,6 +8,7 @@ use crate::wire::codec::Frame;
 use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -32,6 +33,8 @@ pub(super) struct Observed {
     pub(super) has_warned_of_stale_file: bool,
     /// Whether a message has claimed to be from a member but came from the wrong address.
     pub(super) wrong_address: bool,
+    /// For each member, the source and the time of its last request that was dropped for that reason.
+    pub(super) dropped: BTreeMap<NodeId, (SocketAddr, Duration)>,
 }
 
 impl Shell {

@@ -6,8 +6,8 @@ use crate::metrics::Metrics;
 use crate::wire::cluster::CLUSTER_NAME;
 use crate::wire::codec::Frame;
 use crate::wire::status::{
-    CUT_OFF, DISK_FULL, DOTTED, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, Members, REFILLS_ALL,
-    RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
+    CUT_OFF, DISK_FULL, DOTTED, DROPS, Digests, FOUNDING_QUORUMS, INDEXING, LEVELS, Members,
+    REFILLS_ALL, RIVAL, STORE_ID, Status, UNCONFIRMED, VOUCHED, moved_to,
 };
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::merkle::{self, Hash};
@@ -231,6 +231,7 @@ impl Shell {
                 .map(|(name, value)| (name.into(), value))
                 .chain(self.cluster_name.iter().map(|name| (format!("{CLUSTER_NAME}{name}"), 1)))
                 .chain(moved.map(|(name, node)| (name, node.0)))
+                .chain(self.dropped_senders().map(|(node, at)| (format!("{DROPS}{at}"), node.0)))
                 .chain(self.rivals().map(|(node, view)| (format!("{RIVAL}{view}"), node.0)))
                 .collect(),
             members: members.map(Box::new),

@@ -146,6 +146,7 @@ impl Shell {
             && !(is_changing || self.node.is_settling() || self.has_hints())
             && !self.node.is_sweeping()
             && self.rivals().next().is_none()
+            && self.dropped_senders().next().is_none()
             && self.unconfirmed_ranges() == 0
     }
 }

@@ -6,6 +6,10 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Membership, View};
 use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
+use std::time::Duration;
+
+/// How long a dropped request shows in the status. Anti-entropy renews it in an idle cluster.
+const REPORT_FOR: Duration = Duration::from_secs(5);
 
 impl Shell {
     /// Returns whether the message may go to the core.
@@ -31,7 +35,22 @@ impl Shell {
         if is_gossip && self.node.view().is_before(&view) {
             self.show_view(address);
         }
+        // Gossip also comes from a copy that tries an address in its file, and does no harm.
+        if matches!(message, Message::SameLayout(_)) && view == self.node.view() {
+            let now = self.now.at;
+            self.observed.dropped.retain(|_, (_, at)| now < *at + REPORT_FOR);
+            self.observed.dropped.insert(from, (address, now));
+        }
         false
+    }
+
+    /// The members whose requests this node has lately dropped, each with the address that it still
+    /// does not believe.
+    pub(super) fn dropped_senders(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
+        self.observed.dropped.iter().filter_map(|(node, (address, at))| {
+            let lasts = self.now.at < *at + REPORT_FOR && !self.book.knows(*node, *address);
+            lasts.then_some((*node, *address))
+        })
     }
 
     /// Whether `news` moves a member away from where it still answers, as the layout of a copy

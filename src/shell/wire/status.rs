@@ -152,7 +152,16 @@ pub(crate) const DOTTED: &str = "dotted";
 /// uses this layout.
 pub(crate) const RIVAL: &str = "rival ";
 
+/// The prefix of the keys `drops ADDRESS` in [`Status::counters`]. The value is the id of a member whose
+/// requests come from this address, and are dropped.
+pub(crate) const DROPS: &str = "drops ";
+
 impl Status {
+    /// Returns a member whose requests the node drops, and their source address.
+    pub(crate) fn dropped_sender(&self) -> Option<(NodeId, &str)> {
+        self.counters.iter().find_map(|(name, id)| Some((NodeId(*id), name.strip_prefix(DROPS)?)))
+    }
+
     /// Returns the layouts on the other side of a split, each with one node that was heard there.
     #[doc(hidden)]
     pub fn rivals(&self) -> impl Iterator<Item = (NodeId, &str)> {
