@@ -17,6 +17,7 @@
 
 mod bulk;
 mod clients;
+mod clock;
 mod commands;
 mod comparisons;
 mod detector;
@@ -130,10 +131,9 @@ pub struct Shell<S: ?Sized = dyn Store> {
     gossip: GossipClock<Duration>,
     /// The time of the current event-loop iteration.
     now: Now,
-    /// When this event-loop iteration began. A timer that becomes due later must not fire in this
-    /// iteration, because the answer that it waits for may still be unread in the socket.
+    /// When this iteration began. A timer that is due later must wait: its answer may be unread in the socket.
     began: Duration,
-    /// The latest time given to the core, in microseconds since 1970. It never goes back.
+    /// The latest time given to the core, in microseconds since 1970.
     latest_us: u64,
     random: Xoshiro256PlusPlus,
     /// For trace replay: values that the core gets instead of the real time and a random epoch.
@@ -424,7 +424,7 @@ impl Shell {
         if let Some(chosen) = self.ambient {
             return chosen;
         }
-        self.latest_us = self.latest_us.max(self.now.clock_us);
+        self.latest_us = clock::stamp_after(self.latest_us, self.now.clock_us);
         Ambient { stamp: Stamp(self.latest_us), epoch: Epoch(self.random.next_u64()) }
     }
 
