@@ -16,9 +16,9 @@ use super::wire::caller::{Caller, PING_TIMEOUT};
 use super::wire::seal::Secrets;
 use super::wire::status::Digests;
 use dynamo_client::internal::{Host, LOOK_UP_EVERY, choose_address};
-use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::Membership;
 use dynamo_shell::Shell;
+use dynamo_shell::internal::resolve_host;
 use mio::Waker;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -129,10 +129,7 @@ impl Hosts {
         }
         let Some(membership) = shell.node().membership().cloned() else { return false };
         for (name, address) in &shared.addresses {
-            let founder = self.config.nodes.iter().find(|node| node.name == *name);
-            let member = || Some(membership.members().find(|member| member.name == *name)?.id);
-            let node = founder.map(|founder| NodeId(founder.id)).or_else(member);
-            node.into_iter().for_each(|node| shell.relocate(node, *address));
+            resolve_host(shell, name, *address);
         }
         shared.has_changed = membership.version() > 0 || membership.change().is_some();
         let winner = shared.winner.take().filter(|_| !shared.has_changed);

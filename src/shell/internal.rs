@@ -1,7 +1,7 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
 pub use crate::node::examine::name_cluster;
-pub use crate::node::hosts::listen;
+pub use crate::node::hosts::{listen, resolve_host};
 pub use crate::wire::cluster::Cluster;
 
 use crate::log::{Log, files::Files};

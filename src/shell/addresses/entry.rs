@@ -16,6 +16,8 @@ pub(super) struct Entry {
     pub(super) host: Option<SocketAddr>,
     /// Its address in this node's plan.
     pub(super) staged: Option<SocketAddr>,
+    /// Its address from an operator, while no plan could have it. It lasts until a layout moves the node.
+    pub(super) given: Option<SocketAddr>,
     /// The source of its last message, unless its host name or a layout has moved it since.
     pub(super) heard: Option<SocketAddr>,
     /// Where messages to this member go. The book computes this from the other fields.
@@ -36,9 +38,12 @@ impl Entry {
     }
 
     /// A founder's IP address may be stale, and belong to another node or to the member's old
-    /// machine. So it gets only gossip, and is void once the member is heard elsewhere.
+    /// machine. So it gets only gossip, and is void once the member is heard elsewhere. An
+    /// operator's address goes before it.
     pub(super) fn untried(&self) -> Option<SocketAddr> {
-        self.file().filter(|it| self.is_member && self.heard.is_none() && !self.called.contains(it))
+        self.given
+            .or(self.file())
+            .filter(|it| self.is_member && self.heard.is_none() && !self.called.contains(it))
     }
 
     /// Whether a commit has left this member without an address, and the file has none either.

@@ -53,6 +53,8 @@ pub(crate) struct AddressBook {
     me: NodeId,
     own: Own,
     entries: BTreeMap<NodeId, Entry>,
+    /// Where the file puts nodes that are no founders. No layout may have told their ids yet.
+    hosts: BTreeMap<String, SocketAddr>,
     /// Non-members that sent a message, with their addresses, oldest first.
     strangers: VecDeque<(NodeId, SocketAddr)>,
     /// Whether the present layout and the next one list this node where it is.
@@ -76,6 +78,7 @@ impl AddressBook {
             me,
             own: Own { file: address, socket: None },
             entries: founders.into_iter().map(entry).collect(),
+            hosts: BTreeMap::new(),
             strangers: VecDeque::new(),
             is_placed: Layouts::default(),
             has_left_with_hints: false,
@@ -109,6 +112,7 @@ impl AddressBook {
             // A former member hears from nobody unasked, so it must follow a move by the layout alone.
             let has_stayed = entry.is_member && before == entry.all_listed();
             entry.heard = entry.heard.filter(|at| has_stayed || entry.lists(*at));
+            entry.given = entry.given.filter(|_| has_stayed);
         }
         self.entries.retain(|_, it| it.is_member || it.founder.is_some() || it.host.is_some());
         self.strangers.retain(|(node, _)| !membership.has(*node));
@@ -128,6 +132,23 @@ impl AddressBook {
         }
         self.choose_calls();
         true
+    }
+
+    pub(crate) fn add_host(&mut self, name: &str, address: SocketAddr) {
+        self.hosts.insert(name.into(), address);
+    }
+
+    /// The members of `membership` that are under `[hosts]`, with their addresses there.
+    pub(crate) fn hosts_of(&self, membership: &Membership) -> Vec<(NodeId, SocketAddr)> {
+        membership.members().filter_map(|it| Some((it.id, *self.hosts.get(&it.name)?))).collect()
+    }
+
+    /// Records the address that an operator gives to a joiner of the change under way.
+    pub(crate) fn give(&mut self, node: NodeId, address: SocketAddr) {
+        let Some(entry) = self.entries.get_mut(&node) else { return };
+        entry.given = Some(address);
+        entry.heard = entry.heard.filter(|at| *at == address);
+        self.choose_calls();
     }
 
     /// Follows this node's plan.
@@ -188,15 +209,15 @@ impl AddressBook {
         entry.staged.filter(|at| !entry.called.contains(at))
     }
 
-    /// Returns the first and the present addresses of `founders`, except this node's present ones.
-    pub(crate) fn of_founders(
-        &self,
-        founders: impl Iterator<Item = NodeId>,
-    ) -> BTreeSet<SocketAddr> {
-        let mut all = BTreeSet::new();
-        for entry in founders.filter_map(|node| self.entries.get(&node)) {
-            all.extend(entry.called.iter().copied().chain(entry.file()));
-        }
+    /// Where to look for a founder that may have lost its disk, except at this node's addresses.
+    ///
+    /// A member that answers is not called at its first address. Its machine may still have that address.
+    /// It would then send from there, and this node would drop its messages.
+    pub(crate) fn of_founder(&self, node: NodeId, is_silent: bool) -> BTreeSet<SocketAddr> {
+        let Some(entry) = self.entries.get(&node) else { return BTreeSet::new() };
+        let answers = entry.is_member && entry.heard.is_some() && !is_silent;
+        let mut all = entry.called.clone();
+        all.extend(entry.file().filter(|_| !answers));
         &all - &self.of(self.me)
     }
 
@@ -233,7 +254,9 @@ impl AddressBook {
         let (sender, counts) = match says {
             Message::AnyLayout(AnyLayout::Gossip { .. }) if is_outside => (Sender::Stranger, true),
             Message::AnyLayout(AnyLayout::News(news)) if is_outside => {
-                (Sender::Stranger, entry.and_then(Entry::file) == Some(address) || is_listed(news))
+                let is_in_file = entry.and_then(Entry::file) == Some(address)
+                    || self.hosts_of(news).contains(&(node, address));
+                (Sender::Stranger, is_in_file || is_listed(news))
             }
             // This node has missed the member's move.
             Message::AnyLayout(AnyLayout::News(news)) if is_member => {
@@ -247,7 +270,8 @@ impl AddressBook {
     /// Whether `node` is a member, and the file, a layout or the plan has it at `address`.
     pub(crate) fn knows(&self, node: NodeId, address: SocketAddr) -> bool {
         let Some(entry) = self.entries.get(&node).filter(|it| it.is_member) else { return false };
-        [entry.heard, entry.host, entry.staged, entry.untried()].contains(&Some(address))
+        [entry.heard, entry.given, entry.host, entry.staged, entry.untried()]
+            .contains(&Some(address))
             || (entry.lists(address) && !self.has_lost(entry, address))
     }
 
@@ -302,7 +326,7 @@ impl AddressBook {
         {
             let id = (self.is_inside() && entry.is_member).then_some(*node);
             let listed = entry.all_listed().into_iter().filter(|at| !self.has_lost(entry, *at));
-            for address in listed.chain(entry.file()).chain(entry.staged) {
+            for address in listed.chain(entry.file()).chain(entry.staged).chain(entry.given) {
                 places.insert((address, id));
             }
         }

@@ -195,3 +195,14 @@ fn a_call_to_the_layout_of_the_original_stops_the_node() {
     book.entries.get_mut(&NodeId(1)).unwrap().called.insert(at(21));
     book.assert_calls_are_safe();
 }
+
+#[test]
+fn a_founder_is_called_at_its_first_address_unless_it_answers_elsewhere() {
+    let (mut book, founding) = book(0, &[(0, 10), (1, 11), (2, 12)]);
+    book.learn(&founding.propose(layout(&[(0, 10), (1, 21)])).advance().advance().advance());
+    assert_eq!(book.of_founder(NodeId(1), false), [at(11), at(21)].into());
+    assert_eq!(book.admit(NodeId(1), at(21), &gossip()), Sender::Member);
+    assert_eq!(book.of_founder(NodeId(1), false), [at(21)].into());
+    assert_eq!(book.of_founder(NodeId(1), true), [at(11), at(21)].into());
+    assert_eq!(book.of_founder(NodeId(2), false), [at(12)].into());
+}

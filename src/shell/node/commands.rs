@@ -1,11 +1,12 @@
 //! Checks and executes operator commands (`dynamo admin`), and remembers their answers.
 
-use super::Shell;
+use super::{Shell, hosts};
 use crate::addresses::NOWHERE;
 use crate::names::{debugged, named};
 use crate::wire::codec::Frame;
 use crate::wire::name_of;
 use dynamo_protocol::door::Input;
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, CommandError, Membership, Step, plan};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{LayoutError, Member};
@@ -48,6 +49,11 @@ impl Shell {
     }
 
     fn obey(&mut self, command: Command) -> Result<(), String> {
+        if let Command::Stage(Step::Address { node, address }) = &command
+            && self.is_unplanned_joiner(*node)
+        {
+            return self.follow_joiner(*node, address);
+        }
         let told = debugged(&command, self.node.membership());
         let checked = match command {
             Command::Commit(hash) => self.commit(hash),
@@ -66,6 +72,26 @@ impl Shell {
             self.step(Input::Operator(command));
         }
         self.follow_plan();
+        Ok(())
+    }
+
+    /// Whether only the next layout has `node`. A plan builds on the present layout, and cannot move it.
+    fn is_unplanned_joiner(&self, node: NodeId) -> bool {
+        let Some(known) = self.node.membership() else { return false };
+        let is_planned = || plan(known.current(), &self.node.staged()).is_ok_and(|it| it.has(node));
+        known.has(node) && !known.current().has(node) && !is_planned()
+    }
+
+    /// Looks for a joiner at `address`, so that its change can end. This is not stored.
+    fn follow_joiner(&mut self, node: NodeId, address: &str) -> Result<(), String> {
+        let name = named(&node.to_string(), self.node.membership());
+        let is_usable = |it: &SocketAddr| it.port() != 0 && !it.ip().is_unspecified();
+        let Some(address) = address.parse().ok().filter(is_usable) else {
+            return Err(format!("{name} cannot be reached at {address:?}; write IP:PORT"));
+        };
+        tracing::info!("{} looks for {name} at {address}", self.me.name);
+        self.book.give(node, address);
+        hosts::trust(&self.book, &mut self.endpoint);
         Ok(())
     }
 

@@ -4,6 +4,9 @@
 //! (`change/confirmation.rs` in the core). So a cluster whose layout has changed calls its founders
 //! in every round of gossip, even those that have left. If no such call comes for [`QUIET_ROUNDS`],
 //! the unconfirmed nodes guess that their layout is the present one.
+//!
+//! That guess needs all founders. So while one founder is known to have the present layout, the founders
+//! that are members and answer get only the usual gossip.
 
 use super::Shell;
 use crate::wire::codec::Frame;
@@ -28,6 +31,8 @@ pub(super) struct Founders {
     unconfirmed: BTreeMap<NodeId, LayoutHash>,
     /// The members that have gossiped with this unconfirmed node. It may need more than one.
     confirmed: BTreeSet<NodeId>,
+    /// Whether a founder has sent a message with this node's view in this round.
+    has_heard_founder: bool,
 }
 
 impl Founders {
@@ -38,6 +43,7 @@ impl Founders {
             quiet_rounds: 0,
             unconfirmed: BTreeMap::new(),
             confirmed: BTreeSet::new(),
+            has_heard_founder: false,
         }
     }
 }
@@ -69,6 +75,13 @@ impl Shell {
         }
     }
 
+    /// Records that a message of `from` has counted.
+    pub(super) fn watch_founder(&mut self, from: NodeId, view: View) {
+        if !self.founders.has_heard_founder && view.version > 0 && view == self.node.view() {
+            self.founders.has_heard_founder = self.config.founding().is_some_and(|it| it.has(from));
+        }
+    }
+
     pub(super) fn end_founders_round(&mut self) {
         if self.founders_deadline().is_none_or(|due| self.began < due) {
             return;
@@ -79,6 +92,7 @@ impl Shell {
             true => self.guess_if_quiet(),
             false => self.call_founders(),
         }
+        self.founders.has_heard_founder = false;
     }
 
     fn guess_if_quiet(&mut self) {
@@ -110,7 +124,17 @@ impl Shell {
 
     fn call_founders(&mut self) {
         let Some(founding) = self.config.founding() else { return };
-        for address in self.book.of_founders(founding.members().map(|member| member.id)) {
+        let Some(known) = self.node.membership() else { return };
+        let may_guess = !founding.has(self.me.id) && !self.founders.has_heard_founder;
+        let mut addresses = BTreeSet::new();
+        for founder in founding.members().map(|member| member.id) {
+            let is_silent = self.is_silent(founder);
+            let answers = known.has(founder) && !is_silent && self.book.heard(founder).is_some();
+            if may_guess || !answers {
+                addresses.extend(self.book.of_founder(founder, is_silent));
+            }
+        }
+        for address in addresses {
             self.show_view(address);
         }
     }

@@ -79,6 +79,7 @@ impl Shell {
                     self.repeat_answer(request.id, Asker::Forwarder(from), address);
                     self.endpoint.counters.count("forwarded-puts");
                 }
+                self.watch_founder(from, view);
                 self.confirm(from, view, &message);
                 self.watch_inflow(from, address, &message);
                 let ambient = self.ambient();

@@ -7,6 +7,14 @@ use dynamo_protocol::ids::NodeId;
 use std::net::{IpAddr, SocketAddr};
 
 impl Shell {
+    /// Gives the entries of `[hosts]` to the members with those names.
+    pub(super) fn follow_hosts(&mut self) {
+        let Some(membership) = self.node.membership() else { return };
+        for (node, address) in self.book.hosts_of(membership) {
+            self.relocate(node, address);
+        }
+    }
+
     /// Records the address that a node's host name resolves to. Key ownership and the layout do not
     /// change.
     pub fn relocate(&mut self, node: NodeId, address: SocketAddr) {
@@ -22,6 +30,18 @@ impl Shell {
                 member.address,
                 name = member.name,
             );
+        }
+    }
+}
+
+/// Tells the node where its file puts the node called `name`, by a host name or under `[hosts]`.
+pub fn resolve_host(shell: &mut Shell, name: &str, address: SocketAddr) {
+    let founding = shell.config.founding();
+    match founding.and_then(|all| all.members().find(|it| it.name == name)) {
+        Some(founder) => shell.relocate(founder.id, address),
+        None => {
+            shell.book.add_host(name, address);
+            shell.follow_hosts();
         }
     }
 }

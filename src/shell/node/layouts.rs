@@ -64,6 +64,7 @@ impl Shell {
                 tracing::warn!("{} is no longer a member: it refuses requests", self.me.name);
             }
             self.gossip.stir(self.now.at);
+            self.follow_hosts();
             self.follow_plan();
         }
         self.book.set_left_with_hints(!self.book.is_inside() && self.has_hints());

@@ -162,7 +162,7 @@ fn a_former_member_hands_off_its_hints_once_its_stale_file_is_corrected() {
     let simulation = read("procedures.toml");
     let is_corrected =
         |seed| safe_runs(&simulation, seed..seed + 1).counts.contains_key("stale-files");
-    assert!((118..2_000).any(is_corrected));
+    assert!((429..2_000).any(is_corrected));
 }
 
 #[test]

@@ -52,14 +52,32 @@ impl Admin {
     }
 
     pub(super) fn address(&self, name: &str, address: SocketAddr) -> Result<ExitCode> {
-        let node = self.planned(name)?;
+        let members = self.members()?;
+        let (known, planned) = (&members.membership, planned_layout(&members));
+        // A plan builds on the present layout, so it lacks the joiners of a change under way.
+        let joiner = known.members().find(|it| it.name == name && !known.current().has(it.id));
+        let joiner = joiner.filter(|it| !planned.as_ref().is_ok_and(|plan| plan.has(it.id)));
+        let node = match joiner {
+            Some(joiner) => joiner.id,
+            None => find(planned?.members().iter(), name)?.id,
+        };
+        let step = Step::Address { node, address: address.to_string() };
         match self.who_is_at(address)? {
             None => bail!("no node answers at {address}; start {name} there first"),
             Some(there) if there.me.id != node => {
                 let its = there.me.name;
                 bail!("the node at {address} is {its}, not {name}; correct one of them")
             }
-            Some(_) => self.stage(Step::Address { node, address: address.to_string() }),
+            Some(_) if joiner.is_some() => {
+                self.tell(&Command::Stage(step))?;
+                let text = format!(
+                    "{} looks for {name} there until it restarts; tell the other members too, and when \
+                     the change has ended, repeat this command and run `dynamo admin commit`",
+                    members.me.name
+                );
+                self.done(&text, "noted")
+            }
+            Some(_) => self.stage(step),
         }
     }
 

@@ -3,6 +3,7 @@
 
 mod clients;
 mod library;
+mod moves;
 mod neighbours;
 mod network;
 mod operator;

@@ -4,6 +4,7 @@ use super::network::{Flag, Network, Side};
 use super::operator::FOUNDERS;
 use super::{for_seeds, grow, weight};
 use dynamo_protocol::membership::Command;
+use dynamo_shell::internal;
 
 const MACHINES: usize = 2 * FOUNDERS;
 
@@ -16,7 +17,7 @@ fn resolve(network: &mut Network, machine: usize) {
     machine.file.hosts = hosts;
     if let Some(shell) = &mut machine.shell {
         for (node, address) in &machine.file.hosts {
-            shell.relocate(*node, *address);
+            internal::resolve_host(shell, &node.to_string(), *address);
         }
     }
 }

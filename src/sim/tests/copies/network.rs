@@ -70,6 +70,12 @@ pub(super) struct Machine {
     pub(super) side: Side,
     pub(super) id: NodeId,
     pub(super) address: SocketAddr,
+    /// Another address of the machine. The node listens on both.
+    pub(super) second: Option<SocketAddr>,
+    /// The address that each peer has last called. Like the real socket, the node sends from there.
+    pub(super) reached: BTreeMap<SocketAddr, SocketAddr>,
+    /// Whether only immediate answers come from the called address, as behind some NATs.
+    pub(super) forgets_callers: bool,
     pub(super) file: File,
     /// The disk while the node is stopped.
     pub(super) disk: Disk,
@@ -180,7 +186,9 @@ impl Network {
     /// Starts or restarts a node.
     pub(super) fn start(&mut self, machine: usize, flag: Flag) {
         self.stop(machine);
-        let Machine { side, id, address, file, disk, shell } = &mut self.machines[machine];
+        let Machine { side, id, address, reached, file, disk, shell, .. } =
+            &mut self.machines[machine];
+        reached.clear();
         let founders = file.founders.iter().map(|(id, at)| member(*id, *at)).collect();
         let strategy = Strategy::EqualPartitions { partitions: 16 };
         let layout = Layout::new(strategy, 3, founders).unwrap();
@@ -212,7 +220,7 @@ impl Network {
             shell.seal(secrets.clone(), seed);
         }
         for (node, address) in &file.hosts {
-            shell.relocate(*node, *address);
+            internal::resolve_host(shell, &node.to_string(), *address);
         }
         shell.step(Input::Verify { life: incarnation, latest });
     }
@@ -241,7 +249,7 @@ impl Network {
     }
 
     pub(super) fn side_at(&self, address: SocketAddr) -> Option<Side> {
-        self.machines.iter().find(|it| it.address == address).map(|it| it.side)
+        self.machines.iter().find(|it| it.is_at(address)).map(|it| it.side)
     }
 
     /// Returns the frames that reach the operator.
@@ -260,11 +268,11 @@ impl Network {
         arriving.retain(|_| self.draw(100) > 0);
         for machine in &mut self.machines {
             for datagram in machine.work(&arriving, self.now) {
-                self.in_flight.push(Flight {
-                    side: Some(machine.side),
-                    from: machine.address,
-                    datagram,
-                });
+                let from = *machine.reached.get(&datagram.to).unwrap_or(&machine.address);
+                self.in_flight.push(Flight { side: Some(machine.side), from, datagram });
+            }
+            if machine.forgets_callers {
+                machine.reached.clear();
             }
         }
         let mut answers = Vec::new();
@@ -295,10 +303,15 @@ impl Network {
 }
 
 impl Machine {
+    pub(super) fn is_at(&self, address: SocketAddr) -> bool {
+        self.address == address || self.second == Some(address)
+    }
+
     fn work(&mut self, arriving: &[Flight], now: Now) -> Vec<Datagram> {
         let mut sent = Vec::new();
+        let mine = Vec::from_iter(arriving.iter().filter(|it| self.is_at(it.datagram.to)));
         let Some(shell) = &mut self.shell else { return sent };
-        let mine = Vec::from_iter(arriving.iter().filter(|it| it.datagram.to == self.address));
+        self.reached.extend(mine.iter().map(|it| (it.from, it.datagram.to)));
         if mine.is_empty() && shell.next_deadline().is_none_or(|due| now.at < due) {
             return sent;
         }

@@ -7,10 +7,10 @@ use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
 use dynamo_protocol::membership::{Command, LayoutHash, Step, plan};
 use dynamo_protocol::message::{Answer, Operation, Request};
 use dynamo_protocol::ring::Layout;
-use dynamo_shell::admin::survey::Survey;
+use dynamo_shell::admin::survey::{Round, Survey};
 use dynamo_shell::wire::codec::Frame;
 use dynamo_shell::wire::status::{Digests, Members, Status};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 pub(super) const FOUNDERS: usize = 3;
@@ -30,7 +30,17 @@ impl Network {
     }
 
     fn add(&mut self, side: Side, id: NodeId, address: SocketAddr, file: File) -> usize {
-        self.machines.push(Machine { side, id, address, file, disk: Disk::default(), shell: None });
+        self.machines.push(Machine {
+            side,
+            id,
+            address,
+            second: None,
+            reached: BTreeMap::new(),
+            forgets_callers: false,
+            file,
+            disk: Disk::default(),
+            shell: None,
+        });
         self.machines.len() - 1
     }
 
@@ -175,17 +185,28 @@ impl Network {
         all
     }
 
+    fn ask_members(&self, machine: usize) -> Round {
+        let ask = |address| {
+            let there = self.machines.iter().position(|it| it.is_at(address));
+            (address, there.and_then(|it| self.status(it, Digests::Roots)))
+        };
+        self.check_addresses(machine).into_iter().map(ask).collect()
+    }
+
+    /// Asks once, like `dynamo status`.
+    pub(super) fn survey(&self, machine: usize) -> Survey {
+        let mut survey = Survey::default();
+        survey.add(self.ask_members(machine));
+        survey
+    }
+
     /// Waits like `dynamo status --wait`, and until no change is under way.
     #[track_caller]
     pub(super) fn await_whole(&mut self, machine: usize) {
         let mut survey = Survey::default();
         for _ in 0..240 {
             self.wait(500);
-            let ask = |address| {
-                let there = self.machines.iter().position(|it| it.address == address);
-                (address, there.and_then(|it| self.status(it, Digests::Roots)))
-            };
-            survey.add(self.check_addresses(machine).into_iter().map(ask).collect());
+            survey.add(self.ask_members(machine));
             let has_ended =
                 self.members(machine).is_some_and(|it| it.membership.change().is_none());
             if has_ended && survey.is_whole() {

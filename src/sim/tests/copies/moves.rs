@@ -1,0 +1,120 @@
+//! Nodes of one cluster that move. A machine may keep its old address, and a file may have `[hosts]`.
+
+use super::network::{Flag, Network};
+use super::operator::FOUNDERS;
+use super::{for_seeds, grow, weight};
+use dynamo_fixtures::Disk;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::membership::{Command, Step};
+
+/// How many messages all nodes have dropped for their source address.
+fn dropped(network: &Network) -> u64 {
+    let shells = network.machines.iter().filter_map(|it| it.shell.as_ref());
+    let counters = shells.flat_map(|it| it.counters().iter());
+    counters.filter(|(name, _)| *name == "refused-spoofed").map(|(_, count)| count).sum()
+}
+
+/// Lists `members` under `[hosts]` in each other's files, and restarts them.
+fn list_as_hosts(network: &mut Network, members: &[usize]) {
+    let place = |it: &usize| (network.machines[*it].id, network.machines[*it].address);
+    let hosts = Vec::from_iter(members.iter().map(place));
+    for member in members {
+        network.machines[*member].file.hosts.extend(hosts.clone());
+        network.start(*member, Flag::None);
+    }
+}
+
+#[test]
+fn members_that_keep_their_old_addresses_drop_no_messages() {
+    for_seeds(8, |network| {
+        let step = weight(network);
+        network.change(0, step);
+        for _ in 0..network.draw(3) {
+            grow(network, 0);
+        }
+        for machine in 0..FOUNDERS {
+            let old = network.machines[machine].address;
+            let step = network.relocate(machine);
+            network.machines[machine].second = (network.draw(4) > 0).then_some(old);
+            network.change((machine + 1) % FOUNDERS, step);
+        }
+        if network.draw(2) == 0 {
+            list_as_hosts(network, &Vec::from_iter(0..network.machines.len()));
+        }
+        network.wait(10_000);
+        let before = dropped(network);
+        network.fill(0);
+        network.wait(10_000);
+        assert_eq!(dropped(network), before);
+        network.await_whole(0);
+    });
+}
+
+#[test]
+fn an_empty_disk_finds_members_that_only_its_hosts_have() {
+    for_seeds(4, |network| {
+        let members = Vec::from_iter(FOUNDERS..2 * FOUNDERS);
+        for _ in &members {
+            grow(network, 0);
+        }
+        for founder in 0..FOUNDERS {
+            network.change(FOUNDERS, Step::Leave(NodeId(founder as u64)));
+        }
+        network.fill(FOUNDERS);
+        for founder in 0..FOUNDERS {
+            network.stop(founder);
+        }
+        for member in &members {
+            network.relocate(*member);
+        }
+        list_as_hosts(network, &members);
+        network.await_whole(FOUNDERS);
+        let wiped = members[network.draw(members.len())];
+        network.stop(wiped);
+        network.machines[wiped].disk = Disk::default();
+        network.start(wiped, Flag::None);
+        network.await_whole(FOUNDERS + (wiped + 1) % FOUNDERS);
+        network.check_keys(wiped);
+    });
+}
+
+#[test]
+fn a_change_ends_once_the_members_have_the_address_of_a_moved_joiner() {
+    for_seeds(4, |network| {
+        network.fill(0);
+        let join = network.joiner(0);
+        network.stop(FOUNDERS);
+        assert!(network.tell(0, Command::Stage(join)) && network.commit(0));
+        let step = network.relocate(FOUNDERS);
+        network.wait(10_000);
+        assert!(network.members(1).unwrap().membership.change().is_some());
+        let nowhere = Step::Address { node: NodeId(FOUNDERS as u64), address: "0.0.0.0:0".into() };
+        assert!(!network.tell(1, Command::Stage(nowhere)));
+        for member in 0..FOUNDERS {
+            assert!(network.tell(member, Command::Stage(step.clone())));
+        }
+        network.await_whole(1);
+        network.change(0, step);
+        network.check_keys(FOUNDERS);
+    });
+}
+
+#[test]
+fn a_cluster_is_not_whole_while_it_drops_the_requests_of_a_member() {
+    for_seeds(4, |network| {
+        let step = weight(network);
+        network.change(0, step);
+        network.fill(0);
+        // The members call the second address, and the node sends from the first until they do.
+        let old = network.machines[0].address;
+        network.relocate(0);
+        network.machines[0].second = Some(old);
+        network.await_whole(1);
+        network.machines[0].forgets_callers = true;
+        network.wait(5_000);
+        let reasons = network.survey(1).reasons();
+        assert!(reasons.iter().any(|it| it.contains("drops messages of n0")), "{reasons:?}");
+        network.machines[0].forgets_callers = false;
+        network.await_whole(1);
+    });
+}
