@@ -285,12 +285,18 @@ impl HistoryFeed {
                     let covers = |of: &BTreeMap<usize, Vec<Write>>| {
                         history.covers(key as u32, &returned, of.get(&key).unwrap_or(&none))
                     };
+                    // The history checker knows no refusals, and a get must not return a refused put.
+                    let all = phases.run.ghost.history.as_ref().expect("phases");
+                    let mut places = puts.iter().filter_map(|put| plan.place_of(put));
+                    let has_refused = places
+                        .any(|(by, step)| all[plan.operation(by, step)].phase == Phase::Absent);
                     let judged = [
                         (Property::ReadYourWrites, covers(&session.own)),
                         (Property::MonotonicReads, covers(&session.read)),
                         (
                             Property::Regular,
-                            history.is_regular(key as u32, &session.begun, &returned),
+                            !has_refused
+                                && history.is_regular(key as u32, &session.begun, &returned),
                         ),
                     ];
                     wrong.extend(judged.iter().filter(|(_, holds)| !holds).map(|(what, _)| *what));

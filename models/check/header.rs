@@ -27,10 +27,7 @@ impl Report {
             true if scenario.expect.is_empty() || scenario.sought().is_some() => {
                 ("", String::new())
             }
-            true => (
-                ", then one read of any key at any node once no message is in flight",
-                String::new(),
-            ),
+            true => (", then a get once nothing is in flight", String::new()),
             false => {
                 let steps = joined(&scenario.setup, ", ");
                 ("", format!(", after a fixed setup ({steps})"))

@@ -122,7 +122,7 @@ fn the_final_read_is_no_witness() {
         assert_eq!(why_empty(&["put a@0", "get a@0 r=all"], "", property), None);
     }
     let report = report(&["put a"], "expect.regular = 'holds'", None);
-    assert!(report.bounds().contains("at any node once no message is in flight"));
+    assert!(report.bounds().contains("then a get once nothing is in flight"));
 }
 
 #[test]
