@@ -8,6 +8,7 @@ use dynamo_node::config::NodeConfig;
 use dynamo_node::faults::FaultConfig;
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::message::Refusal;
+use dynamo_protocol::settings::{DurabilityMode, Settings};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -280,6 +281,27 @@ impl Fate {
             }
         }
     }
+}
+
+#[test]
+fn with_buffered_writes_only_a_crash_adds_an_actor() {
+    let settings = Settings { durability: DurabilityMode::Buffered, ..Settings::new(2, 2, 2) };
+    let (mut cluster, key) = (Cluster::start_with(2, settings), Key::from("k"));
+    let actors_after_a_put = |cluster: &Cluster| {
+        let mut client = cluster.client(0);
+        wait_until("a put", || client.put(&key, Value::from("v"), None).is_ok());
+        match client.get(&key).unwrap() {
+            Read::Found { context, .. } => context.actors(),
+            other => panic!("{other:?}"),
+        }
+    };
+    assert_eq!(actors_after_a_put(&cluster), 1);
+    cluster.stop(0);
+    cluster.restart(0);
+    assert_eq!(actors_after_a_put(&cluster), 1);
+    cluster.kill(0);
+    cluster.restart(0);
+    assert_eq!(actors_after_a_put(&cluster), 2);
 }
 
 /// A node must detect an outdated disk, and must not mistake a current disk for an outdated one.

@@ -13,6 +13,7 @@ use crate::wire::socket::Received;
 use crate::wire::{last_session_of, now_us};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input};
+use dynamo_protocol::internal::STOP;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Incarnation;
@@ -245,9 +246,18 @@ impl Server {
                 self = self.restart()?;
             }
         }
-        self.shell.node_mut().store_mut().flush()?;
+        self.stop_core()?;
         tracing::info!("{} stops", self.name);
         Ok(std::mem::take(self.shell.counters_mut()))
+    }
+
+    /// Syncs all buffered writes, and only then lets the core record that none is lost.
+    fn stop_core(&mut self) -> Result<(), NodeError> {
+        let node = self.shell.node_mut();
+        node.store_mut().flush()?;
+        node.handle(STOP);
+        self.commit()?;
+        Ok(())
     }
 
     fn wait(&mut self, events: &mut Events) -> Result<(), NodeError> {

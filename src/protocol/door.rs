@@ -77,6 +77,12 @@ pub enum Input {
     Suspect(NodeId),
 }
 
+/// Tells a node that all its writes are on disk, and that its process stops. The node then ignores
+/// all inputs. Its next start need not distrust the writes that it has buffered.
+///
+/// [`Input`] cannot grow, so this is an [`Input::Clock`] that no clock gives.
+pub(crate) const STOP: Input = Input::Clock { latest: ClientId(u64::MAX) };
+
 /// How a node's process starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Start {

@@ -122,6 +122,9 @@ pub mod internal {
     pub use crate::node::reap::{Vote, votes};
     pub use crate::node::refill::wants_only_gained;
     pub use crate::node::requests::origins::{forget_spent_origins, has_spent_origin};
+
+    /// The last input of a process that stops cleanly. Flush the store first.
+    pub const STOP: crate::door::Input = crate::door::STOP;
 }
 pub mod level;
 pub mod limits;

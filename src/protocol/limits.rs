@@ -14,10 +14,13 @@ pub const MAX_SIBLINGS: usize = 64;
 /// The maximum total size of a key's values, in bytes. A put that would exceed it is refused.
 pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 
-/// The maximum number of actors (writer identities) in a key's version vector. At this limit, a
-/// put's context may not add new actors. Each node that coordinates a put to the key usually adds
-/// one actor, and another after each disk loss.
-pub const MAX_CONTEXT_ACTORS: usize = 256;
+/// The maximum number of actors (writer identities) in a key's version vector. Above this limit, a
+/// put's context may name only writes that the coordinator's copy has seen.
+///
+/// The limit guards against invented contexts, so honest use must stay far below it. A node adds one
+/// actor to a key that it writes, and another after each lost disk, each start in doubt about its
+/// disk, and each crash with buffered writes. A page of the largest objects must still fit a frame.
+pub const MAX_CONTEXT_ACTORS: usize = 4096;
 
 /// The maximum number of requests that a node coordinates or forwards at the same time. Further
 /// requests are refused as busy.

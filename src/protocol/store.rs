@@ -86,8 +86,8 @@ pub enum Record {
         versioning: Versioning,
         /// The indexes that are complete on this disk.
         indexes: Indexes,
-        /// Whether the last run of the node buffered its writes of clients' data. If so, a crash
-        /// may have lost some of these writes.
+        /// Whether the last run of the node buffered its writes of clients' data, and did not stop
+        /// cleanly. If so, a crash may have lost some of these writes.
         buffered: bool,
     },
     /// The content of [`RecordKey::Sessions`]: a summary of the client sessions.

@@ -39,7 +39,7 @@ pub use {
 };
 
 use crate::config::Config;
-use crate::door::{Ambient, Delay, Effects, Ignored, Input, Timer};
+use crate::door::{Ambient, Delay, Effects, Ignored, Input, STOP, Timer};
 use crate::ids::NodeId;
 use crate::limits;
 use crate::membership::View;
@@ -140,6 +140,7 @@ impl Node {
         match input {
             Input::Start(start) => self.start(start),
             _ if self.base.incarnation.is_none() => self.base.ignore(Ignored::NotStarted),
+            Input::Clock { .. } if input == STOP => self.stop(),
             Input::Verify { life, latest } => self.verify(life, latest),
             input if self.is_verifying() => self.wait(input),
             Input::Client { request, ambient } => {

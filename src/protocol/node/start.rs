@@ -1,4 +1,4 @@
-//! Starts a node: on an empty disk, on its own disk, or on an old state of its disk.
+//! Starts a node: on an empty disk, on its own disk, or on an old state of its disk. Also stops it.
 
 use super::base::{Base, Recovery};
 use super::requests::sessions;
@@ -28,6 +28,22 @@ impl Node {
         let Some(incarnation) = incarnation else { return base.ignore(Ignored::BadStart) };
         base.incarnation = Some(incarnation);
         self.set_timers();
+    }
+
+    /// Stops the node, and records that no buffered write is lost. The next start then keeps the
+    /// write counters, so the node adds no actor to the keys that it writes.
+    ///
+    /// Counters from before an earlier crash stay suspect until the sweep has removed them.
+    pub(super) fn stop(&mut self) {
+        let base = &mut self.base;
+        if let Some(Record::Identity { node, incarnation, versioning, indexes, buffered: true }) =
+            base.store.get(&RecordKey::Identity)
+            && !base.removes_counters()
+        {
+            let record = Record::Identity { node, incarnation, versioning, indexes, buffered: false };
+            base.store.put(RecordKey::Identity, record, Durability::Durable);
+        }
+        base.incarnation = None;
     }
 
     /// Starts the timers for background work. Without them, work such as hinted handoff would not

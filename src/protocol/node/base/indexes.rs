@@ -222,6 +222,11 @@ impl Base {
         self.store.remove(&RecordKey::Counter(key.clone()), Durability::Durable);
     }
 
+    /// Whether the sweep is still removing write counters that a crash may have set back.
+    pub(crate) fn removes_counters(&self) -> bool {
+        self.sweep.as_ref().is_some_and(|sweep| matches!(sweep.next, RecordKey::Counter(_)))
+    }
+
     /// Whether an index rebuild is still removing old entries. If so, writes need not update the
     /// indexes, because the rebuild indexes all objects afterwards.
     fn removes_indexes(&self) -> bool {

@@ -5,6 +5,7 @@ use dynamo_fixtures::*;
 use dynamo_protocol::config::DurabilityMode::{self, Buffered, Durable, OneDurable};
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::internal::STOP;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::settings::Settings;
@@ -69,6 +70,20 @@ fn after_a_start_in_a_buffered_mode_no_counter_is_continued() {
         assert_eq!(values_of(&all), ["a", "b", "next", "next"]);
         let mut again = n0.restarted();
         assert!(takes_fresh_epoch(&mut again, 3), "{mode:?}: it cannot know what was lost");
+    }
+}
+
+#[test]
+fn a_clean_stop_keeps_the_counters_until_the_next_crash() {
+    for mode in [Buffered, OneDurable] {
+        let mut n0 = in_mode(mode, 0);
+        n0.ask(put(1, "a"));
+        n0.node.store_mut().flush();
+        n0.take(STOP);
+        assert_eq!(n0.ask(put(2, "b")), ignored(Ignored::NotStarted));
+        let mut again = n0.crashed();
+        assert!(!takes_fresh_epoch(&mut again, 3), "{mode:?}");
+        assert!(takes_fresh_epoch(&mut again.crashed(), 4), "{mode:?}: that put is lost");
     }
 }
 

@@ -331,6 +331,13 @@ fn a_key_of_many_actors_can_still_be_written_and_deleted() {
     assert_eq!(n0.values(), ["c"]);
 }
 
+/// Three nodes that crash every day for a year, with buffered writes, leave about this many actors.
+#[test]
+fn an_owner_without_a_copy_takes_the_context_of_an_old_key() {
+    let mut n0 = Setup { w: 1, ..USUAL }.node(0);
+    assert_eq!(answers(&n0.ask(write(1, Some(context(1100)), Some("a")))), [ok()]);
+}
+
 /// Builds an object whose version vector includes all actors of `context`. Merges can produce such
 /// an object.
 fn object_over(context: Context) -> Object {

@@ -4,6 +4,7 @@
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Effect, Ignored, Input, Note, Start, Timer};
 use dynamo_protocol::ids::{ClientId, Key, NodeId, RequestId, Value};
+use dynamo_protocol::internal::STOP;
 use dynamo_protocol::limits::SWEEP_BATCH;
 use dynamo_protocol::merkle::{self, Hash};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, SameLayout};
@@ -111,6 +112,21 @@ fn indexes_are_made_anew_in_batches_while_the_node_serves() {
     damaged.node.store_mut().remove(&first.expect("a tombstone").0, Durability::Durable);
     let expected = expected_indexes(&damaged);
     assert!(records(&expected).any(|(name, _)| damaged.node.store().get(&name).is_none()));
+}
+
+#[test]
+fn a_clean_stop_during_a_sweep_keeps_no_counter_from_before_the_crash() {
+    let (mut host, _) = restart(&full());
+    while host.node.is_sweeping() {
+        let mut stopped = host.clone();
+        stopped.take(STOP);
+        let mut again = restart(&stopped).0;
+        finish(&mut again);
+        assert_indexed(&again);
+        let mut names = records(again.node.store()).map(|(name, _)| name);
+        assert!(!names.any(|name| matches!(name, RecordKey::Counter(_))));
+        host.fire(Timer::Settle);
+    }
 }
 
 #[test]
