@@ -150,34 +150,40 @@ impl Tally {
         }
     }
 
+    /// The request has reached its quorum if it has done so in each layout. It has failed if the
+    /// quorum of one layout is out of reach.
     pub fn standing(&self) -> Standing {
-        if self.count(self.accepted()) >= self.need() {
-            Standing::Reached
-        } else if self.count(self.accepted().chain(self.silent())) < self.need() {
-            Standing::Failed
-        } else {
-            Standing::Pending
+        let mut standing = Standing::Reached;
+        for (owners, need) in self.each_quorum() {
+            if self.count(owners, self.accepted()) >= need {
+                continue;
+            }
+            if self.count(owners, self.accepted().chain(self.silent())) < need {
+                return Standing::Failed;
+            }
+            standing = Standing::Pending;
         }
+        standing
     }
 
-    /// Counts the distinct replicas among `nodes`. An owner and its fallback count as one replica,
-    /// because only one copy remains after the handoff.
-    ///
-    /// During a layout change, the old and the new owners are counted separately, and the result is
-    /// the lower count. The two quorum sizes may differ, but the caller compares the result with
-    /// the larger one, [`Tally::need`]. So the owners with the smaller quorum start with a bonus.
-    /// For example, with the sizes 2 and 3, their count starts at 1.
-    fn count(&self, nodes: impl Iterator<Item = NodeId>) -> u8 {
-        if self.homes.is_empty() && self.quorums.is_empty() {
+    /// Returns the owners and the size of each quorum that the request needs. During a layout
+    /// change there are two. Otherwise there is one, and `None` means that every replica counts.
+    fn each_quorum(&self) -> impl Iterator<Item = (Option<&BTreeSet<NodeId>>, u8)> {
+        (0..self.quorums.len().max(1)).map(|layout| match self.quorums.get(layout) {
+            Some(owners) => (Some(owners), self.need.in_layout(layout)),
+            None => (None, self.need()),
+        })
+    }
+
+    /// Counts the distinct `owners` that `nodes` answer for. An owner and its fallback count as one
+    /// replica, because only one copy remains after the handoff.
+    fn count(&self, owners: Option<&BTreeSet<NodeId>>, nodes: impl Iterator<Item = NodeId>) -> u8 {
+        if self.homes.is_empty() && owners.is_none() {
             return nodes.count() as u8;
         }
         let places: BTreeSet<NodeId> = nodes.map(|node| self.home(node).unwrap_or(node)).collect();
-        let counts = self.quorums.iter().enumerate().map(|(index, quorum)| {
-            let start = self.need() - self.need.in_layout(index);
-            quorum.intersection(&places).count() + usize::from(start)
-        });
         // The number of owners is a `u8`, so the count fits.
-        counts.min().unwrap_or(places.len()) as u8
+        owners.map_or(places.len(), |owners| owners.intersection(&places).count()) as u8
     }
 
     /// Returns how many answers the request has, and how many its R or W requires. Ignores any
@@ -208,8 +214,11 @@ impl Tally {
         Score { standing, got, need }
     }
 
+    /// The number of answers that a client is told: [`Tally::need`], less the answers that the
+    /// quorum which is furthest behind still lacks.
     pub fn got(&self) -> u8 {
-        self.count(self.accepted())
+        let got = |(owners, need)| self.count(owners, self.accepted()) + (self.need() - need);
+        self.each_quorum().map(got).min().unwrap_or(0)
     }
 
     /// The number of required answers. If the old and the new layout need different numbers,
