@@ -56,16 +56,17 @@ impl Settings {
     fn about_reads(&self, nodes: u32) -> String {
         // Only a sloppy quorum reads from fallbacks, and only if the cluster has more than N nodes.
         let has_fallbacks = self.quorum == Quorum::Sloppy && nodes > self.n.into();
-        let acknowledged = match (
-            u16::from(self.r) + u16::from(self.w) > self.n.into(),
-            has_fallbacks,
-        ) {
+        let overlaps = u16::from(self.r) + u16::from(self.w) > self.n.into();
+        let acknowledged = match (overlaps, has_fallbacks) {
             (false, _) => "A read can miss a write that was acknowledged before it",
             (true, false) => "A read returns every write that was acknowledged before it",
             (true, true) => {
                 "A read returns every write that was acknowledged before it while no node is suspected"
             }
         };
+        // Overlapping quorums do not help if one fault, or none, can lose the write itself.
+        let is_fragile = self.w == 1 || self.versioning != Versioning::Dotted;
+        let unless = if overlaps && is_fragile { ", unless that write is lost" } else { "" };
         // A crash can undo buffered writes on replicas that a read relies on.
         let until = match self.durability {
             DurabilityMode::Durable => "",
@@ -75,7 +76,7 @@ impl Settings {
             true => "",
             false => ", and can return an older value than the read before it",
         };
-        format!("{acknowledged}{order}{until}.")
+        format!("{acknowledged}{unless}{order}{until}.")
     }
 }
 
@@ -95,7 +96,13 @@ mod tests {
             "A read returns every write that was acknowledged before it",
         );
         let older = ", and can return an older value than the read before it";
+        let unless = ", unless that write is lost";
         for (settings, nodes, expected) in [
+            (
+                Settings { r: 3, w: 1, ..strict },
+                3,
+                format!("One lost disk can lose an acknowledged write. {read}{unless}."),
+            ),
             (usual, 5, format!("{two} {read} while no node is suspected{older}.")),
             (usual, 3, format!("{two} {read}{older}.")),
             (strict, 5, format!("{two} {read}{older}.")),
@@ -113,7 +120,7 @@ mod tests {
                 3,
                 format!(
                     "Of two concurrent writes one can be lost, although both were acknowledged. \
-                     {two} {read}."
+                     {two} {read}{unless}."
                 ),
             ),
             (
@@ -121,7 +128,7 @@ mod tests {
                 4,
                 format!(
                     "Of two concurrent writes one can be lost, although both were acknowledged. \
-                     A put that has timed out can arrive later and replace a newer write. {two} {read}."
+                     A put that has timed out can arrive later and replace a newer write. {two} {read}{unless}."
                 ),
             ),
             (
