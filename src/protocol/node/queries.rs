@@ -97,8 +97,9 @@ impl Node {
         bytes
     }
 
-    /// Returns a blake3 hash of the node's state, which traces use to compare nodes. It covers the
-    /// volatile state and all stored records in order, but not the configuration.
+    /// Returns a blake3 hash of the node's state, which traces use to compare nodes. It covers all
+    /// stored records in order, and the volatile state except for two lists: the tombstones just
+    /// removed, and the members that have confirmed a layout. It omits the configuration.
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new();
         feed(&mut hasher, &self.volatile());

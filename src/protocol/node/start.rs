@@ -40,7 +40,8 @@ impl Node {
             base.store.get(&RecordKey::Identity)
             && !base.removes_counters()
         {
-            let record = Record::Identity { node, incarnation, versioning, indexes, buffered: false };
+            let record =
+                Record::Identity { node, incarnation, versioning, indexes, buffered: false };
             base.store.put(RecordKey::Identity, record, Durability::Durable);
         }
         base.incarnation = None;

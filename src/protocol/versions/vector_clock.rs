@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize};
 
 /// A vector clock: for each node, a counter and the time of its last update. The time is needed
 /// only to truncate clocks, and is zero if clocks have no size limit.
+///
+/// **`<` is not "happened before".** It is a total order for sorting, so it also orders concurrent
+/// clocks such as `{n0:2}` and `{n0:1, n1:1}`. Use [`Self::descends`] and [`Self::is_concurrent`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VectorClock(BTreeMap<NodeId, (u64, Stamp)>);
 
@@ -31,6 +34,11 @@ impl VectorClock {
     /// than the same node's counter in this clock.
     pub fn descends(&self, other: &VectorClock) -> bool {
         other.lacking(self) == 0
+    }
+
+    /// Whether each of the two clocks has seen a write that the other has not.
+    pub fn is_concurrent(&self, other: &VectorClock) -> bool {
+        !self.descends(other) && !other.descends(self)
     }
 
     /// Returns the number of nodes whose counter is lower in `other` than in this clock.

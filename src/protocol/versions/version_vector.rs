@@ -51,6 +51,9 @@ pub struct Dot {
 /// a fallback that has delivered its hint. The new vector must not include the earlier dots.
 /// Replicas would otherwise treat those values as replaced, and drop them (museum bug A16). The gap
 /// closes when a copy with the missing dots is merged.
+///
+/// **`<` is not "happened before".** It is a total order for sorting, so it also orders concurrent
+/// vectors. Use [`Self::descends`] and [`Self::is_concurrent`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct VersionVector(
     /// The dots, as sorted ranges. Each range is stored as its first dot and its last counter.
@@ -120,6 +123,24 @@ impl VersionVector {
     /// Whether this set contains all dots of `other`.
     pub fn descends(&self, other: &VersionVector) -> bool {
         other.lacking(self) == 0
+    }
+
+    /// Whether each of the two sets contains a dot that the other lacks.
+    ///
+    /// ```
+    /// use dynamo_protocol::ids::NodeId;
+    /// use dynamo_protocol::versions::{Actor, Dot, Epoch, Incarnation, VersionVector};
+    ///
+    /// let actor = |node| Actor { node: NodeId(node), incarnation: Incarnation(0), epoch: Epoch(0) };
+    /// let dot = |node, counter| Dot { actor: actor(node), counter };
+    /// let first = VersionVector::from_iter([dot(0, 1)]);
+    /// let left = VersionVector::from_iter([dot(0, 1), dot(0, 2)]);
+    /// let right = VersionVector::from_iter([dot(0, 1), dot(1, 1)]);
+    /// assert!(left.is_concurrent(&right) && left > right);
+    /// assert!(!left.is_concurrent(&first) && left.descends(&first));
+    /// ```
+    pub fn is_concurrent(&self, other: &VersionVector) -> bool {
+        !self.descends(other) && !other.descends(self)
     }
 
     /// Returns how many of this vector's ranges of counters contain a dot that `other` lacks.
