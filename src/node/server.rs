@@ -13,7 +13,6 @@ use crate::wire::socket::Received;
 use crate::wire::{last_session_of, now_us};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Effects, Input};
-use dynamo_protocol::internal::STOP;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Incarnation;
@@ -255,7 +254,7 @@ impl Server {
     fn stop_core(&mut self) -> Result<(), NodeError> {
         let node = self.shell.node_mut();
         node.store_mut().flush()?;
-        node.handle(STOP);
+        node.handle(dynamo_protocol::internal::STOP);
         self.commit()?;
         Ok(())
     }
