@@ -1,12 +1,12 @@
-//! A cluster of [`NodeActor`](crate::actor::NodeActor)s as a Stateright model: Stateright's `ActorModel`, in a thin wrapper.
+//! A cluster of [`NodeActor`](crate::actor::NodeActor)s as a Stateright [`Model`].
 //!
 //! | part | task |
 //! |---|---|
-//! | `ActorModel` | runs every step of a node: it delivers messages, keeps timers and storage, crashes and restarts (`stateright/steps.rs`) |
-//! | the wrapper | says which actions are within the scenario's bounds, plays the clients, holds and loses messages, loses disks |
+//! | `stateright/steps.rs` | runs one step of one node in Stateright's `ActorModel`: a message, a timer, a crash or a restart |
+//! | this file | says which actions are within the scenario's bounds, plays the clients, holds and loses messages, loses disks |
 //!
 //! `ActorModel` alone has no fault budgets and no partitions, and its background work never ends.
-//! So the wrapper reuses the fault limits, the bound on delays, the clients and the property checks of the
+//! So this file reuses the fault limits, the bound on delays, the clients and the property checks of the
 //! cluster model (`cluster_model/model.rs`). Both models therefore have the same actions, and a counterexample from one
 //! model can be replayed in the other.
 
@@ -65,6 +65,40 @@ pub struct ActorState {
     pub(crate) reached: Marks,
     /// `None` without a bound on delays, and after an action beyond the bound.
     pub(crate) delayed: Option<Arc<Delayed>>,
+}
+
+impl Model for ActorCluster {
+    type State = ActorState;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<ActorState> {
+        vec![self.initial()]
+    }
+
+    fn actions(&self, state: &ActorState, actions: &mut Vec<Action>) {
+        actions.extend(Space::actions(self, state));
+    }
+
+    fn next_state(&self, state: &ActorState, action: Action) -> Option<ActorState> {
+        let after = self.after(state, &action, &mut Marks::default());
+        (self.bound.is_some() == after.delayed.is_some()).then_some(after)
+    }
+
+    fn properties(&self) -> Vec<::stateright::Property<Self>> {
+        self.stateright_properties()
+    }
+
+    fn format_action(&self, action: &Action) -> String {
+        self.cluster.format_action(action)
+    }
+
+    fn format_step(&self, state: &ActorState, action: Action) -> Option<String> {
+        Some(self.cluster.describe(&self.next_state(state, action)?.cluster))
+    }
+
+    fn as_svg(&self, path: Path<ActorState, Action>) -> Option<String> {
+        Some(crate::cluster_model::stateright::diagram(&self.cluster, &path.into_actions()))
+    }
 }
 
 impl ActorCluster {
@@ -201,40 +235,6 @@ fn is_received(id: RequestId, before: &State, action: &Action, after: &State) ->
     let done = |state: &State| u64::from(state.run.clients[client_of(id.client)].done);
     (done(before) + 1, done(after)) == (id.sequence, id.sequence)
         && !matches!(action, Action::LoseAnswer { client, .. } if *client == client_of(id.client))
-}
-
-impl Model for ActorCluster {
-    type State = ActorState;
-    type Action = Action;
-
-    fn init_states(&self) -> Vec<ActorState> {
-        vec![self.initial()]
-    }
-
-    fn actions(&self, state: &ActorState, actions: &mut Vec<Action>) {
-        actions.extend(Space::actions(self, state));
-    }
-
-    fn next_state(&self, state: &ActorState, action: Action) -> Option<ActorState> {
-        let after = self.after(state, &action, &mut Marks::default());
-        (self.bound.is_some() == after.delayed.is_some()).then_some(after)
-    }
-
-    fn properties(&self) -> Vec<::stateright::Property<Self>> {
-        self.stateright_properties()
-    }
-
-    fn format_action(&self, action: &Action) -> String {
-        self.cluster.format_action(action)
-    }
-
-    fn format_step(&self, state: &ActorState, action: Action) -> Option<String> {
-        Some(self.cluster.describe(&self.next_state(state, action)?.cluster))
-    }
-
-    fn as_svg(&self, path: Path<ActorState, Action>) -> Option<String> {
-        Some(crate::cluster_model::stateright::diagram(&self.cluster, &path.into_actions()))
-    }
 }
 
 /// Lets our own engine search the actors, to decide properties that Stateright's checker cannot.

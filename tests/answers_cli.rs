@@ -113,7 +113,7 @@ fn a_change_is_told_in_words() {
         for words in [
             "n0 → n1, moving",
             "page with no copy",
-            "the cause is step",
+            "cause: The injected bug",
             "n1 joins",
             "present-layout",
         ] {

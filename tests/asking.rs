@@ -6,7 +6,7 @@ use crate::support::{dynamo, dynamo_with, file, out};
 use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::check::internal::{conclusions, remarks};
 use dynamo_models::check::{Check, Encoding, Method, Outcome};
-use dynamo_models::cluster_model::{ClusterModel, internal::cause};
+use dynamo_models::cluster_model::{ClusterModel, internal::Explanation};
 use dynamo_models::scenario::{Feature, Part, Property, Scenario, Switch};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 
@@ -24,7 +24,7 @@ fn a_put_survives_one_of_seven_nodes_down_but_not_two() {
             let one = &report.outcomes()[0];
             assert_eq!((one.name(), report.outcome()), (verdict, Outcome::AsExpected));
             assert_eq!(one.search.method(), Some(Method::Exhaustive));
-            assert_eq!(conclusions(&report)[0].caveats.is_empty(), down != "[5, 6]");
+            assert_eq!(conclusions(&report)[0].caveats().is_empty(), down != "[5, 6]");
             if let Some(run) = &one.finding.trace {
                 replay(
                     &replay_on_core(&TraceFile::of(run)).unwrap(),
@@ -151,35 +151,39 @@ fn the_cause_is_that_of_the_run() {
             "put k@0,get k@1",
             "",
             "c0.2 = none",
-            "Without any fault, n1 answered before v1 reached it.",
+            "No fault is needed. v1 was acknowledged once n0 had it. The get c0.2 read nothing at n1. \
+             v1 was still on its way to n1.",
         ),
         (
             THREE,
             "put k@2,get k@1",
             "setup = ['crash 0'];faults = { crashes = 1, lasting = 'on' }",
             "c0.1 = failed, c0.2 = none",
-            "n0 had crashed, and n1 answered without v1, which no node had stored.",
+            "n0 crashed. n2 forwarded the put c0.1 to n0, and got no answer in time. The get c0.2 read nothing at n1. \
+             No node had stored v1 when n1 answered.",
         ),
         (
             SEVEN,
             "put k@2",
             "faults.down = [0, 1]",
             "c0.1 = failed",
-            "n0 and n1 were down, and only 1 of the 2 needed replicas answered.",
+            "n0 and n1 were down. The put c0.1 needed 2 replicas, and got only n2.",
         ),
         (
             "nodes = 1, n = 1, r = 1, w = 1, durability = 'buffered'",
             "put k,get k",
             "faults.crashes = 1",
             "c0.1 = stored, c0.2 = none",
-            "n0 had crashed and restarted, and n0 answered without v1.",
+            "v1 was acknowledged once n0 had it. The get c0.2 read nothing at n0. n0 crashed, and lost v1 with its \
+             unflushed writes.",
         ),
         (
             THREE,
             "put k@0,get k@1,get k@0",
             "",
             "c0.2 = none, c0.3 = v1",
-            "Without any fault, n1 answered before v1 reached it.",
+            "No fault is needed. v1 was acknowledged once n0 had it. The get c0.2 read nothing at n1. \
+             v1 was still on its way to n1.",
         ),
     ] {
         let report = check(cluster, steps, &format!("{rest};outcomes.'{line}' = '?'"));
@@ -275,8 +279,9 @@ fn the_cause_of_unavailability_needs_no_long_search() {
     for (nodes, words) in [(4, "With n0 down,"), (7, "For some choice")] {
         let cluster = format!("nodes = {nodes}, n = 3, r = 1, w = 3, quorum = 'strict'");
         let model = ClusterModel::new(&parse(&cluster, "put k", "").unwrap()).unwrap();
-        let said = cause(&Trace::new(&model, Some(Property::AvailableWrites), &[]), None);
-        assert!(said.starts_with(words), "{said}");
+        let said =
+            Explanation::of(&Trace::new(&model, Some(Property::AvailableWrites), &[]), None).text();
+        assert!(said.contains(words), "{said}");
     }
 }
 
@@ -295,8 +300,46 @@ fn among_several_files_a_question_has_its_answer_and_remarks() {
         let output = dynamo_with(&["check", plain.to_str().unwrap(), open.to_str().unwrap()]);
         let text = out(&output);
         assert!(output.status.success() && !text.contains("as expected"), "{text}");
-        for words in [answer, "keep no hints", "This is only for"] {
-            assert_eq!(text.matches(words).count(), 1, "{text}");
+        for (words, files) in [(answer, 1), ("keep no hints", 2)] {
+            assert_eq!(text.matches(words).count(), files, "{text}");
         }
+    }
+}
+
+#[test]
+fn a_printed_scenario_asks_what_its_flags_asked() {
+    for flags in [
+        "--n 3 --property regular",
+        "--n 2 --faults crashes=1",
+        "hint --property converges,refines",
+    ] {
+        let printed = file("asking-printed.toml", &out(&dynamo(&format!("check {flags} --print"))));
+        let asked = |output: std::process::Output| {
+            let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+            let names = json["properties"].as_array().unwrap().iter().map(|it| it["name"].clone());
+            (Vec::from_iter(names), json["remarks"].clone())
+        };
+        let of_file =
+            dynamo_with(&["check", printed.to_str().unwrap(), "--json", "--max-states", "1"]);
+        assert_eq!(
+            asked(of_file),
+            asked(dynamo(&format!("check {flags} --json --max-states 1"))),
+            "{flags}"
+        );
+    }
+}
+
+#[test]
+fn an_unknown_answer_does_not_read_like_a_verdict() {
+    for (line, is_unknown) in
+        [("c0.2 = stale", true), ("c0.1 = timeout", true), ("c0.1 = none", false)]
+    {
+        let error = parse(THREE, "put k,get k", &format!("outcomes.'{line}' = '?'"))
+            .unwrap_err()
+            .to_string();
+        assert_eq!(
+            (error.contains("`timed-out`"), error.contains("cannot end in")),
+            (is_unknown, !is_unknown)
+        );
     }
 }

@@ -2,10 +2,12 @@
 #![cfg(feature = "lab")]
 
 use crate::explore_cli::Page;
-use crate::support::root;
+use crate::support::{out, root};
 use dynamo::{Check, Limits, Scenario};
 use dynamo_models::check::Outcome;
-use dynamo_models::check::internal::{Conclusion, caveats, conclusions, with_examples};
+use dynamo_models::check::internal::{
+    Conclusion, caveats, conclusions, placements, remarks, with_examples,
+};
 use dynamo_models::scenario::internal::SCHEMA;
 use dynamo_web::{Query, Work, cluster::Clusters};
 use serde_json::Value;
@@ -13,6 +15,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::LazyLock;
 
 /// The most states of a scenario that is taken from the suite.
 const MOST_STATES: u64 = 5_000;
@@ -57,18 +60,109 @@ fn dynamo(verb: &str, file: &Path, flags: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_dynamo")).arg(verb).arg(file).args(flags).output().unwrap()
 }
 
+/// The text of a terminal or of HTML, in one line.
+fn plain(text: &str) -> String {
+    let text = Vec::from_iter(text.split_whitespace()).join(" ");
+    text.replace("&quot;", "\"").replace("&gt;", ">")
+}
+
 #[track_caller]
-fn assert_says(text: &str, verdict: &str, caveats: &[String]) {
-    let text = Vec::from_iter(text.split_whitespace())
-        .join(" ")
-        .replace("&quot;", "\"")
-        .replace("&gt;", ">");
-    for part in caveats.iter().map(String::as_str).chain([verdict]) {
-        assert!(text.contains(part), "`{part}` is missing in: {text}");
+fn assert_says(text: &str, parts: impl IntoIterator<Item: AsRef<str>>) {
+    let text = plain(text);
+    for part in parts {
+        let part = part.as_ref();
+        assert!(!part.is_empty() && text.contains(part), "`{part}` is missing in: {text}");
     }
 }
 
-fn compare_check(file: &Path, encoding: &str, expected: &[Conclusion]) {
+/// Each file with the verdicts of the library. Together they have each kind of verdict and of caveat.
+fn cases() -> &'static [(PathBuf, Vec<Conclusion>)] {
+    static CASES: LazyLock<Vec<(PathBuf, Vec<Conclusion>)>> = LazyLock::new(|| {
+        let (mut cases, mut said) = (Vec::new(), String::new());
+        for file in files() {
+            let report = with_examples(Check::new(&Scenario::load(&file).unwrap())).run().unwrap();
+            assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
+            let expected = conclusions(&report);
+            said += &format!("{report} {}", caveats(&expected).join(" "));
+            cases.push((file, expected));
+        }
+        let verdicts = [": refuted", ": holds, but", ": possible", ": never", ": reached"];
+        let reversed = ["never, but it is possible with", "holds, but it is refuted with"];
+        let caveats =
+            ["tried only with", "pinned keys", "Real nodes do more", "all siblings", "no hints"];
+        assert_says(&said, [&verdicts[..], &reversed, &caveats].concat());
+        cases
+    });
+    &CASES
+}
+
+/// `dynamo check` prints no verdict on a mechanism that is reached.
+fn asked(expected: &[Conclusion]) -> Vec<Conclusion> {
+    expected.iter().filter(|it| it.mechanisms().is_empty()).cloned().collect()
+}
+
+/// The caveats that `dynamo check` prints word for word. It has its own words for the gaps.
+fn printed_caveats(all: &[Conclusion]) -> Vec<String> {
+    let siblings = all.iter().filter_map(Conclusion::about_siblings).collect();
+    [remarks(all), placements(all), siblings].concat()
+}
+
+#[test]
+fn check_prints_each_verdict_with_its_cause_and_caveats() {
+    for (file, expected) in cases() {
+        let (text, expected) = (out(&dynamo("check", file, &[])), asked(expected));
+        assert_says(&text, expected.iter().map(Conclusion::answer));
+        assert_says(&text, expected.iter().filter_map(Conclusion::cause));
+        assert_says(&text, printed_caveats(&expected));
+        let has_gaps = caveats(&expected).iter().any(|it| it.starts_with("Real nodes do more"));
+        assert_eq!(plain(&text).contains("Not fully checked"), has_gaps, "{text}");
+    }
+}
+
+/// Checks a copy of `file` beside a scenario without any caveat.
+fn among_several(file: &Path, flags: &[&str]) -> String {
+    let folder = tempfile::tempdir().unwrap();
+    fs::copy(file, folder.path().join("asked.toml")).unwrap();
+    let other = "format = 1\ncluster = { nodes = 1, n = 1, r = 1, w = 1 }\n\
+                 client = [{ steps = ['put k'] }]\nexpect.no-lost-write = 'holds'";
+    fs::write(folder.path().join("other.toml"), other).unwrap();
+    out(&dynamo("check", folder.path(), &[flags, &["--all"]].concat()))
+}
+
+#[test]
+fn a_summary_keeps_the_caveats_of_each_file() {
+    for (file, expected) in cases() {
+        let (text, expected) = (among_several(file, &[]), asked(expected));
+        assert_says(&text, expected.iter().filter_map(Conclusion::reservation));
+        assert_says(&text, printed_caveats(&expected));
+    }
+}
+
+#[test]
+fn a_table_marks_each_verdict_that_says_little() {
+    for (file, expected) in cases() {
+        let text = among_several(file, &["--table"]);
+        let rows = text.lines().filter_map(|it| it.strip_prefix("asked "));
+        let cells = Vec::from_iter(rows.flat_map(str::split_whitespace));
+        let marked = |mark: char| cells.iter().filter(|it| it.ends_with(mark)).count();
+        let properties = expected.iter().filter(|it| it.property().is_some());
+        let (reserved, others): (Vec<_>, Vec<_>) =
+            properties.partition(|it| it.reservation().is_some());
+        let narrow = others.iter().filter(|it| it.placement.is_some()).count();
+        assert_eq!((marked('*'), marked('~')), (reserved.len(), narrow), "{text}");
+    }
+}
+
+#[test]
+fn the_json_of_each_encoding_has_the_verdicts() {
+    for (file, expected) in cases() {
+        for encoding in ["cluster", "actor"] {
+            compare_json(file, encoding, expected);
+        }
+    }
+}
+
+fn compare_json(file: &Path, encoding: &str, expected: &[Conclusion]) {
     let output = dynamo("check", file, &["--json", "--encoding", encoding]);
     let json: Value = serde_json::from_slice(&output.stdout).unwrap();
     let list = |name: &str| json[name].as_array().unwrap();
@@ -79,10 +173,32 @@ fn compare_check(file: &Path, encoding: &str, expected: &[Conclusion]) {
             assert!(!it.mechanisms().is_empty() && list("unreached").is_empty(), "{it}");
             continue;
         };
-        assert_eq!(found["verdict"], it.word(), "{encoding}: {it}");
-        assert_eq!(found["empty"].is_string(), it.is_good().is_none(), "{encoding}: {it}");
-        assert_says(&it.caveats.join(" "), found["placement-caveat"].as_str().unwrap_or(""), &[]);
+        let text = |name: &str| found[name].as_str().map(String::from);
+        let said = [text("verdict"), text("empty"), text("reservation"), text("placement-caveat")];
+        let right =
+            [Some(it.word().into()), it.empty.clone(), it.reservation(), it.placement.clone()];
+        assert_eq!(said, right, "{encoding}: {it}");
+        // The actors may have another run of the same length.
+        let cause = found["cause"]["text"].as_str().map(String::from);
+        assert!(cause == it.cause() || (encoding == "actor" && cause.is_some()), "{it}: {cause:?}");
     }
+}
+
+#[test]
+fn trace_gives_each_run_its_cause_and_each_other_verdict_its_caveats() {
+    for (file, expected) in cases() {
+        expected.iter().for_each(|one| compare_trace(file, one));
+    }
+}
+
+#[test]
+fn the_explorer_gives_the_verdicts() {
+    cases().iter().for_each(|(file, expected)| compare_explorer(file, expected));
+}
+
+#[test]
+fn the_page_gives_the_verdicts() {
+    cases().iter().for_each(|(file, expected)| compare_page(file, expected));
 }
 
 fn compare_trace(file: &Path, expected: &Conclusion) {
@@ -94,7 +210,10 @@ fn compare_trace(file: &Path, expected: &Conclusion) {
     let output = dynamo("trace", file, &[flag, &expected.name]);
     assert_eq!(output.status.code(), Some(expected.run.is_none().into()), "{expected}");
     if expected.run.is_none() {
-        assert_says(&String::from_utf8_lossy(&output.stderr), &expected.to_string(), &[]);
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_says(&said, [vec![expected.to_string()], expected.caveats()].concat());
+    } else if expected.mechanisms().is_empty() {
+        assert_says(&out(&output), ["cause: "]);
     }
 }
 
@@ -126,48 +245,26 @@ fn compare_page(file: &Path, expected: &[Conclusion]) {
             it.word(),
             it.heading()
         );
-        assert_says(&verdicts, &item, &it.caveats);
+        assert_says(&verdicts, [vec![item], it.caveats(), Vec::from_iter(it.cause())].concat());
     }
     // A continuation of the empty run finds the same, or names its one placement.
     let ahead = ask("ahead");
     for it in expected.iter().filter(|it| it.mechanisms().is_empty()) {
         let item = format!("data-goal=\"{}\" data-verdict=\"{}\"", it.name, it.word());
-        assert!(
-            ahead.contains(&item)
-                || ahead.contains("This is only for")
-                || ahead.contains("Broken already"),
-            "{it}: {ahead}"
-        );
+        let is_broken_already =
+            it.run.as_ref().is_some_and(|run| run.steps.len() == run.model.setup().len());
+        let has_other_placements = it
+            .run
+            .as_ref()
+            .is_some_and(|run| run.model.placement().is_some() || run.model.scenario().has_skew());
+        if is_broken_already && it.property().is_some() && !ahead.contains(&item) {
+            assert_says(&ahead, ["Broken already".into(), it.meaning()]);
+        } else if has_other_placements && !ahead.contains(&item) {
+            assert_says(&ahead, ["This is only for"]);
+        } else {
+            assert_says(&ahead, [item]);
+        }
     }
     let has_run = expected.iter().any(|it| it.run.is_some() && it.mechanisms().is_empty());
     assert_eq!(ask("run").contains("class=\"player\""), has_run);
-}
-
-#[test]
-fn all_front_ends_give_the_same_verdicts() {
-    let mut said = String::new();
-    for file in files() {
-        println!("{}", file.display());
-        let report = with_examples(Check::new(&Scenario::load(&file).unwrap())).run().unwrap();
-        assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
-        let expected = conclusions(&report);
-        compare_check(&file, "cluster", &expected);
-        compare_check(&file, "actor", &expected);
-        for one in &expected {
-            compare_trace(&file, one);
-        }
-        compare_explorer(&file, &expected);
-        compare_page(&file, &expected);
-        said += &report.to_string();
-    }
-    for kind in [
-        ": refuted",
-        ": holds, but",
-        ": possible",
-        ": never",
-        ": reached",
-        "only for a on n0 n1, then n2",
-    ] {
-        assert_says(&said, kind, &[]);
-    }
 }

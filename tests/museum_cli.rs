@@ -7,7 +7,7 @@ use crate::support::{complaint, dynamo_with, out};
 fn a_bug_is_shown_with_its_counterexample() {
     let shown = dynamo_with(&["museum", "d2", "E12"]);
     assert_eq!(shown.status.code(), Some(0), "{}", out(&shown));
-    assert!(out(&shown).contains("2 exhibits, 2 as catalogued"), "{}", out(&shown));
+    assert!(out(&shown).contains("2 exhibits, 2 as expected"), "{}", out(&shown));
     let told = out(&dynamo_with(&["museum", "D2", "--trace"]));
     assert!(told.contains("UNSAFE hint-release by-key"), "{told}");
     assert!(told.contains("n1 releases k of n0"), "{told}");

@@ -232,6 +232,20 @@ fn the_file_tree_is_the_module_tree() {
 // The following tests show that each rule can fail.
 
 #[test]
+fn the_folders_of_a_check_use_only_those_before_them() {
+    let mut wrong = Vec::new();
+    for (folder, later) in [("choose", &["run", "word"][..]), ("run", &["word"])] {
+        let sources = files(&Path::new("models/check").join(folder));
+        assert!(!sources.is_empty());
+        for (path, text) in sources {
+            let used = later.iter().filter(|it| text.contains(&format!("check::{it}::")));
+            wrong.extend(used.map(|it| format!("{path} uses `{it}`")));
+        }
+    }
+    demand_none(wrong);
+}
+
+#[test]
 fn a_path_attribute_is_found() {
     assert!(has_path_attribute("#[path = \"a.rs\"] mod b;"));
     assert!(has_path_attribute("#[cfg_attr(unix, path = \"a.rs\")] mod b;"));

@@ -1,14 +1,14 @@
 //! [`Check`], the entry point for checking a scenario.
 
-use super::budgets::first_states;
-use super::early::Early;
+use super::choose::budgets::first_states;
+use super::choose::placed::Placed;
+use super::choose::question::{Aim, Question};
+use super::choose::storage::Storage;
 use super::finder::Focus;
 use super::internal::Interim;
-use super::placed::Placed;
-use super::question::{Aim, Question};
-use super::reach::each_example;
-use super::rounds::{Callbacks, Event};
-use super::storage::Storage;
+use super::run::early::Early;
+use super::run::reach::each_example;
+use super::run::rounds::{Callbacks, Event};
 use super::{
     CheckError, Cleared, Deadline, Finding, Judgement, Method, Options, OutcomeVerdict, Report,
     can_judge_depth_first, key,
@@ -90,6 +90,7 @@ pub struct Check<'a> {
     /// Each set of mechanisms that gets a run.
     pub(super) examples: Vec<Marks>,
     pub(super) is_test: bool,
+    pub(super) keeps_placement: bool,
     encoding: Encoding,
     engine: Option<Engine>,
     pub(super) variant: Variant,
@@ -113,6 +114,7 @@ impl<'a> Check<'a> {
             focus: None,
             examples: Vec::new(),
             is_test: false,
+            keeps_placement: false,
             engine: None,
             variant: Variant::default(),
             #[cfg(feature = "stateright")]
@@ -340,6 +342,7 @@ impl<'a> Check<'a> {
         Question {
             takes_shortcuts: self.options.reductions.is_on(),
             is_quick: self.is_quick,
+            keeps_placement: self.keeps_placement,
             first_states: first_states(self.scenario, self.is_test),
             ..Question::new(self.scenario, deadline)
         }

@@ -35,6 +35,21 @@ impl Cleared {
     pub fn is_empty(&self) -> bool {
         self.runs == Runs::None && self.delays_without_heartbeats.is_none()
     }
+
+    /// `absence` says what the searched runs lack, such as `no violation`.
+    pub(super) fn words(&self, absence: &str) -> String {
+        let mut text = match (self.runs, self.delays_without_heartbeats) {
+            (Runs::None, None) => "no bounded search has ended".into(),
+            (Runs::None, Some(delays)) => format!(
+                "{absence} in any run {} in which no node misses a heartbeat or checks its disk",
+                with_delays(delays)
+            ),
+            (Runs::UpTo(delays), _) => format!("{absence} in any run {}", with_delays(delays)),
+            (Runs::All, _) => format!("{absence} in any run"),
+        };
+        text.extend(self.placement.iter().map(|placement| format!(", for {placement}")));
+        text
+    }
 }
 
 impl Runs {
@@ -72,19 +87,7 @@ impl Report {
 /// Prints `no violation in any run with up to 2 delays, for k on n0 -> n1`.
 impl fmt::Display for Cleared {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.runs {
-            Runs::None => match self.delays_without_heartbeats {
-                None => f.write_str("no bounded search has ended")?,
-                Some(delays) => write!(
-                    f,
-                    "no violation in any run {} in which no node misses a heartbeat or checks its disk",
-                    with_delays(delays)
-                )?,
-            },
-            Runs::UpTo(delays) => write!(f, "no violation in any run {}", with_delays(delays))?,
-            Runs::All => f.write_str("no violation in any run")?,
-        }
-        self.placement.iter().try_for_each(|placement| write!(f, ", for {placement}"))
+        f.write_str(&self.words("no violation"))
     }
 }
 

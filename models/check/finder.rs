@@ -1,9 +1,9 @@
 //! The questions of the front ends that show one run. Each is a [`Check`] of some of the goals.
 
-use super::conclusion::Conclusion;
+use super::choose::question::marks;
 use super::find::Found;
 use super::monitor::broken_in;
-use super::reach::marks;
+use super::word::conclusion::Conclusion;
 use super::{Check, CheckError, Deadline, Encoding, Outcome, Report, Status};
 use crate::cluster_model::{Action, ModelError};
 use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
@@ -12,7 +12,7 @@ use crate::trace::{Trace, model_for};
 
 /// The goals of a check that does not ask all.
 #[derive(Default)]
-pub(super) struct Focus {
+pub(crate) struct Focus {
     pub(super) properties: Vec<Property>,
     pub(super) has_outcomes: bool,
     pub(super) ends_at_first_run: bool,

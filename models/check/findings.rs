@@ -122,12 +122,9 @@ impl fmt::Debug for Finding {
 /// Prints one line for each result, and then one line that says what was checked.
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for conclusion in self.conclusions() {
-            writeln!(f, "{conclusion}")?;
-        }
-        if let Some(placements) = self.placement_caveat() {
-            writeln!(f, "{placements}")?;
-        }
+        let all = self.conclusions();
+        all.iter().try_for_each(|conclusion| writeln!(f, "{conclusion}"))?;
+        super::word::conclusion::placements(&all).iter().try_for_each(|it| writeln!(f, "{it}"))?;
         self.unreached().try_for_each(|mechanism| writeln!(f, "{mechanism}: not reached"))?;
         self.not_covered().iter().try_for_each(|gap| writeln!(f, "not covered: {gap}"))?;
         write!(f, "bounds: {}", self.bounds())

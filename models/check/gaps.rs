@@ -77,9 +77,9 @@ impl Gap {
     pub const fn what(self) -> &'static str {
         match self {
             Gap::Heartbeats => "noticing a dead or cut-off peer by heartbeats",
-            Gap::LateMessages => "a message that arrives after its timeout",
+            Gap::LateMessages => "an early timeout, after which the message still arrives",
             Gap::DiskCheck => "the check of the disk at a restart",
-            Gap::Confirmation => "the wait for a confirmed layout after a disk loss",
+            Gap::Confirmation => "the wait for a confirmed layout after a lost disk",
             Gap::Repeats => "repeating a message that got no answer",
             Gap::OtherInputs => "overload, imports and clocks that jump",
         }

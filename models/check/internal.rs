@@ -1,15 +1,19 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
-use super::budgets::UNLIMITED;
-use super::question::{Goal, Question, Task};
-use super::record::{End, Record};
-use super::{Check, Method, Report};
+use super::choose::budgets::UNLIMITED;
+use super::choose::question::{Goal, Question, Task};
+use super::choose::record::{End, Record};
+use super::{Check, Gap, Method, Report};
+use crate::search::Stopped;
 use std::time::Duration;
 
-pub use super::conclusion::{Conclusion, caveats, remarks};
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
+pub use super::word::conclusion::{
+    Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
+};
+pub use super::word::header::{Bounds, Label};
 pub use crate::analyses::promises::scope::without_forwarding;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
@@ -17,23 +21,44 @@ pub fn conclusions(report: &Report) -> Vec<Conclusion> {
 }
 
 /// [`Report::bounds`] without the number of nodes.
-pub fn bounds_of_runs(report: &Report) -> String {
+pub fn bounds_of_runs(report: &Report) -> Bounds {
     report.bounds_of_runs()
+}
+
+/// The rows of [`Report::header`], without the title.
+pub fn header_rows(report: &Report) -> Vec<(Label, String)> {
+    report.header_rows()
 }
 
 /// Makes `check` also find a run for each mechanism of `reaches`.
 pub fn with_examples(mut check: Check<'_>) -> Check<'_> {
-    check.examples = super::reach::each_example(check.scenario);
+    check.examples = super::run::reach::each_example(check.scenario);
     check
 }
 
-/// Says which placements the verdicts without a run cover, unless they cover all.
-pub fn placement_caveat(report: &Report) -> Option<String> {
-    report.placement_caveat()
+/// Keeps the report of `check` from trying other placements of the key, which a large suite cannot afford.
+pub fn in_its_own_placements(mut check: Check<'_>) -> Check<'_> {
+    check.keeps_placement = true;
+    check
 }
 
-/// The value of [`Report::limited_by`] at the end of a quick check.
-pub const QUICK_EFFORT: &str = "the effort of a quick check";
+/// Whether the effort of a quick check has stopped a search, so that a longer check would go on.
+pub fn is_paused(report: &Report) -> bool {
+    let limited = report.passes().find(|pass| pass.hit_limit());
+    report.details.is_paused && limited.is_some_and(|pass| pass.stopped == Some(Stopped::States))
+}
+
+/// The name of `gap` in a list, if a setting can close it.
+pub fn short_name(gap: Gap) -> Option<&'static str> {
+    Some(match gap {
+        Gap::Heartbeats => "heartbeats",
+        Gap::LateMessages => "early timeouts",
+        Gap::DiskCheck => "disk checks",
+        Gap::Repeats => "resends",
+        Gap::Confirmation => "layout checks",
+        Gap::OtherInputs => return None,
+    })
+}
 
 /// A result that is known before a check ends.
 pub enum Interim<'a> {
@@ -113,11 +138,6 @@ impl Searched {
             cleared: record.cleared.iter().map(name).collect(),
         })
     }
-}
-
-/// Says how many placements a verdict covers, unless it covers all.
-pub fn some_placements(report: &Report) -> Option<String> {
-    (report.placed.missed > 0).then(|| format!("The search covers{}.", &report.placements()[1..]))
 }
 
 /// The limits of the check, without the time that it has used.

@@ -1,71 +1,43 @@
 //! Checks a scenario: [`Check`] runs the necessary searches and sums them up in a [`Report`].
 //!
-//! | file | job |
+//! | part | job |
 //! |---|---|
-//! | `question.rs` | the input: goals, and a model for each placement |
-//! | `rounds.rs` | the loop |
-//! | `schedule.rs` | the order of the searches |
-//! | `rows.rs`, `owed.rs` | when each search is due |
-//! | `budgets.rs`, `tries.rs` | what a search may spend, and what it has spent |
-//! | `searches.rs`, `actors.rs`, `record.rs` | one search, and what it leaves |
-//! | `verdicts.rs`, `summary.rs` | from records to verdicts, and from those to a report |
-//! | `conclusion.rs` | a verdict in the words that every front end shows |
-//! | `finder.rs` | the questions of front ends that show one run |
+//! | `builder.rs`, `finder.rs` | the two ways in: a whole check, and the questions of front ends that show one run |
+//! | `choose/` | the question, the records of its searches, and what follows from them: the verdicts and the next search |
+//! | `run/` | the loop, each search, and the [`Report`] |
+//! | `word/` | a verdict with its limits, as every front end shows it |
+//!
+//! Each folder uses only those above it.
 
-#[cfg(feature = "stateright")]
-mod actors;
-mod budgets;
 mod builder;
-mod caches;
-pub(crate) mod conclusion;
+pub(crate) mod choose;
 mod deadline;
-mod decide;
 mod delays;
-mod early;
-mod empty;
 pub mod find;
 mod finder;
 mod findings;
 mod gaps;
-mod gist;
-mod header;
 #[doc(hidden)]
 pub mod internal;
 pub(crate) mod monitor;
-mod other_runs;
-mod outcomes;
-mod owed;
-mod own;
-mod placed;
-mod premise;
-pub(crate) mod question;
-pub(crate) mod reach;
-mod record;
-mod rounds;
-mod rows;
-mod schedule;
-mod searches;
-mod shorten;
-mod storage;
-mod summary;
-mod tries;
-mod verdicts;
+mod run;
+pub(crate) mod word;
 
 pub use builder::{Check, Encoding, Engine};
 use deadline::Deadline;
-pub use decide::Method;
-pub(crate) use decide::ways;
-#[doc(hidden)]
-pub use decide::{Decision, Strategy, decide};
 #[doc(hidden)]
 pub use delays::with_delays;
 pub use delays::{Cleared, Runs};
 pub use findings::{Finding, Status};
 pub use gaps::Gap;
-pub use outcomes::{OutcomeList, OutcomeSearch, OutcomeVerdict};
-pub use premise::{Outside, Refinement};
+pub use run::decide::Method;
+pub(crate) use run::decide::ways;
 #[doc(hidden)]
-pub use shorten::refutes;
+pub use run::decide::{Decision, Strategy, decide};
+pub use run::outcomes::{OutcomeList, OutcomeSearch, OutcomeVerdict};
+pub use run::premise::{Outside, Refinement};
+#[doc(hidden)]
+pub use run::shorten::refutes;
 
 use crate::SOURCES;
 use crate::cluster_model::{Action, ClusterModel, Kind, ModelError};
@@ -130,12 +102,13 @@ pub struct Report {
     /// The reason why the abstraction (a smaller, over-approximating model) could not be used.
     /// `None` if it was used, or if the scenario was too small to need it.
     pub no_abstraction: Option<String>,
-    placed: placed::Placed,
-    details: summary::Details,
-    own: own::OwnResults,
+    placed: choose::placed::Placed,
+    details: run::summary::Details,
+    own: run::own::OwnResults,
     outcomes: Vec<OutcomeVerdict>,
     /// The demands without a witness, computed on first use.
-    unmet: OnceLock<empty::Missing>,
+    unmet: OnceLock<word::empty::Missing>,
+    further: word::further::Further,
 }
 
 #[doc(hidden)]
@@ -265,11 +238,12 @@ impl Report {
             omits_repair,
             methods,
             no_abstraction,
-            placed: placed::Placed { models: vec![model.clone()], missed: 0 },
-            own: own::OwnResults::default(),
+            placed: choose::placed::Placed { models: vec![model.clone()], missed: 0 },
+            own: run::own::OwnResults::default(),
             outcomes: Vec::new(),
             unmet: OnceLock::new(),
-            details: summary::Details::default(),
+            further: word::further::Further::default(),
+            details: run::summary::Details::default(),
         }
     }
 
@@ -369,7 +343,7 @@ impl Report {
         let limited = self.passes().find(|pass| pass.hit_limit())?;
         limited.stopped.map(|stopped| match stopped {
             Stopped::BrokenPremise => "a violation of only-merges",
-            Stopped::States if self.details.is_paused => internal::QUICK_EFFORT,
+            Stopped::States if self.details.is_paused => "the effort of a quick check",
             Stopped::StatesAhead if self.is_stuck_within_bound() => "the bound on delays",
             _ => stopped.reason(),
         })

@@ -170,6 +170,11 @@ impl Action {
         self.fault().is_some()
     }
 
+    /// The text without the mark of a fault, for a step that spends no budget.
+    pub(crate) fn unmarked(&self) -> String {
+        Unmarked(self).to_string()
+    }
+
     /// Whether this action sends a client request. The checker's extra read at the end of a run
     /// counts too.
     pub fn is_client_operation(&self) -> bool {
@@ -179,33 +184,44 @@ impl Action {
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
+        write!(f, "{}{}", if self.is_fault() { FAULT } else { "" }, Unmarked(self))
+    }
+}
+
+/// Begins the text of a fault.
+pub(crate) const FAULT: &str = "FAULT ";
+
+struct Unmarked<'a>(&'a Action);
+
+impl fmt::Display for Unmarked<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
             Action::Call { client, node, what } => write!(f, "c{client} asks {node}: {what}"),
             Action::FinalRead { key, node } => write!(f, "final read at {node}: get {key}"),
             Action::Deliver(envelope) => write!(f, "{}", **envelope),
             Action::Lose(envelope) => write!(f, "lost: {}", **envelope),
-            Action::Drop(envelope) => write!(f, "FAULT drop: {}", **envelope),
-            Action::Duplicate(envelope) => write!(f, "FAULT duplicate: {}", **envelope),
+            Action::Drop(envelope) => write!(f, "drop: {}", **envelope),
+            Action::Duplicate(envelope) => write!(f, "duplicate: {}", **envelope),
             Action::Fire { node, timer, premature: false } => write!(f, "{node} {timer}"),
             Action::Fire { node, timer, premature: true } => {
-                write!(f, "FAULT {node} early {timer}")
+                write!(f, "{node} early {timer}")
             }
-            Action::Crash(node) => write!(f, "FAULT {node} crashes"),
+            Action::Crash(node) => write!(f, "{node} crashes"),
             Action::Recover(node) => write!(f, "{node} restarts"),
-            Action::LoseDisk(node) => write!(f, "FAULT {node} loses its disk"),
+            Action::LoseDisk(node) => write!(f, "{node} loses its disk"),
             Action::Flush(node) => write!(f, "{node} flushes its buffer"),
             Action::Partition(far) => {
-                write!(f, "FAULT partition cuts off {}", names_of(*far).join(" "))
+                write!(f, "partition cuts off {}", names_of(*far).join(" "))
             }
             Action::OneWayPartition(unheard) => {
-                write!(f, "FAULT the others do not hear {}", names_of(*unheard).join(" "))
+                write!(f, "the others do not hear {}", names_of(*unheard).join(" "))
             }
             Action::LoseAnswer { client, node, what } => {
-                write!(f, "FAULT c{client} asks {node}, and will get no answer: {what}")
+                write!(f, "c{client} asks {node}, and will get no answer: {what}")
             }
             Action::Wipe(node) => write!(f, "the operator empties the disk of {node}"),
             Action::Suspect { node, peer } => {
-                write!(f, "FAULT {node} misses the heartbeats of {peer}")
+                write!(f, "{node} misses the heartbeats of {peer}")
             }
             Action::ExpireTombstones(key) => write!(f, "the tombstones of {key} expire"),
             Action::ExpireHint { node, home, key } => {
@@ -214,10 +230,10 @@ impl fmt::Display for Action {
             Action::Heal => f.write_str("the partition heals"),
             Action::Order { operator, what, .. } => write!(f, "operator {operator}: {what}"),
             Action::GiveUp { client, node } => write!(f, "c{client} gives up on {node}"),
-            Action::Fill(node) => write!(f, "FAULT the disk of {node} is full"),
+            Action::Fill(node) => write!(f, "the disk of {node} is full"),
             Action::MakeRoom(node) => write!(f, "the disk of {node} has room"),
             Action::Repeat { client, node } => {
-                write!(f, "FAULT the put of c{client} reaches {node} again")
+                write!(f, "the put of c{client} reaches {node} again")
             }
         }
     }

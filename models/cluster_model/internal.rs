@@ -6,7 +6,8 @@ use crate::{
     Action, Bounded, ClusterModel, DEVIATED, Demand, Handled, ModelError, Packed, State, Unmet,
 };
 use dynamo_judge::internal::notes;
-use dynamo_protocol::ids::Value;
+use dynamo_protocol::ids::{NodeId, Value};
+use dynamo_protocol::words::listed;
 use dynamo_scenario::{Property, Scenario};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -20,7 +21,7 @@ pub use crate::reductions::bounded::external::{
 };
 pub use crate::refinement::{check_comparable, uncompared};
 pub use crate::space::FALSE_REFUSAL;
-pub use crate::trace::cause::{cause, false_refusal, unnoticed_crash};
+pub use crate::trace::explain::{Explanation, unnoticed_crash};
 pub use crate::waits::waits_for_a_change;
 
 /// The model of `scenario`, which may differ from that of `model` only in its placement, its clocks and
@@ -97,13 +98,35 @@ pub fn search_in_single_steps(space: Bounded<'_>, asked: &[Property]) -> Explora
 
 /// A sentence that names the owners, if the scenario keeps a key in one of several placements.
 pub fn only_placement(model: &ClusterModel) -> Option<String> {
-    let scenario = model.scenario();
-    if scenario.pins_keys() || scenario.keys().iter().any(|it| dynamo_scenario::stem(it) != *it) {
+    if has_pinned_keys(model.scenario()) {
         return Some(format!("This is with pinned keys: {}.", model.owners()));
     }
-    let advice = "`keys = \"anywhere\"` in [search] tries all placements";
-    crate::placements::has_default_placement(scenario)
-        .then(|| format!("This is only for {}; {advice}.", model.owners()))
+    let advice = "`keys = \"anywhere\"` in [search] tries all";
+    has_untried_placements(model.scenario())
+        .then(|| format!("The key was tried only with {}. {advice}.", owners_in_words(model)))
+}
+
+fn has_pinned_keys(scenario: &Scenario) -> bool {
+    scenario.pins_keys() || scenario.keys().iter().any(|it| dynamo_scenario::stem(it) != *it)
+}
+
+/// Whether the one key has only its default placement, although the file has not chosen that.
+pub fn has_untried_placements(scenario: &Scenario) -> bool {
+    !has_pinned_keys(scenario) && crate::placements::has_default_placement(scenario)
+}
+
+/// Such as `the owners n0 and n1, and the fallback n2`, for the scenario's first key.
+pub fn owners_in_words(model: &ClusterModel) -> String {
+    let list = model.config().ring().preference_list(&model.plan().keys()[0]);
+    let named = |role: &str, nodes: &[NodeId]| {
+        format!("the {role}{} {}", if nodes.len() == 1 { "" } else { "s" }, listed(nodes, " and "))
+    };
+    let mut text = named("owner", list.primaries());
+    let fallbacks = Vec::from_iter(list.fallbacks());
+    if model.scenario().asks_sloppily() && !fallbacks.is_empty() {
+        text += &format!(", and {}", named("fallback", &fallbacks));
+    }
+    text
 }
 
 /// A sentence that names what a continued run keeps, if a check would try others.

@@ -93,11 +93,28 @@ impl Cluster {
             let is_unusual = is_known && !is_implied(setting.key, &value);
             is_unusual.then(|| format!(", {} {value}", setting.key))
         });
-        let unsafe_choices = self.policy.unsafe_choices();
-        let unsafe_choices =
-            unsafe_choices.map(|(decision, choice)| format!(", UNSAFE {decision} {choice}"));
-        settings.chain(unsafe_choices).collect()
+        settings.chain(self.bugs()).collect()
     }
+
+    fn bugs(&self) -> impl Iterator<Item = String> {
+        self.policy
+            .unsafe_choices()
+            .map(|(decision, choice)| format!(", UNSAFE {decision} {choice}"))
+    }
+}
+
+/// Like [`Cluster::line`], with only those further settings that differ from a real node's defaults.
+pub fn brief_line(cluster: &Cluster, nodes: &str) -> String {
+    let Settings { n, r, w, quorum, .. } = cluster.settings;
+    let mut line = format!("{nodes}, N={n} R={r} W={w}, {quorum} quorum");
+    let usual = Settings { quorum, ..Settings::new(n, r, w) };
+    for (setting, value) in cluster.settings.entries() {
+        if !usual.entries().any(|it| it.0.key == setting.key && it.1 == value) {
+            line += &format!(", {} {value}", setting.key);
+        }
+    }
+    line.extend(cluster.bugs());
+    line
 }
 
 impl Deref for Cluster {

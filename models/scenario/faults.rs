@@ -83,7 +83,7 @@ impl Fault {
             Fault::Crash => ("crashes", 'c', "crash", "crashes"),
             Fault::Drop => ("drops", 'd', "lost message", "lost messages"),
             Fault::Duplicate => ("duplicates", 'u', "repeated message", "repeated messages"),
-            Fault::Timeout => ("timeouts", 't', "premature timeout", "premature timeouts"),
+            Fault::Timeout => ("timeouts", 't', "early timeout", "early timeouts"),
             Fault::DiskLoss => ("disk-losses", 'l', "lost disk", "lost disks"),
             Fault::Partition => ("partitions", 'p', "partition", "partitions"),
             Fault::FullDisk => ("full-disks", 'f', "full disk", "full disks"),
@@ -239,7 +239,7 @@ pub struct Faults {
     /// neighbours. The backup is then the disk as it was when the cluster was created, or at a
     /// `flush` step of the setup. Without `restored_disks`, see [`FaultMode::DiskCheck`].
     pub unnoticed: bool,
-    /// Whether the nodes' clocks disagree: n1 is one tick ahead of n0, n2 two ticks, and so on.
+    /// Whether the nodes' clocks disagree. A check tries several skews, unless `[search]` has `clocks`.
     /// This has no effect on dotted versions or untruncated vector clocks, which use no timestamps.
     pub skewed_clocks: bool,
     /// Optionally restricts faults by zone, so that partitions only separate whole zones, or only

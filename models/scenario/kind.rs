@@ -25,7 +25,7 @@ named! {
         RequestTimeout = "request-timeout",
         /// A coordinator that has answered its client stops waiting for the other replicas.
         StragglerTimeout = "straggler-timeout",
-        /// Fault: a timeout fires although a response could still arrive.
+        /// Fault: an early timeout fires while a response could still arrive.
         PrematureTimeout = "premature-timeout",
         /// A node stops suspecting a peer.
         Retry = "retry",

@@ -94,13 +94,18 @@ mod files;
 pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
     pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
+    pub use crate::cluster::brief_line;
     pub use crate::down::Down;
     pub use crate::faults::{has_lasting_faults, is_calm};
-    pub use crate::outcome::{contradicts, in_words, names_request, tells_failures_apart, widened};
+    pub use crate::outcome::{
+        conditions_of, contradicts, in_words, names_request, tells_failures_apart, widened,
+    };
     pub use crate::parse::{SCHEMA, UNTITLED};
     pub use crate::premises::premises;
     pub use crate::remarks::{name_handoff, remarks};
-    pub use crate::scope::{Obstacles, has_questions, obstacles, tries_keys_anywhere};
+    pub use crate::scope::{
+        Obstacles, ask_openly, has_questions, obstacles, tries_keys_anywhere, try_keys_anywhere,
+    };
 }
 mod kind;
 mod levels;
@@ -234,7 +239,8 @@ pub struct Scenario {
     /// The initial members, and the membership changes that operators make. If `None`, all nodes
     /// are members for the whole run.
     pub membership: Option<Membership>,
-    /// The fault budgets.
+    /// The fault budgets. Change its fields, and do not assign a new value: it also holds
+    /// `[outcomes]`, `[search]`, `after`, `down` and the question marks of `[expect]`.
     pub faults: Faults,
     /// The data that expires.
     pub expiry: Expiry,

@@ -160,6 +160,11 @@ pub fn names_request(line: &ClientOutcome, request: (usize, usize)) -> bool {
     line.tests().any(|it| it.0 == request)
 }
 
+/// The conditions that `line` puts on the nodes.
+pub fn conditions_of(line: &ClientOutcome) -> &[NodeCondition] {
+    &line.conditions
+}
+
 /// `line` as a clause, such as `the get c0.2 finds nothing`.
 pub fn in_words(line: &ClientOutcome, scenario: &Scenario) -> String {
     let mut parts = Vec::new();
@@ -168,21 +173,23 @@ pub fn in_words(line: &ClientOutcome, scenario: &Scenario) -> String {
             Op::PutBlind => Op::Put,
             op => op,
         };
-        let values = ending.to_string().replace('|', " beside ").replace("deleted", "a tombstone");
-        let values = values.replace(INVENTED, "a value that no client has sent");
+        let values =
+            ending.siblings("a tombstone", "a value that no client has sent").join(" beside ");
+        let (returns, other) =
+            (format!("returns {values}"), format!("fails or returns anything but {values}"));
+        let at_least = format!("returns at least {values}");
         let (is, is_not) = match ending {
             Ending::Stored => ("succeeds", "fails"),
             Ending::None => ("finds nothing", "fails or finds a value"),
-            Ending::Values(..) if relation == Relation::Has => ("returns at least {values}", ""),
-            Ending::Values(..) => ("returns {values}", "fails or returns anything but {values}"),
-            Ending::Invented(..) => ("returns {values}", "fails or returns anything but {values}"),
+            Ending::Values(..) if relation == Relation::Has => (&*at_least, ""),
+            Ending::Values(..) | Ending::Invented(..) => (&*returns, &*other),
             Ending::Failed => ("fails", "succeeds"),
             Ending::Refused => ("is refused", "is not refused"),
             Ending::TimedOut => ("times out", "does not time out"),
             Ending::Unanswered => ("gets no answer", "gets an answer"),
         };
         let verb = if relation == Relation::IsNot { is_not } else { is };
-        parts.push(format!("the {op} {} {}", name(request), verb.replace("{values}", &values)));
+        parts.push(format!("the {op} {} {verb}", name(request)));
     }
     parts.extend(line.conditions.iter().map(|it| format!("the condition `{it}` is met")));
     dynamo_protocol::words::listed(parts, ", and ")
@@ -202,6 +209,29 @@ fn request(wanted: &str, scenario: &Scenario) -> Result<(usize, usize), Problem>
     })
 }
 
+/// A word that is no answer is a mistake of spelling. The error must not read like a verdict.
+fn refuse_unknown_words(text: &str, step: &Step, scenario: &Scenario) -> Result<(), Problem> {
+    let answers =
+        ["stored", "none", "not found", "failed", "quorum unavailable", "deleted", INVENTED];
+    let is_known = |word: &str| {
+        let is_item = scenario
+            .puts()
+            .iter()
+            .any(|it| it.step.edit.as_ref().is_some_and(|it| it.item() == word));
+        let is_value = word.strip_prefix('v').is_some_and(|it| it.parse::<u64>().is_ok());
+        is_value || is_item || answers.contains(&word)
+    };
+    let mut words = text.strip_prefix("found ").unwrap_or(text).split('|').map(str::trim);
+    let Some(word) = words.find(|it| !is_known(it)) else { return Ok(()) };
+    let results = if step.is_put() { "`stored`" } else { "`none`, a value such as `v1`," };
+    Err(Problem::new(
+        format!("unknown answer `{word}`"),
+        format!(
+            "write {results} or `failed`; the kinds of failure are `refused`, `timed-out` and `unanswered`"
+        ),
+    ))
+}
+
 fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Result<Ending, Problem> {
     let wrong = |help: &str| {
         Problem::new(format!("{name} is `{step}`, which cannot end in `{text}`"), help)
@@ -210,6 +240,7 @@ fn ending(text: &str, (name, step): (&str, &Step), scenario: &Scenario) -> Resul
     {
         return Ok(failure);
     }
+    refuse_unknown_words(text, step, scenario)?;
     match (text, step.is_put()) {
         ("quorum unavailable", _) => return Ok(Ending::TimedOut),
         ("failed", _) => return Ok(Ending::Failed),
@@ -283,16 +314,24 @@ impl fmt::Display for Ending {
             Ending::Refused => f.write_str("refused"),
             Ending::TimedOut => f.write_str("timed-out"),
             Ending::Unanswered => f.write_str("unanswered"),
-            Ending::Values(values, has_tombstone) => {
-                f.write_str(&values.to_string().replace(' ', "|"))?;
-                f.write_str(if has_tombstone { "|deleted" } else { "" })
-            }
-            Ending::Invented(Puts(0), has_tombstone) => {
-                write!(f, "{}{INVENTED}", if has_tombstone { "deleted|" } else { "" })
-            }
-            Ending::Invented(values, has_tombstone) => {
-                write!(f, "{}|{INVENTED}", Ending::Values(values, has_tombstone))
+            Ending::Values(..) | Ending::Invented(..) => {
+                f.write_str(&self.siblings("deleted", INVENTED).join("|"))
             }
         }
+    }
+}
+
+impl Ending {
+    /// The names of the siblings that a get returns.
+    fn siblings(self, tombstone: &str, invented: &str) -> Vec<String> {
+        let (Ending::Values(values, has_tombstone) | Ending::Invented(values, has_tombstone)) =
+            self
+        else {
+            return Vec::new();
+        };
+        let mut names = Vec::from_iter(values.iter().map(|put| Puts::one(put).to_string()));
+        names.extend(has_tombstone.then(|| tombstone.to_string()));
+        names.extend(matches!(self, Ending::Invented(..)).then(|| invented.to_string()));
+        names
     }
 }

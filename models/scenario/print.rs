@@ -105,6 +105,9 @@ fn reaches(scenario: &Scenario) -> Vec<Line> {
 fn cluster(scenario: &Scenario) -> Vec<Line> {
     let mut lines = vec![plain("[cluster]"), plain(format!("nodes = {}", scenario.cluster.nodes))];
     for (setting, value) in scenario.cluster.settings.entries() {
+        if setting.key == "handoff" && super::remarks::omits_handoff(scenario) {
+            continue;
+        }
         let text = match &value {
             Given::Number(number) => format!("{} = {number}", setting.key),
             Given::Text(text) | Given::Other(text) => format!("{} = \"{text}\"", setting.key),

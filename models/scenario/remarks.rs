@@ -41,15 +41,22 @@ pub fn name_handoff(scenario: &mut Scenario) {
     scenario.faults.zones.scope.spelled.has_handoff = true;
 }
 
+fn is_handoff_misleading(scenario: &Scenario) -> bool {
+    scenario.cluster.handoff
+        && !scenario.asks_sloppily()
+        && !super::faults::is_calm(&scenario.faults)
+}
+
+/// Whether a printed file must omit `handoff`, because it would gain a remark that `scenario` lacks.
+pub(super) fn omits_handoff(scenario: &Scenario) -> bool {
+    !scenario.faults.zones.scope.spelled.has_handoff && is_handoff_misleading(scenario)
+}
+
 /// One sentence for each such word.
 pub fn remarks(scenario: &Scenario) -> Vec<String> {
     let Spelled { has_handoff, has_local_one } = scenario.faults.zones.scope.spelled;
     let mut all = Vec::new();
-    if has_handoff
-        && scenario.cluster.handoff
-        && !scenario.asks_sloppily()
-        && !super::faults::is_calm(&scenario.faults)
-    {
+    if has_handoff && is_handoff_misleading(scenario) {
         all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\".".into());
     }
     if has_local_one && !scenario.placement.zones.is_empty() {

@@ -108,6 +108,21 @@ pub fn tries_keys_anywhere(scenario: &Scenario) -> bool {
     scenario.faults.zones.scope.keys == Some(Keys::Anywhere)
 }
 
+/// Sets `keys = "anywhere"`.
+pub fn try_keys_anywhere(scenario: &mut Scenario) {
+    scenario.faults.zones.scope.keys = Some(Keys::Anywhere);
+}
+
+/// Gives each property without an expected verdict a question mark, if a printed file would lose it.
+pub fn ask_openly(scenario: &mut Scenario) {
+    let printed = Scenario::parse(&scenario.to_bare_toml(), "--print");
+    if printed.is_ok_and(|it| it.expect != scenario.expect) {
+        for (property, _) in scenario.expect.iter().filter(|it| it.1.is_none()) {
+            scenario.faults.zones.scope.open |= 1 << *property as u32;
+        }
+    }
+}
+
 /// A [`Scope`] must be `Copy`. So each distinct list in it lives as long as the process.
 pub(super) fn interned<T: Ord>(all: &Mutex<BTreeSet<&'static [T]>>, list: Vec<T>) -> &'static [T] {
     let mut all = all.lock().expect("no thread panics here");

@@ -1,7 +1,7 @@
 //! The limits of a verdict, and the runs of a user's variant.
 
 use crate::verdicts::scenario;
-use dynamo_models::check::internal::{Finder, conclusions, searches};
+use dynamo_models::check::internal::{Finder, conclusions, in_its_own_placements, searches};
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{ClusterModel, Disk};
@@ -13,6 +13,7 @@ use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::message::{Answer, Message, SameLayout};
 use dynamo_protocol::node::Node;
 use stateright::{Checker as _, Model as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 fn join(script: &str, rest: &str) -> Scenario {
     scenario(
@@ -33,9 +34,36 @@ fn a_verdict_names_the_owners_only_if_a_named_node_makes_them_a_choice() {
     ] {
         let rest = format!("[search] {search} [expect] no-lost-write='holds'");
         let asked = scenario("", &format!("nodes={nodes} n=2 r=1 w=2"), script, &rest);
-        let caveats = conclusions(&Check::new(&asked).run().unwrap())[0].caveats.concat();
-        assert_eq!(caveats.contains("only for k on n0 n1"), is_named, "{nodes} {script} {search}");
+        let report = in_its_own_placements(Check::new(&asked)).run().unwrap();
+        let caveats = conclusions(&report)[0].caveats().concat();
+        assert_eq!(
+            caveats.contains("only with the owners n0 and n1"),
+            is_named,
+            "{nodes} {script} {search}"
+        );
     }
+}
+
+#[test]
+fn other_owners_lift_the_caveat_only_if_they_agree() {
+    let rest = "[expect] no-lost-write='holds' regular='holds'";
+    let asked = scenario("", "nodes=3 n=2 r=1 w=1 read-repair='off'", "put k@0,get k@0", rest);
+    let report = Check::new(&asked).run().unwrap();
+    let [same, reversed] = &conclusions(&report)[..] else { panic!("{report}") };
+    assert_eq!((same.reservation(), &same.placement), (None, &None));
+    assert!(reversed.answer().contains("But it is refuted with the owners n"), "{report}");
+    assert!(reversed.placement.is_some() && reversed.status == Status::Holds);
+}
+
+#[test]
+fn other_owners_that_a_limit_has_cut_short_keep_the_caveat() {
+    static STOP: AtomicBool = AtomicBool::new(false);
+    let asked = scenario("", "nodes=3 n=2 r=1 w=2", "put k@0", "[expect] no-lost-write='holds'");
+    let report =
+        Check::new(&asked).limits(Limits { stop: Some(&STOP), ..Limits::default() }).run().unwrap();
+    assert_eq!(report.why_empty(Property::NoLostWrite), None);
+    STOP.store(true, Ordering::Relaxed);
+    assert!(conclusions(&report)[0].placement.is_some());
 }
 
 #[test]

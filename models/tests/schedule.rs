@@ -2,7 +2,7 @@
 
 use crate::false_holds::scenario;
 use crate::named;
-use dynamo_models::check::internal::{Interim, QUICK_EFFORT, searches, with_interim};
+use dynamo_models::check::internal::{Interim, searches, with_interim};
 use dynamo_models::check::{Check, Engine, Method, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
@@ -164,7 +164,7 @@ fn a_long_check_gives_the_quick_answer_and_goes_on() {
     });
     assert_eq!(check.run().unwrap().limited_by(), Some("an interruption"));
     let quick = answer(&Check::new(&large).quick().run().unwrap());
-    assert_eq!((quick.0, interim.take()), (Some(QUICK_EFFORT), Some(quick)));
+    assert_eq!((quick.0, interim.take()), (Some("the effort of a quick check"), Some(quick)));
 }
 
 fn cart(rest: &str) -> Scenario {

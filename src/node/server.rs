@@ -254,7 +254,7 @@ impl Server {
     fn stop_core(&mut self) -> Result<(), NodeError> {
         let node = self.shell.node_mut();
         node.store_mut().flush()?;
-        node.handle(dynamo_protocol::internal::STOP);
+        _ = node.handle(dynamo_protocol::internal::STOP);
         self.commit()?;
         Ok(())
     }

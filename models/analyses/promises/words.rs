@@ -153,9 +153,7 @@ impl Answer {
         match &self.broken_by {
             None => format!("A limit came before an answer: {}", lower(&kept)),
             Some(ways) if ways.is_empty() => with_conditions(kept, &self.terms),
-            Some(ways) if self.is_example => {
-                broken(self.promise, ways).replacen(" if ", ", for example if ", 1)
-            }
+            Some(ways) if self.is_example => broken_when(self.promise, ", for example if", ways),
             Some(ways) => broken(self.promise, ways),
         }
     }
@@ -174,7 +172,7 @@ impl Answer {
         let settings = self.cluster.settings.with(None, given).unwrap_or(self.cluster.settings);
         let mut terms = Terms::of(&Cluster { settings, ..self.cluster }, self.promise, self.most);
         terms.conditions.retain(|it| self.forwards || *it != Condition::FewNodes);
-        let still = conditions(self.promise, &remedy.broken_by);
+        let still = conditions(self.promise, " if", &remedy.broken_by);
         let text = match (remedy.broken_by.is_empty(), remedy.is_example) {
             (true, _) if terms.conditions.is_empty() => return changes,
             (true, _) => return with_conditions(changes + ".", &terms),
@@ -236,6 +234,11 @@ fn with_conditions(text: String, terms: &Terms) -> String {
 
 /// Returns the sentence that says that the guarantee can be broken, and by which faults (`ways`).
 pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
+    broken_when(promise, " if", ways)
+}
+
+/// `when` leads to the faults.
+fn broken_when(promise: Promise, when: &str, ways: &[FaultCounts]) -> String {
     let broken = match promise {
         Promise::NoLostWrite | Promise::DurableF => "An acknowledged write can be lost",
         Promise::ConcurrentWrites => {
@@ -252,7 +255,7 @@ pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
         }
         Promise::Converges => "Replicas can stay different for ever",
     };
-    format!("{broken}{}.", conditions(promise, ways))
+    format!("{broken}{}.", conditions(promise, when, ways))
 }
 
 /// Returns the sentence that says that a guarantee holds under the faults in `terms`.
@@ -296,30 +299,33 @@ fn kept(promise: Promise, terms: &Terms) -> String {
 
 /// Returns the clause that says when a guarantee breaks, such as ` if a disk is lost or the network
 /// splits`.
-fn conditions(promise: Promise, ways: &[FaultCounts]) -> String {
+fn conditions(promise: Promise, when: &str, ways: &[FaultCounts]) -> String {
     let disk = |way: &FaultCounts| way[Fault::DiskLoss] == way.total();
     // `durable-f` means that a write survives the loss of one more disk. `ways` does not count that
     // disk, so add it to the text.
     if promise == Promise::DurableF {
         return match ways {
-            [way] if disk(way) && way.total() == 1 => " if two disks are lost".into(),
-            [way] if disk(way) && way.total() == 2 => " if three disks are lost".into(),
-            ways if ways.iter().any(|way| way.total() == 0) => " if one disk is lost".into(),
+            [way] if disk(way) && way.total() == 1 => format!("{when} two disks are lost"),
+            [way] if disk(way) && way.total() == 2 => format!("{when} three disks are lost"),
+            ways if ways.iter().any(|way| way.total() == 0) => format!("{when} one disk is lost"),
             ways => {
-                let others = any_of(ways).replace("a disk is lost", "another disk is lost");
-                format!(" if a disk is lost and {others}")
+                let other = |fault, times| match (fault, times) {
+                    (Fault::DiskLoss, 1) => "another disk is lost",
+                    _ => clause(fault, times),
+                };
+                format!("{when} a disk is lost and {}", any_of(ways, other))
             }
         };
     }
     match ways.iter().any(|way| way.total() == 0) {
         true if promise == Promise::ConcurrentWrites => String::new(),
         true => ", even if nothing fails".into(),
-        false => format!(" if {}", any_of(ways)),
+        false => format!("{when} {}", any_of(ways, clause)),
     }
 }
 
 /// Sets of faults as clauses, such as `a disk is lost or the network splits`.
-fn any_of(ways: &[FaultCounts]) -> String {
+fn any_of(ways: &[FaultCounts], clause: fn(Fault, u8) -> &'static str) -> String {
     let clauses: Vec<String> = ways
         .iter()
         .map(|way| {
@@ -338,8 +344,8 @@ fn clause(fault: Fault, times: u8) -> &'static str {
         (Fault::Drop, _) => "two messages are lost",
         (Fault::Duplicate, 1) => "a message arrives twice",
         (Fault::Duplicate, _) => "two messages arrive twice",
-        (Fault::Timeout, 1) => "a node answers too late",
-        (Fault::Timeout, _) => "two answers come too late",
+        (Fault::Timeout, 1) => "a timeout is early",
+        (Fault::Timeout, _) => "two timeouts are early",
         (Fault::DiskLoss, 1) => "a disk is lost",
         (Fault::DiskLoss, _) => "two disks are lost",
         (Fault::Partition, 1) => "the network splits",

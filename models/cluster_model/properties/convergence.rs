@@ -3,7 +3,6 @@
 
 use crate::ClusterModel;
 use crate::Disk;
-use crate::hashed::Hashed;
 use crate::search::Goal;
 use crate::shown::is_outside;
 use crate::state::{Host, State};
@@ -12,9 +11,11 @@ use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store};
+use serde::Serialize;
 
 /// Why the replicas do not agree, ordered from the most to the least informative reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub(crate) enum Disagreement {
     Refill,
     Layouts,
@@ -47,40 +48,51 @@ impl Disagreement {
 
 impl ClusterModel {
     pub(crate) fn agreed(&self, state: &State) -> Goal {
-        let holds = |host: &Hashed<Host>| !self.disk(host).copies.is_empty();
-        match self.is_quiet(state) && self.disagreement(state).is_none() {
-            false if self.may_be_held_up(state) => Goal::Vacuous,
-            false => Goal::Missed,
-            true if state.nodes.iter().any(holds) => Goal::Met,
-            true => Goal::Vacuous,
+        // `is_quiet` is part of `disagreement` too. It comes first here because it is cheap.
+        if self.is_quiet(state) && self.disagreement(state).is_none() {
+            let has_a_copy = state.nodes.iter().any(|host| !self.disk(host).copies.is_empty());
+            return if has_a_copy { Goal::Met } else { Goal::Vacuous };
         }
+        // A lasting fault ends with the clients' last step. If that step waits for a change which the
+        // fault holds up, the fault never ends, and convergence promises nothing.
+        if self.may_be_held_up(state) { Goal::Vacuous } else { Goal::Missed }
     }
 
+    /// The definition of agreement (`docs/properties.md`), one condition after the other.
     pub(crate) fn disagreement(&self, state: &State) -> Option<Disagreement> {
-        let unless = |holds: bool, why| (!holds).then_some(why);
-        let nodes = || state.nodes.iter().map(|host| host.up());
         let serves = |node: &Node<Disk>| node.is_started() && !node.is_verifying();
-        let is_whole = state.far_side == 0 && nodes().all(|node| node.is_some_and(serves));
-        // If tombstones are removed, a former member keeps its hints for good.
-        let hands_off = |host: &&Hashed<Host>| !(self.config().settings().reap && is_outside(host));
-        let records =
-            || state.nodes.iter().filter(hands_off).flat_map(|host| host.disk().records());
-        let is_hint = |(name, _): (&RecordKey, _)| matches!(name, RecordKey::Hint { .. });
-        let is_to_reap = |(_, record): (_, &Record)| {
-            self.config().settings().reap && matches!(record, Record::Object(it) if it.is_deleted())
-        };
-        unless(is_whole, Disagreement::Fault)
-            .or_else(|| {
-                unless(
-                    !nodes().flatten().any(|it| it.is_member() && it.is_refilling()),
-                    Disagreement::Refill,
-                )
-            })
-            .or_else(|| unless(!records().any(is_hint), Disagreement::Hint))
-            .or_else(|| self.owners_agree(state).err())
-            .or_else(|| unless(!records().any(is_to_reap), Disagreement::Tombstone))
-            .or_else(|| unless(!self.has_work_left(state), Disagreement::Work))
-            .or_else(|| unless(self.is_quiet(state), Disagreement::Message))
+        if state.far_side != 0 || !state.nodes.iter().all(|host| host.up().is_some_and(serves)) {
+            return Some(Disagreement::Fault);
+        }
+        let mut nodes = state.nodes.iter().filter_map(|host| host.up());
+        if nodes.any(|node| node.is_member() && node.is_refilling()) {
+            return Some(Disagreement::Refill);
+        }
+        let hosts = state.nodes.iter().filter(|host| self.hands_off(host));
+        let records = || hosts.clone().flat_map(|host| host.disk().records());
+        if records().any(|(name, _)| matches!(name, RecordKey::Hint { .. })) {
+            return Some(Disagreement::Hint);
+        }
+        if let Err(why) = self.owners_agree(state) {
+            return Some(why);
+        }
+        let is_tombstone =
+            |record: &Record| matches!(record, Record::Object(it) if it.is_deleted());
+        if self.config().settings().reap && records().any(|(_, record)| is_tombstone(record)) {
+            return Some(Disagreement::Tombstone);
+        }
+        if self.has_work_left(state) {
+            return Some(Disagreement::Work);
+        }
+        if !self.is_quiet(state) {
+            return Some(Disagreement::Message);
+        }
+        None
+    }
+
+    /// If tombstones are removed, a former member keeps its hints for good.
+    pub(crate) fn hands_off(&self, host: &Host) -> bool {
+        !(self.config().settings().reap && is_outside(host))
     }
 
     fn is_quiet(&self, state: &State) -> bool {
@@ -109,7 +121,7 @@ impl ClusterModel {
 
     /// Checks that all members have the same ring layout, and that no membership change is in
     /// progress. Returns any one member if so, and `None` otherwise.
-    fn one_layout<'a>(&self, state: &'a State) -> Option<&'a Node<Disk>> {
+    pub(crate) fn one_layout<'a>(&self, state: &'a State) -> Option<&'a Node<Disk>> {
         let known = |node: &Node<Disk>| node.membership().cloned();
         let first = state.nodes.iter().find_map(|host| host.up())?;
         let Some(newest) = state

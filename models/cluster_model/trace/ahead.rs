@@ -3,8 +3,7 @@
 //! files therefore need no stored verdict. The module also finds the *point of no return*: the step
 //! after which the violation is unavoidable.
 
-use super::Trace;
-use crate::numbers::counted;
+use super::{Trace, Violation};
 use crate::search::{Known, Limits, Marks, Space as _, cut_off_within, number};
 use crate::{Action, Kind, State};
 use dynamo_engine::clock::Instant;
@@ -21,57 +20,39 @@ const BRIEF_STATES: usize = 50_000;
 impl Trace {
     /// Explains why the trace's liveness or availability property is false at the end of the trace.
     /// Returns `None` if the property is true there, or is of another kind.
-    pub(super) fn ahead(&self) -> Option<&str> {
-        let why = || match self.property? {
+    pub(super) fn ahead(&self) -> Option<&Violation> {
+        let violation = || match self.property? {
             Property::Converges => self.never_settles(),
             Property::CanConverge => self.never_agrees(),
-            property => self.never_answered(property, Known::default()),
+            property => self.failing_request(property, Known::default()),
         };
-        self.ahead.get_or_init(why).as_deref()
+        self.ahead.get_or_init(violation).as_ref()
     }
 
-    fn never_agrees(&self) -> Option<String> {
-        let states = cut_off_within(&self.model, self.last(), usize::MAX)?;
-        if states == 1 {
-            return Some("nothing can happen any more, and the replicas are not equal".into());
-        }
-        let gone = if self.model.config().settings().reap { ", all deleted keys gone" } else { "" };
-        Some(format!(
-            "without further faults only {} can follow, and in none of them, nor here, are all \
-             replicas equal, all hints at home{gone} and no message on its way",
-            counted(states - 1, "state")
-        ))
+    fn never_agrees(&self) -> Option<Violation> {
+        let states = cut_off_within(&self.model, self.last(), usize::MAX)? - 1;
+        Some(Violation::NeverAgrees { states, reaps: self.model.config().settings().reap })
     }
 
-    /// Explains a violation of `available-*`, if a brief search can. The limits of a check do not apply here.
-    pub(super) fn briefly_never_answered(&self, property: Property) -> Option<String> {
+    /// The violation of `available-*`, as far as a brief search finds it. The limits of a check do not
+    /// apply here.
+    pub(super) fn unavailability(&self, property: Property) -> Violation {
         let mut known = Known::default();
         known.keep_to(
             Limits { states: Some(MAX_STATES as u64), ..Limits::default() },
             Instant::now(),
         );
-        self.never_answered(property, known)
+        self.failing_request(property, known).unwrap_or(Violation::UnavailableSomehow)
     }
 
-    fn never_answered(&self, property: Property, mut known: Known) -> Option<String> {
-        let mut unanswered = self.model.failing_probes(self.last(), &[property], &mut known);
-        let (first, down) = unanswered.pop()?;
-        let key = &self.model.plan().keys()[first.key];
-        let level = first.quorum.and_then(Quorum::level).unwrap_or_default();
-        let level = level.words(property == Property::AvailableWrites);
-        let kind = first.quorum.and_then(Quorum::kind).map_or(String::new(), |it| format!(" {it}"));
-        let request = match property {
-            Property::AvailableWrites => {
-                format!("puts {key}{level}{kind} is told that it is stored")
-            }
-            _ => format!("gets {key}{level}{kind} is told what there is"),
-        };
-        let down: Vec<String> = down.iter().map(ToString::to_string).collect();
-        let down = match down.as_slice() {
-            [] => "even with every node up".to_string(),
-            down => format!("with {} down", down.join(" and ")),
-        };
-        Some(format!("{down}, whatever else happens, no fresh client that {request}"))
+    fn failing_request(&self, property: Property, mut known: Known) -> Option<Violation> {
+        let (first, down) =
+            self.model.failing_probes(self.last(), &[property], &mut known).pop()?;
+        let is_put = property == Property::AvailableWrites;
+        let mut level = first.quorum.and_then(Quorum::level).unwrap_or_default().words(is_put);
+        level.extend(first.quorum.and_then(Quorum::kind).map(|it| format!(" {it}")));
+        let key = self.model.plan().keys()[first.key].to_string();
+        Some(Violation::Unavailable { op: if is_put { "put" } else { "get" }, key, level, down })
     }
 
     /// Returns the first step, counted from 1, after which the violation is unavoidable. That means

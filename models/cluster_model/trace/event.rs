@@ -98,10 +98,15 @@ pub(super) fn events(
     if let Some((node, effects)) = did {
         events.extend(effects.into_iter().filter_map(|it| effect_event(node, it, before, after)));
     }
-    let new = |p: &&Property| after.violated.has(**p) && !before.violated.has(**p);
-    let told = |property: &Property| Event::Other(format!("now false: {property}"));
-    events.extend(Property::ALL.iter().filter(new).map(told));
+    events.extend(violations(before, after));
     events
+}
+
+/// An event for each property that becomes false.
+pub(super) fn violations(before: &State, after: &State) -> Vec<Event> {
+    let new =
+        Property::ALL.iter().filter(|it| after.violated.has(**it) && !before.violated.has(**it));
+    new.map(|property| Event::Other(format!("now false: {property}"))).collect()
 }
 
 /// Compares the copies, hints and open requests of a node before and after the step.

@@ -1,10 +1,11 @@
 //! Recognises and describes *lassos*: runs that end in a cycle that repeats for ever.
 //! Counterexamples of `converges` have this form.
 
-use super::Trace;
+use super::{Trace, Violation};
 use crate::search::{fair_run, stem};
 use dynamo_scenario::Property;
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 /// An infinite run in which the replicas never settle on the same data. It consists of some first
 /// steps (the stem), and then a cycle that repeats for ever.
@@ -49,30 +50,22 @@ impl Trace {
 
     /// Explains why `converges` is false at the end of the trace. Returns `None` if no violation
     /// can be shown.
-    pub(super) fn never_settles(&self) -> Option<String> {
-        let apart = |states: &[usize]| {
-            let all = states.iter().filter_map(|&step| self.model.disagreement(self.before(step)));
-            all.min().map(|why| why.words())
+    pub(super) fn never_settles(&self) -> Option<Violation> {
+        let Some(lasso) = self.lasso() else {
+            return fair_run(&self.model, self.last()).map(|_| Violation::FairRunFails);
         };
-        Some(match self.lasso() {
-            Some(Lasso { stem, cycle: 0 }) => {
-                format!("nothing has to happen any more, and {}", apart(&[stem])?)
-            }
-            Some(lasso) => format!(
-                "{} for ever; every message arrives and every timer fires, but again and again {}",
-                lasso.repeats(),
-                apart(&Vec::from_iter(lasso.stem..self.steps.len()))?
-            ),
-            None => {
-                fair_run(&self.model, self.last())?;
-                "a fair run without further faults follows, and does not end in agreement".into()
-            }
-        })
+        let why = lasso.states().filter_map(|it| self.model.disagreement(self.before(it))).min()?;
+        Some(Violation::NeverSettles { lasso, why })
     }
 }
 
 impl Lasso {
-    fn repeats(self) -> String {
+    /// The steps before which the states of the cycle lie. A run that ends has one such state.
+    pub(super) fn states(self) -> Range<usize> {
+        self.stem..self.stem + self.cycle.max(1)
+    }
+
+    pub(super) fn repeats(self) -> String {
         match self.cycle {
             1 => format!("step {} repeats", self.stem + 1),
             _ => format!("steps {} to {} repeat", self.stem + 1, self.stem + self.cycle),

@@ -3,6 +3,7 @@
 use super::{Flight, Trace};
 use crate::{Action, Envelope};
 use dynamo_protocol::door::Timer;
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 
 /// The most late messages that a summary names.
 const MAX_NAMED: usize = 3;
@@ -60,8 +61,38 @@ impl Trace {
 }
 
 impl Flight {
-    /// The first word of the message, such as `replicate`.
-    pub(super) fn kind(&self) -> String {
-        self.message.to_string().split([' ', ',']).next().unwrap_or_default().into()
+    /// The name of the message, such as `replicate`.
+    pub(super) fn kind(&self) -> &'static str {
+        match &self.message {
+            Message::SameLayout(message) => match message {
+                SameLayout::Replicate { .. } => "replicate",
+                SameLayout::Confirm { .. } => "confirm",
+                SameLayout::Read { .. } => "read",
+                SameLayout::Handoff { .. } => "handoff",
+                SameLayout::Roots { .. } => "roots",
+                SameLayout::Subtree { .. } => "subtree",
+                SameLayout::Swap { .. } => "swap",
+                SameLayout::RefillAsk { .. } => "pull",
+                SameLayout::RefillPage { .. } => "page",
+                SameLayout::ReapAsk { .. } => "reap-ask",
+                SameLayout::ReapYes { .. } => "reap-yes",
+                SameLayout::Reap { .. } => "reap",
+            },
+            Message::AnyLayout(message) => match message {
+                AnyLayout::Forward(_) => "forward",
+                AnyLayout::Forwarded { .. } => "forwarded",
+                AnyLayout::Replicated { .. } => "replicated",
+                AnyLayout::Copy { .. } => "copy",
+                AnyLayout::Refilling { .. } => "refilling",
+                AnyLayout::NotAReplica { .. } => "not-a-replica",
+                AnyLayout::Repair { .. } => "repair",
+                AnyLayout::HandedOff { .. } => "handed-off",
+                AnyLayout::Gossip { .. } => "gossip",
+                AnyLayout::News(_) => "news",
+                AnyLayout::AskMark { .. }
+                | AnyLayout::KnownMark { .. }
+                | AnyLayout::Marked { .. } => "mark",
+            },
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Layouts in words. A layout is named by the owners of the scenario's keys: `n0 n1 → n1 n2, moving`.
 
 use super::{Step, Trace};
-use crate::{Action, ClusterModel, Host};
+use crate::action::FAULT;
+use crate::{Action, ClusterModel, Envelope, Host};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Membership, Stage};
@@ -66,19 +67,21 @@ impl ClusterModel {
         format!("{now} → {}, {stage}{down}", self.owners_in(&change.layout))
     }
 
+    /// The layout that a step has taught a node, in words.
+    fn learned_layout(&self, old: &Host, new: &Host) -> Option<String> {
+        let new = self.scenario().membership.as_ref().and_then(|_| known(new))?;
+        let is_new = known(old).map_or(new.version() > 0, |old| old.digest() != new.digest());
+        is_new.then(|| self.layouts(&new))
+    }
+
     /// The lines that say what a step has taught `node` about the layout.
     pub(super) fn learned(&self, node: NodeId, old: &Host, new: &Host) -> Vec<String> {
-        let Some(new) = self.scenario().membership.as_ref().and_then(|_| known(new)) else {
-            return Vec::new();
-        };
-        let old = known(old);
-        let is_new = old.as_ref().map_or(new.version() > 0, |old| old.digest() != new.digest());
-        let has_left = old.is_some_and(|old| old.has(node)) && !new.has(node);
-        let layouts = is_new.then(|| format!("{node}{NOW_HAS}{}", self.layouts(&new)));
-        layouts
-            .into_iter()
-            .chain(has_left.then(|| format!("{node} has left the cluster")))
-            .collect()
+        let mut lines =
+            Vec::from_iter(self.learned_layout(old, new).map(|it| format!("{node}{NOW_HAS}{it}")));
+        if known(old).is_some_and(|it| it.has(node)) && known(new).is_some_and(|it| !it.has(node)) {
+            lines.push(format!("{node} has left the cluster"));
+        }
+        lines
     }
 
     /// The layout and the role of a node, if the scenario has operators.
@@ -97,6 +100,15 @@ impl ClusterModel {
 }
 
 impl Trace {
+    /// The nodes that learn a layout in the step `place`, each with that layout in words.
+    pub(super) fn layouts_learned(&self, place: usize) -> Vec<(NodeId, String)> {
+        let hosts = self.before(place).nodes.iter().zip(&self.steps[place].after.nodes);
+        let changed = (0..).map(NodeId).zip(hosts).filter(|(_, (old, new))| old != new);
+        changed
+            .filter_map(|(node, (old, new))| Some((node, self.model.learned_layout(old, new)?)))
+            .collect()
+    }
+
     /// A message for people. Unlike its `Display`, which trace files store, it has no hash of a layout.
     pub(super) fn message_words(&self, message: &Message) -> String {
         match message {
@@ -129,15 +141,18 @@ impl Trace {
     #[doc(hidden)]
     pub fn words(&self, step: &Step) -> String {
         let text = &step.text;
-        match (&step.action, step.flight.map(|flight| &self.flights[flight].message)) {
-            (_, Some(message)) => text.replace(&message.to_string(), &self.message_words(message)),
-            (Action::Order { node, what, .. }, _) => {
-                format!("{text} ({})", super::story::order(*node, what))
-            }
-            (Action::Fire { timer: Timer::Settle, .. }, _) => {
+        let sent =
+            |it: &Envelope| format!("{} -> {} {}", it.from, it.to, self.message_words(&it.message));
+        match &step.action {
+            Action::Deliver(it) => sent(it),
+            Action::Lose(it) => format!("lost: {}", sent(it)),
+            Action::Drop(it) => format!("{FAULT}drop: {}", sent(it)),
+            Action::Duplicate(it) => format!("{FAULT}duplicate: {}", sent(it)),
+            Action::Order { .. } => format!("{text} ({})", self.order_words(step)),
+            Action::Fire { timer: Timer::Settle, .. } => {
                 format!("{text} (cleans up after the change)")
             }
-            (Action::Fire { timer: Timer::Reap, .. }, _) => {
+            Action::Fire { timer: Timer::Reap, .. } => {
                 format!("{text} (a round of removing tombstones)")
             }
             _ => text.clone(),

@@ -1,7 +1,6 @@
 //! Draws a trace as a Mermaid sequence diagram.
 
-use super::reach::REACHED;
-use super::{Event, Step, Trace};
+use super::{Event, Step, Trace, reach};
 use crate::{Action, Envelope};
 use std::fmt::Write;
 
@@ -23,8 +22,11 @@ pub fn mermaid(trace: &Trace) -> String {
             let _ = writeln!(text, "    loop {words}");
         }
         let _ = writeln!(text, "    {}", begin(trace, number, step));
-        for event in step.events.iter().filter_map(|event| consequence(event, &all)) {
+        for event in step.events.iter().filter_map(consequence) {
             let _ = writeln!(text, "    {event}");
+        }
+        for (mechanism, _) in trace.reaches().iter().filter(|it| it.1 + 1 == number) {
+            let _ = writeln!(text, "    Note over {all}: {}", reach::event(*mechanism));
         }
     }
     text.extend(cycle.map(|_| "    end\n"));
@@ -58,10 +60,8 @@ fn begin(trace: &Trace, number: usize, step: &Step) -> String {
     format!("Note over {place}: {number} {}", escaped(&step.text))
 }
 
-/// Returns the Mermaid line for an event. Only four kinds of event get a line: a changed copy, a
-/// new suspicion, an answer to a client, and the use of a mechanism. `all` holds the names of the
-/// first and last participants, for notes that span the whole diagram.
-fn consequence(event: &Event, all: &str) -> Option<String> {
+/// Returns the Mermaid line for a changed copy, a new suspicion, or an answer to a client.
+fn consequence(event: &Event) -> Option<String> {
     match event {
         Event::Holds { node, key, object } => {
             Some(format!("Note over {node}: {}", escaped(&format!("{key} = {object}"))))
@@ -70,7 +70,6 @@ fn consequence(event: &Event, all: &str) -> Option<String> {
         Event::Answers { node, client, answer } => {
             Some(format!("{node}-->>c{client}: {}", escaped(&answer.to_string())))
         }
-        Event::Other(text) if text.starts_with(REACHED) => Some(format!("Note over {all}: {text}")),
         _ => None,
     }
 }

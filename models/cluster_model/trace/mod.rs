@@ -10,6 +10,7 @@
 //! | [`json`], [`replay`] | the trace file: writes it, reads it, and runs it again on the core |
 //! | [`mermaid`], [`svg`] | sequence diagrams |
 //! | [`shiviz`] | a log with vector clocks |
+//! | `explain` | the cause of a violation or an outcome, as facts and as sentences |
 //! | `clients` | the calls and answers of the clients, for the history checker |
 //!
 //! All formats are generated from the same data: the steps with their events ([`Trace::steps`]),
@@ -17,9 +18,9 @@
 
 mod ahead;
 mod bug;
-pub(crate) mod cause;
 mod clients;
 pub mod event;
+pub(crate) mod explain;
 pub mod json;
 mod lasso;
 mod late;
@@ -31,9 +32,9 @@ pub mod replay;
 mod rows;
 pub mod shiviz;
 mod story;
+mod summary;
 pub mod svg;
 pub mod text;
-mod why;
 
 pub use event::Event;
 pub use json::TraceFile;
@@ -41,7 +42,7 @@ pub use lasso::Lasso;
 pub use replay::{Mismatch, replay_on_core};
 #[doc(hidden)]
 pub use rows::Row;
-pub use why::copies;
+pub use summary::copies;
 
 use crate::numbers::counted;
 use crate::{Action, ClusterModel, Host, ModelError, Process, State, Variant};
@@ -49,7 +50,8 @@ use dynamo_protocol::door::{Effects, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::store;
-use dynamo_scenario::{ClientOutcome, Mechanism, Property, Scenario, Subject};
+use dynamo_scenario::{ClientOutcome, Mechanism, Op, Order, Property, Scenario, Subject};
+use explain::{Explanation, Violation};
 use std::fmt;
 use std::sync::OnceLock;
 
@@ -72,7 +74,7 @@ pub struct Trace {
     reaches: Vec<(Mechanism, usize)>,
     /// The cached explanation of a liveness or availability violation ([`Trace::ahead`]). It is
     /// cached because computing it needs a search.
-    ahead: OnceLock<Option<String>>,
+    ahead: OnceLock<Option<Violation>>,
     deciding_step: OnceLock<Option<usize>>,
     bug_step: OnceLock<Option<(usize, String)>>,
     is_unfolded: bool,
@@ -226,12 +228,11 @@ impl Trace {
             effects.0.retain(|effect| !self.model.is_lost_answer(before, &action, effect));
         }
         let events = event::events(&self.model, before, &after, did);
-        let mut text = action.to_string();
-        if self.model.is_part_of_down(&before.run, &action) && step < self.model.setup().len() {
-            text = text.replace("FAULT ", "");
-        } else if action.is_fault() && after.spent == before.spent {
-            // A correct suspicion.
-            text = text.replace("FAULT ", "");
+        let is_down = self.is_part_of_down(step, &action);
+        let is_right_suspicion = !is_down && action.is_fault() && after.spent == before.spent;
+        let text =
+            if is_down || is_right_suspicion { action.unmarked() } else { action.to_string() };
+        if is_right_suspicion {
             self.model = self.model.clone().with_heartbeats();
         }
         let flight = self.end(&action, step);
@@ -246,6 +247,43 @@ impl Trace {
         let digests = after.nodes.iter().map(|host| digest(host)).collect();
         self.steps.push(Step { action, text, flight, events, after, digests });
         (self.ahead, self.deciding_step, self.bug_step, self.false_invariant) = Default::default();
+    }
+
+    fn is_part_of_down(&self, place: usize, action: &Action) -> bool {
+        place < self.model.setup().len()
+            && self.model.is_part_of_down(&self.before(place).run, action)
+    }
+
+    /// Whether the step counts against a budget. The nodes of `down` and a correct suspicion do not.
+    pub(crate) fn spends_a_fault(&self, place: usize) -> bool {
+        let Step { action, after, .. } = &self.steps[place];
+        action.is_fault()
+            && after.spent != self.before(place).spent
+            && !self.is_part_of_down(place, action)
+    }
+
+    /// The index of `step`, which may be a clone of a step of this trace.
+    fn place_of(&self, step: &Step) -> Option<usize> {
+        let same = self.steps.iter().position(|it| std::ptr::eq(it, step));
+        same.or_else(|| {
+            self.steps.iter().position(|it| (&it.action, &it.after) == (&step.action, &step.after))
+        })
+    }
+
+    /// `get`, `put` or `delete`, for a client's request with this index. The final read is a get.
+    fn op_name(&self, client: usize, index: usize) -> &'static str {
+        match self.model.plan().step(client, index).map(|it| it.op) {
+            Some(Op::Put | Op::PutBlind) => "put",
+            Some(Op::Delete) => "delete",
+            Some(Op::Get) | None => "get",
+        }
+    }
+
+    /// The operator's command in `step`.
+    fn order_in(&self, step: &Step) -> Option<&Order> {
+        let Action::Order { operator, .. } = step.action else { return None };
+        let given = usize::from(*step.after.run.ordered.get(operator)?);
+        self.model.operators().get(operator)?.get(given.checked_sub(1)?)
     }
 
     /// Records the step that delivers or loses a message, and returns the message's index.

@@ -25,7 +25,7 @@ impl Trace {
             for &mechanism in mechanisms.iter().filter(|&&it| marks.has(it as u32)) {
                 if self.reaches.iter().all(|&(known, _)| known != mechanism) {
                     self.reaches.push((mechanism, place));
-                    self.steps[place].events.push(Event::Other(format!("{REACHED}{mechanism}")));
+                    self.steps[place].events.push(event(mechanism));
                 }
             }
         }
@@ -40,5 +40,6 @@ impl Trace {
     }
 }
 
-/// The prefix of the event text that reports a reached mechanism.
-pub(super) const REACHED: &str = "reached: ";
+pub(super) fn event(mechanism: Mechanism) -> Event {
+    Event::Other(format!("reached: {mechanism}"))
+}

@@ -1,7 +1,7 @@
 //! The rows that people see of a trace. Each stretch of the setup or of gossip is one row.
 
 use super::layouts::NOW_HAS;
-use super::{Event, Step, Trace};
+use super::{Event, Trace};
 use crate::network::is_gossip;
 use crate::{Action, Kind};
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ impl Trace {
             rows.push(if steps.len() > 1 { self.setup_row(steps) } else { self.row(steps.start) });
         }
         while next < self.steps.len() {
-            let gossip = (next..).take_while(|it| may_fold(*it) && only_gossips(&self.steps[*it]));
+            let gossip = (next..).take_while(|it| may_fold(*it) && self.only_gossips(*it));
             let steps = next..next + gossip.count().max(1);
             next = steps.end;
             rows.push(if steps.len() > 1 { self.gossip_row(steps) } else { self.row(steps.start) });
@@ -111,30 +111,27 @@ impl Trace {
 
     /// Shows only the last layout that each node learns.
     fn gossip_row(&self, steps: Range<usize>) -> Row {
-        let events = self.steps[steps.clone()].iter().flat_map(|step| &step.events);
         let mut nodes = BTreeMap::<_, Vec<_>>::new();
-        for (node, layout) in BTreeMap::from_iter(events.filter_map(layout)) {
-            nodes.entry(layout).or_default().push(node);
+        for (node, layout) in
+            BTreeMap::from_iter(steps.clone().flat_map(|it| self.layouts_learned(it)))
+        {
+            nodes.entry(layout).or_default().push(node.to_string());
         }
         let lines =
             nodes.iter().map(|(it, nodes)| (format!("{}{NOW_HAS}{it}", nodes.join(", ")), false));
         Row { steps, text: "gossip".into(), events: lines.collect() }
     }
-}
 
-/// The node and the layout that it has learned.
-pub(super) fn layout(event: &Event) -> Option<(&str, &str)> {
-    if let Event::Other(text) = event { text.split_once(NOW_HAS) } else { None }
-}
-
-fn only_gossips(step: &Step) -> bool {
-    let is_quiet = |event: &Event| match event {
-        Event::Sends { message, .. } => is_gossip(message),
-        _ => layout(event).is_some(),
-    };
-    let is_gossip = match &step.action {
-        Action::Deliver(envelope) => is_gossip(&envelope.message),
-        action => Kind::of(action) == Kind::Gossip,
-    };
-    is_gossip && step.events.iter().all(is_quiet)
+    /// Whether the step only passes on a layout.
+    fn only_gossips(&self, place: usize) -> bool {
+        let step = &self.steps[place];
+        let is_gossip_step = match &step.action {
+            Action::Deliver(envelope) => is_gossip(&envelope.message),
+            action => Kind::of(action) == Kind::Gossip,
+        };
+        let is_other =
+            |it: &&Event| !matches!(it, Event::Sends { message, .. } if is_gossip(message));
+        is_gossip_step
+            && step.events.iter().filter(is_other).count() == self.layouts_learned(place).len()
+    }
 }

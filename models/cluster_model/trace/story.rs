@@ -5,8 +5,9 @@ use super::{Event, Step, Trace};
 use crate::{Action, names_of};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Request, SameLayout};
 use dynamo_protocol::versions::Object;
+use dynamo_scenario::{Move, Quorum};
 
 impl Trace {
     /// One plain-language paragraph for each step.
@@ -21,6 +22,10 @@ impl Trace {
     /// One or two sentences for a step of this trace.
     pub fn tell(&self, step: &Step) -> String {
         let mut told = vec![self.begin(step)];
+        let layouts = self.place_of(step).map(|it| self.layouts_learned(it)).unwrap_or_default();
+        told.extend(
+            layouts.iter().map(|(node, it)| format!("For {node}, the owners are now {it}.")),
+        );
         told.extend(changes(step));
         told.extend(step.events.iter().filter_map(answer));
         told.join(" ")
@@ -31,13 +36,8 @@ impl Trace {
     fn begin(&self, step: &Step) -> String {
         match &step.action {
             Action::Call { .. } | Action::LoseAnswer { .. } | Action::FinalRead { .. } => {
-                let (client, node, request) = step.client_call(self).expect("a call");
-                let (op, key) = request.split_once(' ').unwrap_or((&request, ""));
-                let asked = match op {
-                    "get" => format!("read {key}"),
-                    "delete" => format!("delete {key}"),
-                    _ => format!("write {}", key.trim_end_matches(" blind").replace('=', " = ")),
-                };
+                let (client, node, _) = step.client_call(self).expect("a call");
+                let asked = self.request_words(step, client);
                 let fault =
                     if step.action.is_fault() { " Fault: the answer will be lost." } else { "" };
                 format!("Client c{client} asks {node} to {asked}.{fault}")
@@ -64,12 +64,15 @@ impl Trace {
                 format!("{node} has waited too long for the others, and takes them for failed.")
             }
             Action::Fire { node, timer, .. } => due(*node, *timer),
-            Action::Crash(node) => format!("Fault: {node} crashes. Its disk keeps what it has."),
+            Action::Crash(node) if step.after.host(*node).disk().is_older() => {
+                format!("Fault: {node} crashes, and its disk goes back to a backup.")
+            }
+            Action::Crash(node) => format!("Fault: {node} crashes. It keeps what is on its disk."),
             Action::LoseDisk(node) => format!("Fault: {node} crashes and loses its disk."),
             Action::Recover(node) => format!("{node} starts again."),
             Action::Flush(node) => format!("{node} writes its buffer to disk."),
-            Action::Partition(_) => {
-                let side = step.text.rsplit("cuts off ").next().unwrap_or_default();
+            Action::Partition(far) => {
+                let side = names_of(*far).join(" ");
                 format!("Fault: the network splits. {side} and the others do not hear each other.")
             }
             Action::OneWayPartition(unheard) => format!(
@@ -79,7 +82,9 @@ impl Trace {
             Action::Wipe(node) => {
                 format!("{node} has refused its old disk and stops. The operator empties the disk.")
             }
-            Action::Suspect { node, peer } if !step.text.starts_with("FAULT") => {
+            Action::Suspect { node, peer }
+                if !self.place_of(step).is_some_and(|it| self.spends_a_fault(it)) =>
+            {
                 format!("{node} misses the heartbeats of {peer}, and rightly suspects it.")
             }
             Action::Suspect { node, peer } => {
@@ -97,8 +102,43 @@ impl Trace {
                 format!("{home} has been away for too long. {node} drops its hint of {key}.")
             }
             Action::Heal => "The network is whole again.".into(),
-            Action::Order { node, what, .. } => format!("An operator {}.", order(*node, what)),
+            Action::Order { .. } => format!("An operator {}.", self.order_words(step)),
             Action::GiveUp { client, node } => format!("Client c{client} gives up on {node}."),
+        }
+    }
+
+    /// What `client` asks for in `step`, such as `write k = v1`.
+    fn request_words(&self, step: &Step, client: usize) -> String {
+        let place = match (&step.action, self.place_of(step)) {
+            (Action::FinalRead { key, .. }, _) => return format!("read {key}"),
+            (_, None) => return "serve a request".into(),
+            (_, Some(place)) => place,
+        };
+        let before = self.before(place);
+        let Request { key, operation, quorum, .. } =
+            self.model.request(before, client, before.run.clients[client].done.into());
+        let level = quorum.and_then(Quorum::level).unwrap_or_default();
+        let level = level.words(operation != Operation::Get);
+        let Operation::Put { context, value } = operation else {
+            return format!("read {key}{level}");
+        };
+        let over = context.map_or(String::new(), |it| format!(" over {it}"));
+        match value {
+            Some(value) => format!("write {key} = {value}{over}{level}"),
+            None => format!("delete {key}{over}{level}"),
+        }
+    }
+
+    /// The operator's command in `step`, such as `tells n0 that n3 joins`.
+    pub(super) fn order_words(&self, step: &Step) -> String {
+        let Some(order) = self.order_in(step) else { return "gives a command".into() };
+        let node = NodeId(order.contact.into());
+        match order.what[..] {
+            [Move::Join(new)] => format!("tells {node} that n{new} joins"),
+            [Move::Leave(old)] => format!("tells {node} that n{old} leaves"),
+            [Move::Replace(old, new)] => format!("tells {node} that n{new} replaces n{old}"),
+            [Move::Down(lost)] => format!("tells {node} that n{lost} is down for good"),
+            _ => format!("tells {node}: {order}"),
         }
     }
 }
@@ -110,18 +150,6 @@ fn values(object: &Object) -> String {
         None => "a delete".into(),
     });
     values.collect::<Vec<_>>().join(" and ")
-}
-
-/// Describes an operator's command, such as `join 3@0`.
-pub(super) fn order(node: NodeId, what: &str) -> String {
-    let words: Vec<&str> = what.split('@').next().unwrap_or(what).split(' ').collect();
-    match words[..] {
-        ["join", new] => format!("tells {node} that n{new} joins"),
-        ["leave", old] => format!("tells {node} that n{old} leaves"),
-        ["replace", old, new] => format!("tells {node} that n{new} replaces n{old}"),
-        ["down", lost] => format!("tells {node} that n{lost} is down for good"),
-        _ => format!("tells {node}: {what}"),
-    }
 }
 
 /// The sentence for a timer other than a request timeout.
@@ -184,8 +212,7 @@ fn changes(step: &Step) -> impl Iterator<Item = String> {
         Event::Holds { node, .. } => Some(format!("{node} stores the value.")),
         Event::Keeps { node, home, .. } => Some(format!("{node} keeps the value for {home}.")),
         Event::Removes { node, .. } => Some(format!("{node} has no copy any more.")),
-        _ => super::rows::layout(event)
-            .map(|(node, it)| format!("For {node}, the owners are now {it}.")),
+        _ => None,
     });
     let writes = asked(step, "sends the value to", |message| match message {
         SameLayout::Replicate { home, .. } => Some(*home),

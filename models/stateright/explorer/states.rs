@@ -3,10 +3,11 @@
 use super::Encodes;
 use super::front::Corrections;
 use super::verdicts::{Explorer, entry};
-use crate::check::conclusion::Conclusion;
+use crate::check::choose::question::Goal;
 use crate::check::monitor::{Monitor, asking_all};
-use crate::check::question::Goal;
+use crate::check::word::conclusion::Conclusion;
 use crate::cluster_model::hashed::fingerprint;
+use crate::cluster_model::internal::Explanation;
 use crate::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound, refuting, row_tops};
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{Property, Sought};
@@ -210,13 +211,7 @@ impl<'a, M: Encodes> States<'a, M> {
                 .filter(|it| it.is_folded())
                 .map(|it| [it.steps.start + 1, it.steps.end]),
         );
-        let cause = trace.marked_steps().next().map(|(step, why)| {
-            trace.model.readable(&format!(
-                "Step {}, {}: {why}.",
-                step + 1,
-                trace.words(&trace.steps[step])
-            ))
-        });
+        let cause = Explanation::of_ending(&trace).map(|it| it.text());
         Some(json!({
             "svg": svg::diagram(&trace),
             "setup": trace.model.setup().len(),

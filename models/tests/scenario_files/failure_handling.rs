@@ -308,7 +308,7 @@ fn a_report_names_what_differs_from_the_defaults_and_what_is_excluded() {
         [
             "lost messages",
             "repeated messages",
-            "premature timeouts",
+            "early timeouts",
             "full disks",
             "repeated puts",
             "one-way partitions",

@@ -26,7 +26,15 @@ pub(super) fn print(
 /// Wraps `text` into lines of at most [`WIDTH`] characters. The first line starts with `head`, and
 /// the other lines are indented by the width of `head`.
 pub(super) fn paragraph(head: &str, text: &str) -> String {
-    let indent = head.chars().count();
+    wrapped(head, head.chars().count(), text)
+}
+
+/// Like [`paragraph`], but the other lines are indented by two more characters.
+pub(super) fn hanging(head: &str, text: &str) -> String {
+    wrapped(head, head.chars().count() + 2, text)
+}
+
+fn wrapped(head: &str, indent: usize, text: &str) -> String {
     let (mut lines, mut column) = (head.to_string(), indent);
     for word in text.split_whitespace() {
         let width = word.chars().count();

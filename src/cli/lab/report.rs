@@ -142,8 +142,11 @@ fn earlier_work(folder: &Path) -> anyhow::Result<()> {
 /// Returns the report's footer, which names the command, the commit, the machine and the run time.
 fn made(started: Instant) -> String {
     let commit = commit().map_or(String::new(), |commit| format!(" Commit {commit}."));
-    let seconds = started.elapsed().as_secs();
-    format!("Made by `dynamo report`.{commit} Machine: {}. {seconds} s.", machine())
+    let (seconds, version) = (started.elapsed().as_secs(), env!("CARGO_PKG_VERSION"));
+    format!(
+        "Made by `dynamo report` of version {version}.{commit} Machine: {}. {seconds} s.",
+        machine()
+    )
 }
 
 impl ReportArgs {

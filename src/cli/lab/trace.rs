@@ -138,9 +138,8 @@ pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
     for caveat in caveats(&verdicts) {
         eprintln!("{}", paragraph("", &caveat));
     }
-    if verdicts.iter().any(|it| it.status == Status::Inconclusive)
+    if verdicts.iter().any(|it| it.status == Status::Inconclusive && it.delays.is_none())
         && !is_saved
-        && args.bound.delays.is_none()
     {
         eprintln!("--delays 1 searches fewer runs, and ends sooner.");
     }

@@ -186,10 +186,10 @@ pub fn sheet(records: &[Record]) -> Sheet {
 pub fn legend(records: &[Record]) -> String {
     let shown = records.iter().filter(|record| record.is_as_catalogued()).count();
     format!(
-        "{} exhibits, {shown} as catalogued. length: client operations, faults and background \
-         exchanges of the counterexample, and within how many the catalogue wants it; safe: the same \
+        "{} exhibits, {shown} as expected. length: client operations, faults and background \
+         exchanges of the counterexample, and the most that the exhibit allows; safe: the same \
          scenario without what re-creates the bug, within its bounds. case N: the old rule was tried on all small \
-         cases, and gets this one wrong first. !: not as catalogued; ?: a limit came first.",
+         cases, and gets this one wrong first. !: not as expected; ?: a limit came first.",
         records.len(),
     )
 }
@@ -205,7 +205,7 @@ pub fn page(records: &[Record]) -> String {
              protocol shows none of them, unless a setting such as `quorum = sloppy` allows it."
         ),
         false => {
-            format!("{free} of {all} bugs are as catalogued. Those with `!` or `?` need a look.")
+            format!("{free} of {all} bugs are as expected. Those with `!` or `?` need a look.")
         }
     };
     let cases = records.iter().filter_map(|record| Some((&record.bug, record.case.as_ref()?)));

@@ -1,6 +1,7 @@
 //! Named scenarios, and their verdicts as table cells.
 
-use dynamo_models::check::{Outcome, Report, Verdict};
+use dynamo_models::check::internal::{conclusion_on, conclusions};
+use dynamo_models::check::{Outcome, Report, Status};
 use dynamo_models::scenario::{Mechanism, Property, Scenario};
 use std::path::PathBuf;
 
@@ -37,8 +38,8 @@ impl Named {
 
 pub type Checked<'a> = (&'a Named, Report);
 
-/// Returns a warning for each reason to doubt a scenario's verdicts. Either a limit stopped the
-/// search, or no run reached a protocol event (mechanism) that the scenario requires.
+/// Returns a warning for each reason to doubt a scenario's verdicts. A limit stopped the
+/// search, no run reached a protocol event (mechanism) that the scenario requires, or a verdict is empty.
 pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> {
     reports.iter().flat_map(|(Named { name, .. }, report)| {
         let limited = report.limited_by();
@@ -46,7 +47,8 @@ pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> 
         let unreached = names(report.unreached());
         let empty = (!unreached.is_empty())
             .then(|| format!("{name}: NOT REACHED: {unreached}; what holds may be empty"));
-        limited.into_iter().chain(empty)
+        let reserved = conclusions(report).into_iter().filter(|it| it.reservation().is_some());
+        limited.into_iter().chain(empty).chain(reserved.map(move |it| format!("{name}: {it}")))
     })
 }
 
@@ -57,18 +59,25 @@ pub fn names(mechanisms: impl Iterator<Item = Mechanism>) -> String {
 
 /// The verdict on a property in a few characters: `holds`, the length of the counterexample, `?` if
 /// inconclusive, or `-` if the property was not checked. An unexpected verdict gets a `!`.
-/// `holds/2` is a `holds` with up to two delays.
+/// `holds/2` is a `holds` with up to two delays. `holds*` is empty, or refuted with other owners of the
+/// key, and `holds~` was not tried with all owners.
 pub fn cell(report: &Report, property: Property) -> String {
     let Some(judgement) = report.judgements.iter().find(|j| j.property == property) else {
         return "-".into();
     };
-    let surprise = if judgement.outcome() == Outcome::Different { "!" } else { "" };
-    match &judgement.verdict {
-        Verdict::Holds => match report.delays(property) {
-            Some(delays) => format!("holds/{delays}{surprise}"),
-            None => format!("holds{surprise}"),
-        },
-        Verdict::Refuted(trace) => format!("{}{surprise}", trace.len()),
-        Verdict::Inconclusive => "?".into(),
+    let one = conclusion_on(report, judgement);
+    let surprise = if one.outcome == Outcome::Different { "!" } else { "" };
+    if let Some(run) = &one.run {
+        return format!("{}{surprise}", run.steps.len() - run.model.setup().len());
     }
+    if one.status == Status::Inconclusive {
+        return "?".into();
+    }
+    let delays = one.delays.map_or(String::new(), |it| format!("/{it}"));
+    let mark = match (one.reservation(), &one.placement) {
+        (Some(_), _) => "*",
+        (None, Some(_)) => "~",
+        (None, None) => "",
+    };
+    format!("holds{delays}{mark}{surprise}")
 }

@@ -6,6 +6,7 @@ use crate::Query;
 use crate::museum::consequence;
 use dynamo_models::check::internal::outcomes_of;
 use dynamo_models::check::with_delays;
+use dynamo_models::cluster_model::internal::Explanation;
 use dynamo_models::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::cluster_model::{Action, Process, State, Violated};
@@ -67,6 +68,7 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                     @for claim in outcomes_of(run) {
                         p.end.broken[!claim.is_possible] { b { "This is possible: " } (claim.name) " (expected: " (claim.expected()) ")." }
                     }
+                    @if let Some(explanation) = Explanation::of_ending(run) { p.end.cause { (explanation.text()) } }
                     section #here.card aria-live="polite" {}
                 }
             }

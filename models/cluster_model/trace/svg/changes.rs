@@ -1,8 +1,9 @@
 //! The parts of a diagram that explain a long run: its cycle, folded rows, commands, and the deciding step.
 
+use super::names::order_name;
 use super::{MARGIN, Picture};
 use crate::trace::layouts::STAGES;
-use crate::trace::{Row, Trace};
+use crate::trace::{Row, Step, Trace};
 use dynamo_protocol::ids::NodeId;
 
 impl Picture<'_> {
@@ -23,7 +24,8 @@ impl Picture<'_> {
     pub(super) fn fold(&mut self, row: &Row) {
         let (first, last) =
             (self.node(NodeId(0)), self.node(NodeId(self.trace.nodes() as u64 - 1)));
-        let word = row.text.split(':').next().unwrap_or_default();
+        let is_setup = row.steps.start < self.trace.model.setup().len();
+        let word = if is_setup { "setup" } else { "gossip" };
         self.label(
             "client fold",
             ((first + last) / 2.0, self.rows[row.steps.start]),
@@ -33,10 +35,9 @@ impl Picture<'_> {
     }
 
     /// Draws an operator's command on the lifeline of its node.
-    pub(super) fn command(&mut self, node: NodeId, what: &str, y: f64) {
-        let what = what.split('@').next().unwrap_or(what);
-        let what = if what.len() > 12 { super::first_word(what) } else { what };
-        self.label("clock", (self.node(node), y), 8.0 * what.len() as f64 + 8.0, what);
+    pub(super) fn command(&mut self, node: NodeId, step: &Step, y: f64) {
+        let name = self.trace.order_in(step).map(order_name).unwrap_or_default();
+        self.label("clock", (self.node(node), y), 8.0 * name.len() as f64 + 8.0, &name);
     }
 
     fn label(&mut self, class: &str, (x, y): (f64, f64), width: f64, text: &str) {

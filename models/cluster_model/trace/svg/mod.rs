@@ -5,12 +5,14 @@
 //! of their message, so that labels do not overlap.
 
 mod changes;
+mod names;
 mod network;
 
 use super::{Event, Row, Step, Trace};
 use crate::Action;
 use changes::legend;
 use dynamo_protocol::ids::NodeId;
+use names::{answer_name, timer_name};
 use std::collections::BTreeSet;
 
 #[doc(hidden)]
@@ -97,7 +99,8 @@ struct Picture<'t> {
     rows: Vec<f64>,
     /// The steps that share their row with others.
     folded: BTreeSet<usize>,
-    ending: Vec<String>,
+    /// The lines below the diagram, each with whether it tells of a violation.
+    ending: Vec<(String, bool)>,
     width: f64,
     /// Whether the picture is for the web page's trace player (see [`played`]), not a standalone
     /// file.
@@ -124,13 +127,16 @@ impl<'t> Picture<'t> {
         rows.push(y);
         let (mut ending, mut below) = (Vec::new(), 0);
         if !is_played {
-            ending.push(super::text::ending(trace));
-            ending.extend(trace.summary().into_iter().chain(legend(trace)));
+            let is_bad = trace.refutes() || trace.false_invariant.is_some();
+            ending.push((super::text::ending(trace), is_bad));
+            ending.extend(trace.last_state_lines().into_iter().map(|it| (it, false)));
+            ending.extend(trace.explanation_lines().into_iter().map(|it| (it, is_bad)));
+            ending.extend(legend(trace).into_iter().map(|it| (it, false)));
             let heads = [&trace.model.scenario().title, &subtitle(trace)];
             let heads = heads.map(|text| text.chars().count());
             below = ending
                 .iter()
-                .map(|line| line.chars().count().min(MAX_CHARS) + 4)
+                .map(|(line, _)| line.chars().count().min(MAX_CHARS) + 4)
                 .chain(heads)
                 .max()
                 .unwrap_or(0);
@@ -263,10 +269,11 @@ impl<'t> Picture<'t> {
     /// Draws the call, the answer, the fault or the timer of a step.
     fn marks(&mut self, place: usize, step: &Step) {
         let y = self.rows[place];
-        if let Some((client, node, what)) = step.client_call(self.trace) {
+        if let Some((client, node, _)) = step.client_call(self.trace) {
             let (from, to) = (self.lane(client), self.node(node));
             self.line("call", (from, y), (to, y), Some("call"));
-            self.text("word", from + 10.0, y - 5.0, "start", first_word(&what));
+            let index = self.trace.before(place).run.clients[client].done.into();
+            self.text("word", from + 10.0, y - 5.0, "start", self.trace.op_name(client, index));
         }
         if let Some((node, client, word)) = answer(step) {
             let (from, to) = (self.node(node), self.lane(client));
@@ -294,13 +301,12 @@ impl<'t> Picture<'t> {
                     "<g class=\"clock\"><circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"8\"/>\
                      <path d=\"M{x:.1} {top:.1}V{y:.1}H{right:.1}\" fill=\"none\"/></g>"
                 ));
-                let name = first_word(&timer.to_string()).to_owned();
                 // The rightmost node has no space on its right, so put its label on the left.
                 let is_last = node.0 as usize + 1 == self.trace.nodes();
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
-                self.text("word", x, top, anchor, &name);
+                self.text("word", x, top, anchor, timer_name(*timer));
             }
-            Action::Order { node, what, .. } => self.command(*node, what, y),
+            Action::Order { node, .. } => self.command(*node, step, y),
             Action::GiveUp { client, .. } => self.cross((self.lane(*client), y)),
             _ => {}
         }
@@ -312,16 +318,18 @@ impl<'t> Picture<'t> {
         let x = self.lane(self.trace.clients() + self.trace.nodes() - 1) + self.sizes.side;
         let mut y = self.rows[place] + 4.0;
         self.text("small", x + 3.0 * CHAR, y, "end", &row.number());
+        let trace = self.trace;
+        let violations = super::event::violations(trace.before(place), &trace.steps[place].after);
+        let mut bad = Vec::from_iter(violations.iter().map(Event::to_string));
+        bad.extend(trace.marked_steps().map(|it| it.1.to_string()));
+        let reached =
+            Vec::from_iter(trace.reaches().iter().map(|it| super::reach::event(it.0).to_string()));
         for (number, line) in lines(row).iter().enumerate() {
             let class = match number {
-                0 if line.starts_with("FAULT") => "bad",
+                0 if !row.is_folded() && trace.spends_a_fault(place) => "bad",
                 0 => "name",
-                _ if line.starts_with("now false")
-                    || self.trace.marked_steps().any(|it| it.1 == line) =>
-                {
-                    "bad"
-                }
-                _ if line.starts_with(super::reach::REACHED) => "name",
+                _ if bad.contains(line) => "bad",
+                _ if reached.contains(line) => "name",
                 _ => "small",
             };
             self.text(class, x + 4.0 * CHAR, y, "start", line);
@@ -337,10 +345,8 @@ impl<'t> Picture<'t> {
             self.add(&format!("<rect x=\"{MARGIN}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"3\" fill=\"#c01c28\"/>"));
         }
         y += 20.0;
-        for (place, line) in std::mem::take(&mut self.ending).iter().enumerate() {
-            let is_loud = is_bad
-                && (place == 0 || line.starts_with("because") || line.starts_with("the cause"));
-            self.text(if is_loud { "bad" } else { "small" }, MARGIN, y, "start", line);
+        for (line, is_loud) in std::mem::take(&mut self.ending) {
+            self.text(if is_loud { "bad" } else { "small" }, MARGIN, y, "start", &line);
             y += self.sizes.line * 1.3;
         }
     }
@@ -389,11 +395,7 @@ fn lines(row: &Row) -> Vec<String> {
 /// for the answer.
 fn answer(step: &Step) -> Option<(NodeId, usize, String)> {
     step.events.iter().find_map(|event| match event {
-        Event::Answers { node, client, answer } => {
-            let text = answer.to_string();
-            let word = text.split([':', '{', '(']).next().unwrap_or_default().trim();
-            Some((*node, *client, word.to_string()))
-        }
+        Event::Answers { node, client, answer } => Some((*node, *client, answer_name(answer))),
         _ => None,
     })
 }
@@ -403,10 +405,6 @@ fn subtitle(trace: &Trace) -> String {
         Some(property) => format!("{property}: {}", property.meaning()),
         None => trace.length().to_string(),
     }
-}
-
-fn first_word(text: &str) -> &str {
-    text.split(' ').next().unwrap_or_default()
 }
 
 fn escaped(text: &str) -> String {

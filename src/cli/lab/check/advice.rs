@@ -4,7 +4,7 @@ use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use clap::Args;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::QUICK_EFFORT;
+use dynamo_models::check::internal::is_paused;
 use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
@@ -144,11 +144,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     if args.is_for_another_verb {
         return None;
     }
-    if let Some(limit) = report.limited_by() {
-        let ends = scenario
-            .delays()
-            .is_none()
-            .then(|| to_an_end(report, args.quick || limit == QUICK_EFFORT));
+    if report.limited_by().is_some() {
+        let ends =
+            scenario.delays().is_none().then(|| to_an_end(report, args.quick || is_paused(report)));
         return ends.into_iter().chain(to_narrow(scenario)).reduce(|a, b| format!("{a}\n{b}"));
     }
     if let Some(text) = to_narrow(scenario).filter(|_| report.unique() > SMALL_STATES) {

@@ -1,11 +1,11 @@
 //! Prints the answer for one scenario: the verdicts with their causes, and then what limits them.
 
 use super::{CheckArgs, advice, commands, delays, details, limits, outcomes};
-use crate::lab::columns::paragraph;
+use crate::lab::columns::{hanging, paragraph};
 use dynamo_lab::report::suite::{Checked, Named, names};
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::{Conclusion, conclusions, placement_caveat, remarks};
-use dynamo_models::check::{Outcome, Report, Status, with_delays};
+use dynamo_models::check::internal::{Conclusion, conclusions, placements, remarks};
+use dynamo_models::check::{Outcome, Report, with_delays};
 use dynamo_models::cluster_model::internal::uncompared;
 use dynamo_models::scenario::Property;
 use dynamo_models::scenario::internal::{UNTITLED, is_calm};
@@ -21,7 +21,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     });
     let mut lines = Vec::from_iter((scenario.title != UNTITLED).then(|| scenario.title.clone()));
     lines.extend(headline(args, report));
-    lines.extend(all.iter().map(|it| verdict(args, report, it)));
+    lines.extend(all.iter().map(|it| verdict(args, it)));
     lines.extend(unreached(report));
     lines.extend(reservations(report, &all));
     lines.extend(delays::text(report));
@@ -41,7 +41,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
 /// The lines without which the verdicts `shown` would mislead.
 pub(super) fn reservations(report: &Report, shown: &[Conclusion]) -> Vec<String> {
     let mut lines = Vec::from_iter(limits::never_happens(report));
-    for sentence in remarks(shown).iter().chain(&placement_caveat(report)) {
+    for sentence in remarks(shown).iter().chain(&placements(shown)) {
         lines.push(paragraph("", sentence));
     }
     lines
@@ -73,19 +73,18 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
 }
 
 /// One verdict with its cause.
-pub(super) fn verdict(args: &CheckArgs, report: &Report, one: &Conclusion) -> String {
+pub(super) fn verdict(args: &CheckArgs, one: &Conclusion) -> String {
     let mut text = one.answer();
     text.extend(one.cause().map(|cause| format!(" {cause}")));
     if one.outcome == Outcome::Different && args.question.with.is_empty() {
         text += " The file expects the opposite.";
     }
-    let mut lines = vec![paragraph("    ", &text).split_off(2)];
-    if let Some(line) = report.outcomes().iter().find(|it| it.claim.name == one.name) {
-        match one.status {
-            Status::Inconclusive => lines.extend(outcomes::how_far("not", &line.search)),
-            _ => lines.extend(outcomes::about_siblings(line)),
-        }
+    let mut lines = vec![hanging("  ", &text)];
+    // `delays::text` says how far the properties were searched.
+    if one.property().is_none() {
+        lines.extend(one.cleared.iter().map(|it| format!("    {it}")));
     }
+    lines.extend(one.about_siblings().map(|it| paragraph("    ", &it)));
     lines.join("\n")
 }
 

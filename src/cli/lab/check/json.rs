@@ -4,7 +4,7 @@ use super::engine::{EngineArgs, name as name_of};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::placement_caveat;
+use dynamo_models::check::internal::{Conclusion, conclusion_on};
 use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::grouped;
@@ -19,8 +19,16 @@ fn counterexample(report: &Report, property: Property, actions: &[Action]) -> Va
     trace.ok().and_then(|file| serde_json::to_value(file).ok()).unwrap_or_default()
 }
 
-/// Adds what a verdict does not cover.
-pub(super) fn add_limits(object: &mut Value, report: &Report, judgement: &Judgement) {
+/// Adds the cause of a verdict, or what it does not cover.
+pub(super) fn add_conclusion(
+    object: &mut Value,
+    report: &Report,
+    judgement: &Judgement,
+    one: &Conclusion,
+) {
+    if let Some(explanation) = one.explanation() {
+        object["cause"] = explanation.json();
+    }
     if judgement.verdict == Verdict::Holds {
         let scenario = report.model.scenario();
         let gap = |it: Gap| {
@@ -31,9 +39,10 @@ pub(super) fn add_limits(object: &mut Value, report: &Report, judgement: &Judgem
                 "delays": report.delays_in(it, judgement.property),
             })
         };
-        object["empty"] = report.why_empty(judgement.property).into();
-        object["all-placements"] = placement_caveat(report).is_none().into();
-        object["placement-caveat"] = placement_caveat(report).into();
+        object["empty"] = one.empty.clone().into();
+        object["reservation"] = one.reservation().into();
+        object["all-placements"] = one.placement.is_none().into();
+        object["placement-caveat"] = one.placement.clone().into();
         object["not-covered"] = Gap::of(scenario).map(gap).collect();
     }
     super::delays::add_json(object, report, judgement.property);
@@ -47,7 +56,7 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
             "expected": judgement.expected.map(|expected| expected.name()),
             "method": report.method(judgement.property).map(Method::name),
         });
-        add_limits(&mut object, report, judgement);
+        add_conclusion(&mut object, report, judgement, &conclusion_on(report, judgement));
         if let Verdict::Refuted(trace) = &judgement.verdict {
             object["steps"] = trace.len().into();
             object["counterexample"] = counterexample(report, judgement.property, trace);

@@ -1,13 +1,13 @@
 //! Says in one place what the check of a scenario covers, and what it does not.
 
 use super::CheckArgs;
-use crate::lab::columns::paragraph;
+use crate::lab::columns::{hanging, paragraph};
 use dynamo_lab::report::suite::names;
-use dynamo_models::check::internal::bounds_of_runs;
+use dynamo_models::check::internal::{Label, bounds_of_runs, header_rows, short_name};
 use dynamo_models::check::{Gap, Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::cluster_model::numbers::counted;
-use dynamo_models::scenario::internal::has_lasting_faults;
+use dynamo_models::scenario::internal::{brief_line, has_lasting_faults};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
 
@@ -20,7 +20,7 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     let (nodes, rest) = (counted(scenario.cluster.nodes.into(), "node"), bounds_of_runs(report));
     let mut text = format!(
         "Checked only: {}{}; {rest}.",
-        scenario.cluster.line(&nodes),
+        brief_line(&scenario.cluster, &nodes),
         scenario.placement.unusual()
     );
     if scenario.levels().next().is_some() && report.outcomes().is_empty() {
@@ -32,42 +32,23 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     if !report.gaps().is_empty() {
         text += &format!(
             " Not fully checked: {}.",
-            Vec::from_iter(Gap::of(scenario).filter_map(gap)).join(", ")
+            Vec::from_iter(Gap::of(scenario).filter_map(short_name)).join(", ")
         );
     }
-    let mut lines = vec![paragraph("  ", &text).split_off(2)];
+    let mut lines = vec![hanging("", &text)];
     lines.extend(rows(report, |label| match label {
-        "clocks" | "stamps" => true,
-        "client" | "note" | "" => args.paths.is_empty(),
+        Label::Clocks | Label::Stamps => true,
+        Label::Client | Label::Note | Label::More => args.paths.is_empty(),
         _ => false,
     }));
     lines.extend(waiting(scenario));
     lines.join("\n")
 }
 
-fn gap(gap: Gap) -> Option<&'static str> {
-    Some(match gap {
-        Gap::OtherInputs => return None,
-        Gap::Heartbeats => "heartbeats",
-        Gap::LateMessages => "early timeouts",
-        Gap::DiskCheck => "disk checks",
-        Gap::Repeats => "resends",
-        Gap::Confirmation => "layout checks",
-        other => other.what(),
-    })
-}
-
 /// The rows of the report's header with these labels.
-fn rows(report: &Report, is_shown: impl Fn(&str) -> bool) -> Vec<String> {
-    let mut lines = Vec::new();
-    for line in report.header().lines().skip(1) {
-        // In a note of several lines, only the first line has a label.
-        let is_label = |label: &str| label.ends_with(' ') && !label.trim_end().contains(' ');
-        let labelled = line.split_at_checked(10).filter(|(label, _)| is_label(label));
-        let (label, text) = labelled.unwrap_or(("", line));
-        lines.extend(is_shown(label.trim_end()).then(|| paragraph(&format!("  {label:10}"), text)));
-    }
-    lines
+fn rows(report: &Report, is_shown: impl Fn(Label) -> bool) -> Vec<String> {
+    let shown = header_rows(report).into_iter().filter(|(label, _)| is_shown(*label));
+    shown.map(|(label, text)| paragraph(&format!("  {:10}", label.name()), &text)).collect()
 }
 
 fn whole(args: &CheckArgs, report: &Report) -> String {

@@ -15,6 +15,7 @@ mod outcomes;
 pub(super) mod progress;
 pub(super) mod question;
 mod refinement;
+mod reservations;
 mod searches;
 mod shrink;
 mod storage;
@@ -33,8 +34,9 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::suite::{Checked, FOLDER, Named};
-use dynamo_models::check::internal::as_test;
+use dynamo_models::check::internal::{as_test, in_its_own_placements};
 use dynamo_models::check::{Check, Options, Outcome, Report};
+use dynamo_models::scenario::internal::ask_openly;
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
 use dynamo_models::search::{Limits, ProcessMemory, Progress, Threads};
 use dynamo_sim::Shard;
@@ -155,7 +157,10 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     args.refuse_what_an_engine_has_not()?;
     if args.question.print {
         args.paths = args.question.file_to_print(&args.paths)?;
-        args.scenarios()?.iter().try_for_each(|named| say(named.scenario.to_toml()))?;
+        for Named { mut scenario, .. } in args.scenarios()? {
+            ask_openly(&mut scenario);
+            say(scenario.to_toml())?;
+        }
         return Ok(ExitCode::SUCCESS);
     }
     heed_interruptions()?;
@@ -263,7 +268,7 @@ pub(super) fn check_all<'a>(
             meter.show(progress) && !failed.load(Ordering::Relaxed)
         };
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
-        let check = args.for_suite(check, named);
+        let check = args.for_suite(check, named, scenarios.len());
         let checked = early.announcing(check).progress(show).run();
         meter.finish();
         let checked = checked.map_err(|it| scenarios::located(it, named)).and_then(|report| {
@@ -280,6 +285,10 @@ pub(super) fn check_all<'a>(
     };
     let pieces = scenarios.iter().enumerate().collect();
     Threads::new(NonZero::new(jobs)).share(pieces, check).into_iter().flatten().collect()
+}
+
+fn is_built_in(named: &Named) -> bool {
+    named.file.iter().flat_map(|it| it.ancestors()).any(|it| it.ends_with(FOLDER))
 }
 
 impl CheckArgs {
@@ -312,12 +321,14 @@ impl CheckArgs {
     }
 
     /// The scenarios of the default suite test the code, and are written to fit the full model.
-    fn for_suite<'a>(&self, check: Check<'a>, named: &Named) -> Check<'a> {
-        let is_built_in =
-            named.file.iter().flat_map(|it| it.ancestors()).any(|it| it.ends_with(FOLDER));
-        let is_test =
-            is_built_in && named.scenario.tier == Tier::Default && self.question.with.is_empty();
-        if is_test { as_test(check) } else { check }
+    fn for_suite<'a>(&self, mut check: Check<'a>, named: &Named, scenarios: usize) -> Check<'a> {
+        if !is_built_in(named) {
+            return check;
+        }
+        if named.scenario.tier == Tier::Default && self.question.with.is_empty() {
+            check = as_test(check);
+        }
+        if scenarios > 1 { in_its_own_placements(check) } else { check }
     }
 
     fn options(&self) -> Options {

@@ -3,23 +3,19 @@
 use super::progress::Meters;
 use super::{CheckArgs, advice, json, limits};
 use crate::lab::columns::paragraph;
-use crate::lab::{is_interrupted, judged, say};
+use crate::lab::{judged, say};
 use dynamo_lab::report::suite::Named;
-use dynamo_models::check::internal::{limits_left, placement_caveat};
+use dynamo_models::check::internal::{Conclusion, conclusion_of_line, conclusion_of_list};
 use dynamo_models::check::{
-    Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, Status, with_delays,
+    Check, Method, Outcome, OutcomeSearch, OutcomeVerdict, Report, with_delays,
 };
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::cluster_model::numbers::counted;
-use dynamo_models::scenario::internal::{MAX_OUTCOMES, OPEN, Task, remarks, widened, written};
-use dynamo_models::scenario::{ClientOutcome, Fault, Op, Scenario, Versioning};
-use dynamo_models::search::Limits;
+use dynamo_models::scenario::internal::{MAX_OUTCOMES, OPEN, Task, remarks, written};
+use dynamo_models::scenario::{Ending, Fault, Op, Scenario};
 use dynamo_models::trace::TraceFile;
 use serde_json::{Value, json};
 use std::process::ExitCode;
-
-/// The states of the search for a larger answer. It only adds a remark, so it must be short.
-const LARGER_STATES: u64 = 100_000;
 
 const UNNOTICED: &str = "This includes the time before a crash is noticed. `down` in [faults] asks about the time after.";
 
@@ -38,13 +34,14 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     drop(meters);
     let (report, all) =
         (&list.search.report, Vec::from_iter(list.outcomes.iter().map(ToString::to_string)));
+    let conclusion = conclusion_of_list(&list);
     if args.json {
         let mut object = json!({ "scenario": name, "title": scenario.title, "outcomes": all });
         object["complete"] = list.is_complete.into();
         object["limited-by"] = report.limited_by().into();
         object["bounds"] = report.bounds().into();
         object["never-happens"] = report.never_happens().into();
-        add_search(&mut object, &list.search);
+        add_search(&mut object, &list.search, &conclusion);
         say(format_args!("{object}\n"))?;
         return Ok(judged(false, list.is_complete));
     }
@@ -56,8 +53,8 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         } else {
             ""
         };
-    let end = match (list.is_complete, report.limited_by(), placement_caveat(report)) {
-        (true, _, Some(only)) => format!("The list is complete{bound}.\n{}", paragraph("", &only)),
+    let end = match (list.is_complete, report.limited_by(), &conclusion.placement) {
+        (true, _, Some(only)) => format!("The list is complete{bound}.\n{}", paragraph("", only)),
         (true, ..) => format!("The list is complete{bound}."),
         (_, None, Some(some)) => format!("The list may be INCOMPLETE. {some}"),
         _ => format!(
@@ -72,10 +69,11 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         (all.len() > MAX_OUTCOMES)
             .then(|| format!("A file can have {MAX_OUTCOMES} of these lines.")),
     );
-    parts.extend((!list.is_complete).then(|| how_far("no other outcome", &list.search).join("\n")));
+    parts.push(Vec::from_iter(conclusion.cleared.iter().map(|it| format!("    {it}"))).join("\n"));
     parts.extend(limits::never_happens(report));
     parts.extend(remarks(scenario));
-    if scenario.faults[Fault::Crash] > 0 && all.iter().any(|it| it.contains("failed")) {
+    let mut endings = list.outcomes.iter().flat_map(|it| it.endings.values());
+    if scenario.faults[Fault::Crash] > 0 && endings.any(|it| *it == Ending::Failed) {
         parts.push(UNNOTICED.into());
     }
     parts.extend(advice::text(args, report));
@@ -124,42 +122,12 @@ pub(super) fn headline<'a>(
     })
 }
 
-/// A remark on a "never" that a further sibling turns into "possible".
-pub(super) fn about_siblings(one: &OutcomeVerdict) -> Option<String> {
-    let text = format!(
-        "`=` names all siblings. This does happen: {}. To ask for one sibling, write `has`.",
-        larger(one)?
-    );
-    Some(paragraph("    ", &text))
-}
-
-/// Answers that differ from those of a "never" only by further siblings, and that do happen.
-fn larger(one: &OutcomeVerdict) -> Option<ClientOutcome> {
-    let (line, mut scenario) = (&one.claim.outcome, one.search.report.model.scenario().clone());
-    let has_siblings =
-        scenario.cluster.versioning != Versioning::LastWriterWins && scenario.puts().len() > 1;
-    if one.finding.status != Status::Unreachable || !has_siblings || widened(line) == *line {
-        return None;
-    }
-    scenario.expect.clear();
-    scenario.set_outcomes([(widened(line), true)]);
-    let limits = Limits { states: Some(LARGER_STATES), ..limits_left(&one.search.report) };
-    let report = Check::new(&scenario).limits(limits).progress(|_| !is_interrupted()).run().ok()?;
-    let mut answers = report.outcomes()[0].finding.trace.as_ref()?.outcome();
-    answers.endings.retain(|request, _| line.endings.contains_key(request));
-    Some(answers)
-}
-
-pub(super) fn how_far(what: &str, search: &OutcomeSearch) -> Vec<String> {
-    let cleared = search.cleared().into_iter().filter(|it| !it.is_empty());
-    cleared.map(|it| format!("    {it}").replace("no violation", what)).collect()
-}
-
 pub(super) fn json(report: &Report) -> Value {
     let object = |one: &OutcomeVerdict| {
         let mut object = json!({ "name": one.claim.name, "verdict": one.name(), "expected": Some(one.claim.expected()).filter(|it| *it != OPEN) });
-        add_search(&mut object, &one.search);
-        object["larger"] = larger(one).map(|it| it.to_string()).into();
+        let conclusion = conclusion_of_line(one);
+        add_search(&mut object, &one.search, &conclusion);
+        object["larger"] = conclusion.larger.map(|it| it.to_string()).into();
         if let Some(run) = &one.finding.trace {
             object["run"] = serde_json::to_value(TraceFile::of(run)).unwrap_or_default();
             object["shortest"] = (!run.may_be_longer).into();
@@ -169,7 +137,7 @@ pub(super) fn json(report: &Report) -> Value {
     report.outcomes().iter().map(object).collect()
 }
 
-fn add_search(object: &mut Value, search: &OutcomeSearch) {
+fn add_search(object: &mut Value, search: &OutcomeSearch, conclusion: &Conclusion) {
     object["method"] = search.method().map(Method::name).into();
-    json::add_limits(object, &search.report, &search.report.judgements[0]);
+    json::add_conclusion(object, &search.report, &search.report.judgements[0], conclusion);
 }

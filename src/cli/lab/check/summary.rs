@@ -1,16 +1,17 @@
 //! Prints a summary of many scenarios. It lists the unexpected verdicts and the answers to `"?"`, then one
 //! line for each folder of scenarios (topic), and then suggests a next command.
 
-use super::answer::{reservations, unreached, verdict, way_to_see};
+use super::answer::{self, unreached, verdict, way_to_see};
 use super::details::unjudged;
 use super::generated::Tried;
+use super::reservations::{self, Unlisted};
 use super::{CheckArgs, commands, outcomes};
 use crate::lab::columns::{self, paragraph};
 use comfy_table::presets;
 use dynamo_lab::report::suite::Checked;
 use dynamo_lab::report::tally::{Tally, effort};
 use dynamo_lab::report::topics::{TOPICS, Topic};
-use dynamo_models::check::internal::{Conclusion, conclusions, some_placements};
+use dynamo_models::check::internal::{Conclusion, conclusions};
 use dynamo_models::check::{Outcome, Verdict, with_delays};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::scenario::internal::has_questions;
@@ -40,7 +41,13 @@ pub(super) fn text(
     }
     let tally = Tally::of(reports);
     let mut parts = vec![headline(&tally, reports, asked)];
-    parts.extend(reports.iter().filter_map(|checked| answers(args, checked)));
+    let mut unlisted = Vec::new();
+    for checked in reports {
+        let (listed, others): (Vec<_>, _) =
+            conclusions(&checked.1).into_iter().partition(|it| is_listed(checked, it));
+        parts.extend(answers(args, checked, &listed));
+        unlisted.push(Unlisted { named: checked.0, listed, others });
+    }
     let open: Vec<String> = reports.iter().filter_map(open).collect();
     if !open.is_empty() {
         parts.push(open.join("\n"));
@@ -54,13 +61,13 @@ pub(super) fn text(
     parts.splice(..0, tried.and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
-    parts.extend(empty(reports));
+    parts.extend(reservations::text(&unlisted));
     parts.extend((tally.all() > 0).then(|| topics(reports)));
     match args.verbose {
         true => parts.extend(caveats(reports, &tally, elapsed)),
         false => parts.push(main_caveats(reports, &tally, elapsed)),
     }
-    parts.extend(placements(reports));
+    parts.extend(reservations::placements_of_the_suite(&unlisted));
     parts.extend(tried.map(Tried::sentence));
     parts.push(next(args, reports));
     parts.join("\n\n") + "\n"
@@ -114,30 +121,28 @@ fn asks((named, _): &Checked) -> bool {
     has_questions(&named.scenario)
 }
 
-/// Lists a scenario's unexpected verdicts, and the required mechanisms that no run reached. If the scenario
-/// asks with `"?"`, lists its expected verdicts too.
-fn answers(args: &CheckArgs, (named, report): &Checked) -> Option<String> {
-    let asks = has_questions(&named.scenario);
-    if report.outcome() == Outcome::AsExpected && !asks {
-        return None;
-    }
-    let is_shown = |one: &Conclusion| match one.outcome {
+/// Whether a verdict gets its own lines: it is unexpected, or its scenario asks with `"?"`.
+fn is_listed(checked: &Checked, one: &Conclusion) -> bool {
+    match one.outcome {
         Outcome::Different => true,
-        Outcome::AsExpected => asks,
+        Outcome::AsExpected => asks(checked),
         // `open` lists the properties.
         Outcome::Inconclusive => one.property().is_none(),
-    };
-    let shown = Vec::from_iter(conclusions(report).into_iter().filter(is_shown));
+    }
+}
+
+/// Prints the `listed` verdicts of a scenario, and the required mechanisms that no run reached.
+fn answers(args: &CheckArgs, (named, report): &Checked, listed: &[Conclusion]) -> Option<String> {
     let mut lines = Vec::new();
-    for one in &shown {
-        lines.push(verdict(args, report, one));
+    for one in listed {
+        lines.push(verdict(args, one));
         lines.extend(way_to_see(args, named, one).map(|it| format!("    {it}")));
     }
     if report.limited_by().is_none() {
         lines.extend(unreached(report));
     }
-    if !shown.is_empty() {
-        lines.extend(reservations(report, &shown));
+    if !listed.is_empty() {
+        lines.extend(answer::reservations(report, listed));
     }
     let title = &report.model.scenario().title;
     let file = named.file.as_ref().map_or(String::new(), |file| format!("\n  {}", file.display()));
@@ -230,37 +235,6 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     format!("Next:{}", lines.collect::<String>())
 }
 
-/// Lists the properties that hold only because nothing can break them, unless [`answers`] has. Scenarios
-/// with the same remark share a line.
-fn empty(reports: &[Checked]) -> Option<String> {
-    let mut remarks: Vec<(String, Vec<String>)> = Vec::new();
-    for (named, report) in reports.iter().filter(|it| !asks(it)) {
-        let mut its_remarks = Vec::new();
-        for property in report.judgements.iter().map(|it| it.property) {
-            let why = report.missing_premise(property);
-            its_remarks.extend(why.map(|why| format!("{property} holds, but {why}")));
-        }
-        for one in report.outcomes() {
-            let its = &one.search.report;
-            let why = its.missing_premise(its.judgements[0].property);
-            its_remarks
-                .extend(why.map(|why| format!("{} never happens, but {why}", one.claim.name)));
-        }
-        for remark in its_remarks {
-            let name = crate::visible(&named.name).to_string();
-            match remarks.iter_mut().find(|it| it.0 == remark) {
-                Some((_, names)) => names.push(name),
-                None => remarks.push((remark, vec![name])),
-            }
-        }
-    }
-    let line = |(remark, names): &(String, Vec<String>)| match &names[..] {
-        [name] => format!("{name}: {remark}"),
-        _ => paragraph("", &format!("{}: {remark}", names.join(", "))),
-    };
-    (!remarks.is_empty()).then(|| Vec::from_iter(remarks.iter().map(line)).join("\n"))
-}
-
 fn never_happens(reports: &[Checked]) -> Option<String> {
     let idle = reports.iter().filter(|(_, report)| !report.never_happens().is_empty());
     let names = Vec::from_iter(idle.map(|(named, _)| crate::visible(&named.name))).join(", ");
@@ -275,20 +249,10 @@ fn bounded(reports: &[Checked]) -> Option<String> {
     let bounds = || reports.iter().filter_map(|(named, _)| named.scenario.delays());
     let sentence = |delays| {
         let count = bounds().filter(|it| *it == delays).count();
-        format!("In {count} of the scenarios, a property only holds {}.", with_delays(delays))
+        format!("In {count} of the scenarios, only the runs {} were searched.", with_delays(delays))
     };
     let text = Vec::from_iter(BTreeSet::from_iter(bounds()).into_iter().map(sentence)).join(" ");
     (!text.is_empty()).then(|| paragraph("", &text))
-}
-
-fn placements(reports: &[Checked]) -> Option<String> {
-    let line = |(named, report): &Checked| {
-        Some(paragraph(
-            "",
-            &format!("{}: {}", crate::visible(&named.name), some_placements(report)?),
-        ))
-    };
-    reports.iter().filter_map(line).reduce(|all, line| all + "\n" + &line)
 }
 
 fn gaps(reports: &[Checked]) -> Option<String> {

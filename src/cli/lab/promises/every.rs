@@ -42,7 +42,7 @@ pub(super) fn settings(base: Settings, every: &[Every]) -> Vec<Settings> {
 }
 
 const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Letters: it breaks with these faults (c crash, \
-    l lost disk, d lost message, u duplicate, t early timeout, p partition; … and others). ?: a limit came first. \
+    l lost disk, d lost message, u repeated message, t early timeout, p partition; … and others). ?: a limit came first. \
     -: not asked, because one fault loses a write. +: proved of the model for any size. *: by a rule. No mark: searched; \
     --search asks the checker for every answer.";
 

@@ -25,6 +25,7 @@ use dynamo_models::analyses::promises::{
 };
 use dynamo_models::check::Outcome;
 use dynamo_models::check::internal::without_forwarding;
+use dynamo_models::cluster_model::internal::Explanation;
 use dynamo_models::scenario::{Cluster, MAX_NODES};
 use dynamo_models::search::{Limits, Progress};
 use dynamo_models::trace::Found;
@@ -344,6 +345,7 @@ impl PromisesArgs {
         if let Some(why) = run.why() {
             text += &format!("\n{}\n", paragraph("", &format!("This breaks the promise: {why}.")));
         }
+        text += &format!("{}\n", paragraph("", &Explanation::of(&run, None).text()));
         say(
             text + "\nc0 and c1 are clients, n0, n1, ... are nodes. v1 is the value that is written.\n"
         )?;

@@ -124,7 +124,11 @@ impl Large {
                 if let Some(team) = &mut team {
                     check = check.team(*team);
                 }
-                let check = early.announcing(args.for_suite(args.with_effort(check), named));
+                let check = early.announcing(args.for_suite(
+                    args.with_effort(check),
+                    named,
+                    scenarios.len(),
+                ));
                 let report = check.progress(|progress| meter.show(progress)).run();
                 let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();

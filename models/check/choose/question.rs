@@ -1,0 +1,198 @@
+//! The input of the loop. Every verb and the library turn their arguments into a [`Question`].
+
+use super::budgets::first_states;
+use super::placed::Placed;
+use super::record::Record;
+use super::storage::Storage;
+use crate::check::deadline::Deadline;
+use crate::check::monitor::OwnProperties;
+use crate::cluster_model::{Action, Class, ClusterModel, internal::dropping_hopeless};
+use crate::scenario::{Mechanism, Property, Scenario, Sought};
+use crate::search::Marks;
+
+/// The loop finds a run for each goal, or shows that there is none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Goal {
+    Violation(Property),
+    Outcome(Sought),
+    /// One run that uses all these mechanisms.
+    Example(Marks),
+    /// A state that violates a user's invariant, or that meets a user's wanted condition.
+    #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
+    Own {
+        name: &'static str,
+        is_wanted: bool,
+    },
+}
+
+/// Goals that one model can judge together. Each pass has its own count for the limit on states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pass {
+    Main,
+    /// `linearizable`. Its states record the order of all operations, so there are many more.
+    History,
+    Outcome(Sought),
+    Example(Marks),
+    /// A property that the scenario does not list, but that some step has violated (`premise.rs`).
+    Premise(Property),
+    /// A user's properties. Their states record the answers.
+    Own,
+}
+
+/// One pass in one placement of the keys.
+pub(crate) struct Task {
+    pub(crate) pass: Pass,
+    pub(crate) model: ClusterModel,
+    pub(crate) goals: Vec<Goal>,
+    pub(crate) records: Vec<Record>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Aim {
+    Verdicts,
+    /// The loop ends at the first run for any goal.
+    FirstRun,
+    /// Each goal gets a run for each minimal set of faults.
+    EveryWay,
+}
+
+pub(crate) struct Question<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) tasks: Vec<Task>,
+    pub(crate) aim: Aim,
+    pub(crate) deadline: Deadline,
+    pub(crate) storage: Storage<'a>,
+    /// The engine, if the nodes run as actors.
+    pub(crate) actors: Option<crate::check::Engine>,
+    pub(crate) own: OwnProperties,
+    /// The actions after the setup with which all runs begin.
+    pub(crate) past: Option<Vec<Action>>,
+    pub(crate) first_states: u64,
+    /// Whether the abstraction and parts of the model may be searched before the full model.
+    pub(crate) takes_shortcuts: bool,
+    pub(crate) is_quick: bool,
+    /// Whether the search with heartbeats adds the check of the disk. Its runs then have their own model.
+    pub(crate) checks_disks: bool,
+    pub(crate) reports_premises: bool,
+    /// Whether the report tries no other placement than those of the scenario.
+    pub(crate) keeps_placement: bool,
+}
+
+impl Goal {
+    /// The flag that the model sets in a state that meets this goal. The released types of the model
+    /// have no flag for an outcome, see [`Scenario::seeking`].
+    pub(crate) fn flag(self) -> Property {
+        match self {
+            Goal::Violation(property) => property,
+            Goal::Outcome(_) => Property::Linearizable,
+            Goal::Own { .. } | Goal::Example(_) => unreachable!("the model has no flag for it"),
+        }
+    }
+
+    pub(crate) fn class(self) -> Class {
+        if let Goal::Violation(property) = self { Class::of(property) } else { Class::Safety }
+    }
+
+    pub(crate) fn has_flag(self) -> bool {
+        matches!(self, Goal::Violation(_) | Goal::Outcome(_))
+    }
+
+    pub(crate) fn name(self, scenario: &Scenario) -> &'static str {
+        match self {
+            Goal::Violation(property) => property.name(),
+            Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
+            Goal::Outcome(_) => "another outcome",
+            Goal::Example(marks) => mechanisms(marks).first().map_or("a run", |it| it.name()),
+            Goal::Own { name, .. } => name,
+        }
+    }
+}
+
+pub(crate) fn marks(mechanisms: &[Mechanism]) -> Marks {
+    Marks(mechanisms.iter().fold(0, |all, it| all | 1 << *it as u32))
+}
+
+pub(crate) fn mechanisms(marks: Marks) -> Vec<Mechanism> {
+    Mechanism::ALL.iter().copied().filter(|it| marks.has(*it as u32)).collect()
+}
+
+impl Task {
+    pub(crate) fn new(model: ClusterModel, asked: &[Property]) -> Task {
+        let violations = asked.iter().copied().map(Goal::Violation).collect();
+        let (pass, goals) = match model.scenario().sought() {
+            Some(sought) => (Pass::Outcome(sought), vec![Goal::Outcome(sought)]),
+            None if model.has_history() => (Pass::History, violations),
+            None => (Pass::Main, violations),
+        };
+        Task { pass, model: dropping_hopeless(model), goals, records: Vec::new() }
+    }
+}
+
+impl<'a> Question<'a> {
+    pub(crate) fn new(scenario: &'a Scenario, deadline: Deadline) -> Question<'a> {
+        Question {
+            scenario,
+            tasks: Vec::new(),
+            aim: Aim::Verdicts,
+            deadline,
+            storage: Storage::Memory(None),
+            actors: None,
+            own: OwnProperties::default(),
+            past: None,
+            first_states: first_states(scenario, false),
+            takes_shortcuts: true,
+            is_quick: false,
+            checks_disks: true,
+            reports_premises: false,
+            keeps_placement: false,
+        }
+    }
+
+    /// Adds the tasks of `all`. Every goal gets its first placement before any gets its second.
+    pub(crate) fn ask<'p>(
+        &mut self,
+        all: impl IntoIterator<Item = &'p Placed>,
+        properties: &[Property],
+    ) {
+        let mut models =
+            Vec::from_iter(all.into_iter().flat_map(|it| it.in_order().into_iter().enumerate()));
+        models.sort_by_key(|(place, _)| *place);
+        for model in models.into_iter().flat_map(|(_, it)| [it.clone(), it.clone().with_history()])
+        {
+            let is_outcome = model.scenario().sought().is_some();
+            let asked =
+                Vec::from_iter(model.asked().filter(|it| is_outcome || properties.contains(it)));
+            if !asked.is_empty() {
+                self.tasks.push(Task::new(model, &asked));
+            }
+        }
+    }
+
+    /// Lets all runs begin with `past`.
+    pub(crate) fn continue_after(&mut self, past: Vec<Action>) {
+        for Task { model, .. } in &mut self.tasks {
+            let state = past.iter().fold(model.initial(), |at, it| model.step(&at, it));
+            *model = model.clone().continued(&state);
+        }
+        self.past = Some(past);
+    }
+
+    pub(crate) fn tasks_in(&self, pass: Pass) -> impl Iterator<Item = &Task> + Clone {
+        self.tasks.iter().filter(move |task| task.pass == pass)
+    }
+
+    pub(crate) fn tasks_for(&self, goal: Goal) -> impl Iterator<Item = &Task> + Clone {
+        self.tasks.iter().filter(move |task| task.goals.contains(&goal))
+    }
+
+    /// On the cluster model, saved searches and other engines take only the scenario's properties, and no
+    /// bound on delays.
+    pub(crate) fn storage_of(&self, task: &Task) -> Storage<'a> {
+        match (self.storage, task.pass, self.scenario.delays()) {
+            _ if self.actors.is_some() => Storage::OtherEngine,
+            (_, Pass::Own, _) => Storage::Memory(None),
+            (Storage::Memory(_), ..) | (_, Pass::Main | Pass::History, None) => self.storage,
+            _ => Storage::Memory(None),
+        }
+    }
+}

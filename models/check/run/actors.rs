@@ -1,0 +1,109 @@
+//! Runs one search on the Stateright actors.
+
+use super::caches::Extras;
+use super::searches::Searcher;
+use crate::check::Engine;
+use crate::check::choose::placed::Placed;
+use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::record::{Run, Search};
+use crate::cluster_model::{Action, ClusterModel, ModelError};
+use crate::search::Progress;
+use crate::stateright::{ActorCluster, Order, UserProperty, on_actors, own_on_actors};
+
+impl Question<'_> {
+    /// Adds the user's properties in each placement. They may tell clients apart, so symmetry is off.
+    /// Returns `placed`, which then also counts the placements that these properties miss.
+    pub(crate) fn ask_own(
+        &mut self,
+        own: Vec<UserProperty>,
+        mut placed: Placed,
+    ) -> Result<Placed, ModelError> {
+        self.own.0 = own;
+        if self.own.0.is_empty() {
+            return Ok(placed);
+        }
+        let own = placed.telling_zones_apart()?;
+        placed.missed = placed.missed.max(own.missed);
+        for model in own.in_order().into_iter().cloned() {
+            let goals = self.own.0.iter().map(goal_of).collect();
+            self.tasks.push(Task { pass: Pass::Own, model, goals, records: Vec::new() });
+        }
+        Ok(placed)
+    }
+
+    /// Only the actors keep the answers that a user's property reads. For other goals, the searches with
+    /// heartbeats use the cluster model, because their budgets count its states.
+    pub(crate) fn runs_actors(&self, task: &Task, search: Search) -> bool {
+        task.pass == Pass::Own || (self.actors.is_some() && !search.adds_heartbeats())
+    }
+}
+
+impl Engine {
+    /// `None` for our engines.
+    pub(crate) fn order(self) -> Option<Order> {
+        match self {
+            Engine::StaterightBfs => Some(Order::BreadthFirst),
+            Engine::StaterightDfs => Some(Order::DepthFirst),
+            Engine::Dynamo | Engine::DynamoDfs => None,
+        }
+    }
+}
+
+impl Searcher<'_> {
+    /// Searches again without pruning if a user's property has read the messages, or if a pruned
+    /// answer matters.
+    pub(crate) fn actors(&mut self, extras: Extras) {
+        let is_asked = |it: &&UserProperty| self.record.asked.contains(&goal_of(it));
+        let own = Vec::from_iter(self.question.own.0.iter().filter(is_asked).cloned());
+        let unpruned = extras.unpruned || own.iter().any(UserProperty::reads_messages);
+        let space = self.caches.space(
+            self.task,
+            self.question.past.as_deref(),
+            Extras { unpruned, ..extras },
+        );
+        let model = &space.model;
+        let search = self.record.plan.search;
+        let searched =
+            if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
+        let actors = ActorCluster::over(space.packed.clone(), searched, search.delays());
+        // Stateright stops at a budget by its clock, and a search with heartbeats must be repeatable.
+        let order = self.question.actors.and_then(Engine::order).filter(|_| !extras.heartbeats);
+        let is_blind = || !unpruned && own.iter().any(UserProperty::reads_messages);
+        let limits = self.limits();
+        if own.is_empty() {
+            let (found, ended) = on_actors(actors, &self.flags(), order, limits, self.progress);
+            self.count(&found);
+            self.conclude(model, &found, ended);
+        } else {
+            let report = &mut |now: &Progress| !is_blind() && (self.progress)(now);
+            let (found, runs) = own_on_actors(actors, &own, order, limits, report);
+            if is_blind() {
+                return self.actors(extras);
+            }
+            self.count(&found);
+            let is_whole = !found.hit_limit() && !model.is_reduced_wrongly(found.marks);
+            self.conclude_own(model, own.iter().map(goal_of).zip(runs), is_whole);
+        }
+        if self.has_pruned_wrongly(&space) {
+            self.actors(Extras { unpruned: true, ..extras });
+        }
+    }
+
+    fn conclude_own(
+        &mut self,
+        model: &ClusterModel,
+        runs: impl Iterator<Item = (Goal, Option<Vec<Action>>)>,
+        is_whole: bool,
+    ) {
+        for (goal, run) in runs {
+            match run {
+                Some(actions) => self.record.runs.push(Run::new(goal, model, actions)),
+                None => self.record.cleared.extend(is_whole.then_some(goal)),
+            }
+        }
+    }
+}
+
+fn goal_of(own: &UserProperty) -> Goal {
+    Goal::Own { name: own.name, is_wanted: own.is_goal }
+}

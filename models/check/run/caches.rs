@@ -1,0 +1,68 @@
+//! The cached steps of one placement. Those of all placements together would fill the memory.
+
+use super::shorten::states_of;
+use crate::check::choose::question::{Pass, Task};
+use crate::cluster_model::internal::from_the_start;
+use crate::cluster_model::{Abstraction, Action, ClusterModel, Kind, Packed};
+use std::sync::Arc;
+
+/// How a searched model differs from the task's.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Extras {
+    pub(crate) heartbeats: bool,
+    pub(crate) disk_check: bool,
+    pub(crate) unpruned: bool,
+}
+
+#[derive(Clone)]
+pub(crate) struct Space {
+    /// The model on which runs are replayed.
+    pub(crate) model: ClusterModel,
+    /// The form that is searched.
+    pub(crate) packed: Arc<Packed>,
+}
+
+#[derive(Default)]
+pub(crate) struct Caches {
+    pub(crate) model: Option<ClusterModel>,
+    pub(crate) spaces: Vec<((Pass, Extras), Space)>,
+    pub(crate) abstractions: Vec<(Pass, Abstraction)>,
+}
+
+impl Caches {
+    pub(crate) fn space(&mut self, task: &Task, past: Option<&[Action]>, extras: Extras) -> Space {
+        if let Some((_, known)) = self.spaces.iter().find(|it| it.0 == (task.pass, extras)) {
+            return known.clone();
+        }
+        let model = match extras.disk_check.then(|| checking_disks(&task.model, past)) {
+            Some(None) => return self.space(task, past, Extras { disk_check: false, ..extras }),
+            checking => checking.flatten().unwrap_or_else(|| task.model.clone()),
+        };
+        let model = if extras.unpruned { model.without_pruning() } else { model };
+        let searched =
+            if extras.heartbeats { model.clone().with_heartbeats() } else { model.clone() };
+        let space = Space { model, packed: Arc::new(searched.packed()) };
+        self.spaces.push(((task.pass, extras), space.clone()));
+        space
+    }
+}
+
+/// `None` also if the steps of `past` are impossible with the check of the disk.
+fn checking_disks(model: &ClusterModel, past: Option<&[Action]>) -> Option<ClusterModel> {
+    let Some(past) = past else { return model.checking_disks() };
+    // After a restart, the same actions would lead to other states.
+    if model.setup().iter().chain(past).any(|it| Kind::of(it) == Kind::Recover) && !past.is_empty()
+    {
+        return None;
+    }
+    let checking = from_the_start(model).checking_disks()?;
+    let state = states_of(&checking, past)?.pop()?;
+    Some(checking.continued(&state))
+}
+
+impl Drop for Caches {
+    fn drop(&mut self) {
+        let models = self.spaces.iter().map(|(_, space)| &space.model);
+        models.chain(&self.model).for_each(ClusterModel::forget_steps);
+    }
+}

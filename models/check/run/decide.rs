@@ -1,0 +1,131 @@
+//! Runs the loop on one model that the caller has built.
+
+use crate::check::Verdict;
+use crate::check::choose::budgets::FIRST_STATES;
+use crate::check::choose::question::{Aim, Question, Task};
+use crate::check::deadline::Deadline;
+use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::{Property, Switch};
+use crate::search::{Exploration, Limits, Progress};
+
+/// The search that gave a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Method {
+    /// An exhaustive search of the whole model.
+    Exhaustive,
+    /// A search of an over-approximation, which allows all runs of the model and more. It can only
+    /// give `holds`.
+    Abstraction,
+    /// A search of a subset of the model's runs. It can only give `refuted`, and a shorter
+    /// counterexample may exist.
+    Narrowed,
+    /// A search of all runs within the scenario's [bound on delays](crate::scenario::Scenario::delays). It gives
+    /// `holds` for these runs only.
+    Bounded,
+}
+
+impl Method {
+    /// The name in reports and JSON, such as `exhaustive`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Method::Exhaustive => "exhaustive",
+            Method::Abstraction => "abstraction",
+            Method::Narrowed => "narrowed",
+            Method::Bounded => "bounded",
+        }
+    }
+}
+
+/// The aim and the limits of the searches on one model.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Strategy {
+    /// The limits that the caller has set. The state limit applies to the sum of all searches.
+    pub limits: Limits,
+    /// If true, the search finds a counterexample for each minimal set of faults. If false, it
+    /// finds one counterexample for each property.
+    pub every_way: bool,
+    /// The state limit of the first search, which explores the whole model.
+    pub first_states: u64,
+}
+
+impl From<Limits> for Strategy {
+    fn from(limits: Limits) -> Strategy {
+        Strategy { limits, every_way: false, first_states: FIRST_STATES }
+    }
+}
+
+/// The result of all searches on one model.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Decision {
+    /// The counterexamples and the total statistics of all searches. The coverage data (which
+    /// protocol mechanisms and kinds of action occurred) comes only from searches of the whole
+    /// model.
+    pub exploration: Exploration<Action>,
+    /// The decided properties, each with the search that decided it.
+    pub methods: Vec<(Property, Method)>,
+    /// The reason why the abstraction (a smaller, over-approximating model) could not be used.
+    /// `None` if it was used, or was not needed.
+    pub no_abstraction: Option<String>,
+}
+
+impl Decision {
+    pub fn method(&self, property: Property) -> Option<Method> {
+        self.methods.iter().find(|(decided, _)| *decided == property).map(|(_, method)| *method)
+    }
+
+    pub fn verdict(&self, property: Property) -> Verdict {
+        match (self.exploration.trace(property), self.method(property)) {
+            (Some(trace), _) => Verdict::Refuted(trace.to_vec()),
+            (None, Some(_)) => Verdict::Holds,
+            (None, None) => Verdict::Inconclusive,
+        }
+    }
+}
+
+/// Decides the properties in `asked`, in memory. The search stops if `report` returns false.
+/// Its runs replay on `model`, so it does not add the check of the disk.
+#[doc(hidden)]
+pub fn decide(
+    model: &ClusterModel,
+    asked: &[Property],
+    strategy: Strategy,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Decision {
+    let mut question = Question { checks_disks: false, ..strategy.question(model, asked) };
+    question.answer(report);
+    question.decision(question.tasks[0].pass, model)
+}
+
+/// Like [`decide`], with the check of the disk. Also returns the model of each counterexample.
+pub(crate) fn ways(
+    model: &ClusterModel,
+    asked: &[Property],
+    (strategy, shortcuts): (Strategy, Switch),
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> (Exploration<Action>, Vec<ClusterModel>) {
+    let mut question =
+        Question { takes_shortcuts: shortcuts.is_on(), ..strategy.question(model, asked) };
+    question.answer(report);
+    let task = &question.tasks[0];
+    let models = task.records.iter().flat_map(|it| &it.runs).map(|it| it.model.clone());
+    (question.decision(task.pass, model).exploration, models.collect())
+}
+
+impl Strategy {
+    fn question<'a>(self, model: &'a ClusterModel, asked: &[Property]) -> Question<'a> {
+        let Strategy { limits, every_way, first_states } = self;
+        let (tasks, aim) = (
+            vec![Task::new(model.clone(), asked)],
+            if every_way { Aim::EveryWay } else { Aim::Verdicts },
+        );
+        Question {
+            tasks,
+            aim,
+            first_states,
+            ..Question::new(model.scenario(), Deadline::start(limits))
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! Announces results while a large scenario is still being searched.
+
+use crate::check::choose::question::{Goal, Question, Task};
+use crate::check::choose::record::End;
+use crate::check::internal::Interim;
+use crate::check::{Cleared, Finding, Judgement, Method, Runs, Verdict};
+use crate::scenario::Property;
+
+type OnVerdict<'a> = dyn FnMut(&Judgement, Method) + 'a;
+type OnBound<'a> = dyn FnMut(&[Property], &Cleared) + 'a;
+type OnFinding<'a> = dyn FnMut(&Finding) + 'a;
+type OnInterim<'a> = dyn FnMut(Interim<'_>) + 'a;
+
+#[derive(Default)]
+pub(crate) struct Early<'a> {
+    pub(crate) verdicts: Option<Box<OnVerdict<'a>>>,
+    pub(crate) bounds: Option<Box<OnBound<'a>>>,
+    pub(crate) interim: Option<Box<OnInterim<'a>>>,
+    pub(crate) findings: Option<Box<OnFinding<'a>>>,
+    is_large: bool,
+    announced: Vec<Goal>,
+}
+
+impl Early<'_> {
+    /// Announces what the last search of `task` has added.
+    pub(crate) fn announce(&mut self, question: &Question<'_>, task: &Task) {
+        let Some(record) = task.records.last() else { return };
+        let is_large = !record.plan.is_owed
+            && (record.end == End::Budget || record.plan.search.delays().is_some());
+        let goals = match (self.is_large, is_large) {
+            (false, false) => return,
+            (false, true) => question.tasks.iter().flat_map(|it| it.goals.clone()).collect(),
+            (true, _) => record.asked.clone(),
+        };
+        self.is_large = true;
+        if let (Some(tell), Some(delays)) = (&mut self.bounds, record.plan.search.delays()) {
+            let runs = Runs::UpTo(delays);
+            let is_new = |it: &&Goal| {
+                matches!(it, Goal::Violation(_)) && question.cleared(task, **it) == runs
+            };
+            let properties =
+                Vec::from_iter(record.cleared.iter().filter(is_new).map(|it| it.flag()));
+            if !properties.is_empty() {
+                let placement = task.model.placement();
+                tell(&properties, &Cleared { placement, runs, delays_without_heartbeats: None });
+            }
+        }
+        for goal in goals {
+            let (verdict, method) = question.verdict(goal);
+            let is_further =
+                || record.cleared.contains(&goal) && question.cleared(task, goal) != Runs::None;
+            if let (Goal::Own { .. }, Some(tell)) = (goal, &mut self.findings)
+                && !self.announced.contains(&goal)
+                && (method.is_some() || is_further())
+            {
+                tell(&question.own_finding(goal));
+            }
+            let Some(method) = method.filter(|_| !self.announced.contains(&goal)) else { continue };
+            self.announced.push(goal);
+            match (goal, &mut self.verdicts, &mut self.interim) {
+                (Goal::Violation(_), Some(tell), _) => tell(&question.judgement(goal), method),
+                (Goal::Outcome(_), _, Some(tell)) => {
+                    let (name, is_possible) =
+                        (goal.name(question.scenario), verdict != Verdict::Holds);
+                    tell(Interim::Outcome { name, is_possible, method });
+                }
+                _ => {}
+            }
+        }
+    }
+}

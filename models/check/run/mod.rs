@@ -1,0 +1,22 @@
+//! Runs the searches that `choose/` asks for, and makes a report of their records.
+//!
+//! | file | job |
+//! |---|---|
+//! | `rounds.rs` | the loop |
+//! | `searches.rs`, `actors.rs`, `reach.rs`, `other_runs.rs`, `premise.rs` | one search |
+//! | `summary.rs`, `outcomes.rs`, `own.rs`, `early.rs` | from the records to results |
+
+#[cfg(feature = "stateright")]
+pub(crate) mod actors;
+pub(crate) mod caches;
+pub(crate) mod decide;
+pub(crate) mod early;
+pub(crate) mod other_runs;
+pub(crate) mod outcomes;
+pub(crate) mod own;
+pub(crate) mod premise;
+pub(crate) mod reach;
+pub(crate) mod rounds;
+pub(crate) mod searches;
+pub(crate) mod shorten;
+pub(crate) mod summary;

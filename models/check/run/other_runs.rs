@@ -1,0 +1,53 @@
+//! Judges each run that was found against the goals that have none. A goal that stays open gets wider
+//! searches than one that is decided early, and their verdicts must not contradict each other.
+
+use super::shorten::states_of;
+use crate::check::choose::budgets::UNLIMITED;
+use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::record::{End, Plan, Record, Run, Search};
+use crate::check::monitor::{Monitor, asking_all};
+
+impl Question<'_> {
+    pub(crate) fn judge_other_runs(&mut self) {
+        // A shortened run may exceed a bound on delays, and a continuation has a past.
+        if self.scenario.delays().is_some() || self.past.is_some() {
+            return;
+        }
+        for index in 0..self.tasks.len() {
+            for goal in self.tasks[index].goals.clone() {
+                let Some(run) = self.other_run(&self.tasks[index], goal) else { continue };
+                let number = self.tasks.iter().map(|it| it.records.len()).sum();
+                let plan = Plan { search: Search::OtherRuns, budget: UNLIMITED, is_owed: true };
+                let record = Record::new(number, plan, vec![goal]);
+                self.tasks[index].records.push(Record {
+                    end: End::AllFound,
+                    runs: vec![run],
+                    ..record
+                });
+            }
+        }
+    }
+
+    fn other_run(&self, task: &Task, goal: Goal) -> Option<Run> {
+        if self.is_found(goal) || matches!(task.pass, Pass::Example(_) | Pass::Premise(_)) {
+            return None;
+        }
+        let placed = task.model.scenario();
+        for run in self.tasks.iter().flat_map(|it| &it.records).flat_map(|it| &it.runs) {
+            let its = run.model.scenario();
+            if (&its.clients, its.clocks()) != (&placed.clients, placed.clocks()) {
+                continue;
+            }
+            let mut monitor =
+                Monitor::new(goal, &asking_all(&run.model, self.scenario)?, &self.own)?;
+            for (place, action) in run.actions.iter().enumerate() {
+                monitor.step(action);
+                let taken = &run.actions[..=place];
+                if monitor.is_met() && states_of(monitor.model(), taken).is_some() {
+                    return Some(Run::new(goal, monitor.model(), taken.into()));
+                }
+            }
+        }
+        None
+    }
+}

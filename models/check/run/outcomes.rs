@@ -1,0 +1,142 @@
+//! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is a goal of the
+//! loop, so a "never" has the bounds and gaps of a "holds".
+
+use crate::check::choose::placed::Placed;
+use crate::check::choose::question::{Goal, Question};
+use crate::check::{
+    Check, CheckError, Deadline, Finding, Method, Outcome, Report, Status, Verdict,
+};
+use crate::cluster_model::ModelError;
+use crate::cluster_model::internal::{model_like, sample_outcomes};
+use crate::scenario::internal::OPEN;
+use crate::scenario::{ClientOutcome, OutcomeClaim, Sought};
+use crate::trace::Trace;
+use std::collections::BTreeSet;
+
+/// The verdict on one line of `[outcomes]`.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OutcomeVerdict {
+    /// The line.
+    pub claim: &'static OutcomeClaim,
+    /// [`Status::Reached`] with a run, [`Status::Unreachable`] or [`Status::Inconclusive`].
+    pub finding: Finding,
+    /// The searches that gave the verdict.
+    pub search: OutcomeSearch,
+}
+
+/// All that the clients of a scenario can see.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OutcomeList {
+    /// Each of these happens in some run, and has the answers to all requests.
+    pub outcomes: BTreeSet<ClientOutcome>,
+    /// False if a limit stopped the search for a further outcome, or if it left out placements.
+    pub is_complete: bool,
+    /// That search.
+    pub search: OutcomeSearch,
+}
+
+/// How far the search for an outcome came.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OutcomeSearch {
+    /// Its bounds, gaps and statistics apply. Its one verdict has a borrowed name.
+    #[doc(hidden)]
+    pub report: Report,
+}
+
+impl OutcomeSearch {
+    /// Like [`Report::method`].
+    pub fn method(&self) -> Option<Method> {
+        self.report.method(self.report.judgements[0].property)
+    }
+
+    /// Like [`Report::cleared`].
+    pub fn cleared(&self) -> Vec<crate::check::Cleared> {
+        self.report.cleared(self.report.judgements[0].property)
+    }
+}
+
+impl OutcomeVerdict {
+    /// `possible`, `never` or `inconclusive`.
+    pub fn name(&self) -> &'static str {
+        match self.finding.status {
+            Status::Reached => "possible",
+            Status::Unreachable => "never",
+            _ => "inconclusive",
+        }
+    }
+
+    /// Whether the verdict is the expected one.
+    pub fn outcome(&self) -> Outcome {
+        match self.finding.status {
+            Status::Inconclusive => Outcome::Inconclusive,
+            _ if [self.name(), OPEN].contains(&self.claim.expected()) => Outcome::AsExpected,
+            _ => Outcome::Different,
+        }
+    }
+}
+
+impl Question<'_> {
+    /// The result for the outcome that the models of `placed` seek.
+    pub(crate) fn outcome(
+        &self,
+        placed: &Placed,
+        sought: Sought,
+    ) -> Result<(Finding, OutcomeSearch), ModelError> {
+        let goal = Goal::Outcome(sought);
+        let (status, trace) = match self.runs(goal).next() {
+            Some((run, method)) => {
+                let scenario = run.model.scenario().clone().asking_as(self.scenario);
+                let mut trace = Trace::new(&model_like(&run.model, &scenario)?, None, &run.actions);
+                trace.may_be_longer = method != Method::Exhaustive;
+                (Status::Reached, Some(trace))
+            }
+            None if self.verdict(goal).0 == Verdict::Holds => (Status::Unreachable, None),
+            None => (Status::Inconclusive, None),
+        };
+        let search = OutcomeSearch { report: self.report(placed) };
+        Ok((
+            Finding { name: goal.name(self.scenario), status, trace, cleared: search.cleared() },
+            search,
+        ))
+    }
+}
+
+impl Check<'_> {
+    /// Lists all that the clients can see, in place of a check. The list always comes
+    /// from our breadth-first engine, in memory.
+    pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
+        let (deadline, reductions) =
+            (Deadline::start(self.options.limits), self.options.reductions);
+        let unlisted = |scenario: &_| {
+            Placed::of(scenario, &self.variant, reductions)?.seeking(Sought::Unlisted)
+        };
+        let mut listing = self.scenario.clone().seeking(Sought::Unlisted);
+        // Random runs find most outcomes, and each of them saves a search.
+        let goes_on = || reductions.is_on() && deadline.halved().met().is_none();
+        let models = unlisted(&listing)?.models.into_iter();
+        let mut outcomes =
+            BTreeSet::from_iter(models.flat_map(|it| sample_outcomes(&it, &goes_on)));
+        loop {
+            listing.set_outcomes(outcomes.iter().map(|it| (it.clone(), true)));
+            let (placed, mut question) = (unlisted(&listing)?, self.question(deadline));
+            question.ask([&placed], &[]);
+            question.answer(&mut self.progress);
+            let (finding, search) = question.outcome(&placed, Sought::Unlisted)?;
+            let Some(run) = finding.trace else {
+                let is_complete = finding.status == Status::Unreachable && placed.missed == 0;
+                return Ok(OutcomeList { outcomes, is_complete, search });
+            };
+            assert!(outcomes.insert(run.outcome()), "it is unlisted");
+        }
+    }
+}
+
+impl Report {
+    /// The verdicts on the lines of `[outcomes]`.
+    pub fn outcomes(&self) -> &[OutcomeVerdict] {
+        &self.outcomes
+    }
+}

@@ -1,0 +1,81 @@
+//! The results for a user's properties and goals, and for the examples of mechanisms.
+
+use crate::check::choose::question::{Goal, Pass, Question};
+use crate::check::monitor::OwnProperties;
+use crate::check::{Finding, Method, Status, Verdict};
+use crate::cluster_model::{Action, internal::refuting};
+use crate::search::Exploration;
+use crate::trace::Trace;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct OwnResults {
+    pub(crate) results: Vec<GoalResult>,
+    pub(crate) searches: Vec<Exploration<Action>>,
+    #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
+    pub(crate) properties: OwnProperties,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct GoalResult {
+    pub(crate) goal: Goal,
+    pub(crate) finding: Finding,
+    /// The delays that were searched with heartbeats.
+    pub(crate) heartbeats: Option<u8>,
+}
+
+impl OwnResults {
+    pub(crate) fn of_user(&self) -> impl Iterator<Item = &GoalResult> {
+        self.results.iter().filter(|it| matches!(it.goal, Goal::Own { .. }))
+    }
+
+    /// The user's results that say "no run".
+    pub(crate) fn holding(&self) -> impl Iterator<Item = &GoalResult> {
+        self.of_user().filter(|it| it.finding.status.has_no_run())
+    }
+}
+
+impl Question<'_> {
+    pub(crate) fn own_results(&self) -> OwnResults {
+        let mut all = OwnResults { properties: self.own.clone(), ..OwnResults::default() };
+        for task in self.tasks.iter().filter(|it| matches!(it.pass, Pass::Own | Pass::Example(_))) {
+            if all.results.iter().any(|it| task.goals.contains(&it.goal)) {
+                continue;
+            }
+            all.searches.push(self.counts(task));
+            for &goal in &task.goals {
+                all.results.push(GoalResult {
+                    goal,
+                    finding: self.own_finding(goal),
+                    heartbeats: self.heartbeats(goal),
+                });
+            }
+        }
+        all
+    }
+
+    pub(crate) fn own_finding(&self, goal: Goal) -> Finding {
+        let (verdict, method) = self.verdict(goal);
+        let status =
+            match (verdict, matches!(goal, Goal::Own { is_wanted: true, .. } | Goal::Example(_))) {
+                (Verdict::Refuted(_), false) => Status::Refuted,
+                (Verdict::Refuted(_), true) => Status::Reached,
+                (Verdict::Holds, false) => Status::Holds,
+                (Verdict::Holds, true) => Status::Unreachable,
+                (Verdict::Inconclusive, _) => Status::Inconclusive,
+            };
+        let trace = self.runs(goal).next().map(|(run, method)| {
+            let mut trace = Trace::new(&run.model, None, &run.actions);
+            trace.may_be_longer = method != Method::Exhaustive;
+            match goal {
+                Goal::Example(marks) => {
+                    trace.reaching(&crate::check::choose::question::mechanisms(marks))
+                }
+                Goal::Own { name, is_wanted: false } => refuting(trace, name),
+                _ => trace,
+            }
+        });
+        let is_bounded = method.is_none_or(|it| it == Method::Bounded);
+        let cleared = self.cleared_in_each(goal).filter(|_| is_bounded).collect();
+        Finding { name: goal.name(self.scenario), status, trace, cleared }
+    }
+}

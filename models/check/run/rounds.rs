@@ -1,0 +1,136 @@
+//! The loop. In each round, each task runs the searches that the schedule gives it.
+
+use super::caches::Caches;
+use super::searches::Searcher;
+use crate::check::CheckError;
+use crate::check::choose::budgets::{QUICK_BUDGET, UNLIMITED};
+use crate::check::choose::question::{Aim, Goal, Pass, Question, Task};
+use crate::check::choose::record::{End, Plan, Record, Search};
+use crate::check::choose::storage::{OtherEngine, Storage};
+use crate::check::deadline::Deadline;
+use crate::clock::Instant;
+use crate::cluster_model::internal::from_the_start;
+use crate::search::{Limits, Progress, Stopped};
+use std::collections::VecDeque;
+
+/// A moment at which the caller can report what is known.
+pub(crate) enum Event<'t> {
+    Searched(&'t Task),
+    /// A quick check would end here, but this one goes on.
+    PastQuick,
+}
+
+pub(crate) struct Callbacks<'a> {
+    pub(crate) progress: &'a mut dyn FnMut(&Progress) -> bool,
+    pub(crate) engine: Option<&'a mut OtherEngine<'a>>,
+    pub(crate) observe: &'a mut dyn FnMut(&Question<'_>, Event<'_>),
+}
+
+impl Question<'_> {
+    /// Runs the loop for a question that uses no file.
+    pub(crate) fn answer(&mut self, progress: &mut dyn FnMut(&Progress) -> bool) {
+        let callbacks = Callbacks { progress, engine: None, observe: &mut |_, _| () };
+        self.run(callbacks).expect("a search in memory cannot fail");
+    }
+
+    pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
+        let mut caches = Caches::default();
+        for round in self.rounds() {
+            let mut turns = VecDeque::from_iter(0..self.tasks.len());
+            let is_last = round == UNLIMITED || self.storage == Storage::OtherEngine;
+            if is_last && self.aim != Aim::FirstRun {
+                // The other passes usually end early, and leave their share of the time to the main one.
+                turns.make_contiguous().sort_by_key(|it| self.tasks[*it].pass == Pass::Main);
+            }
+            while let Some(index) = turns.pop_front() {
+                while let Some(next) = self.next(&self.tasks[index], round) {
+                    let record = self.search(&self.tasks[index], next, &mut caches, &mut calls)?;
+                    let is_enough = self.aim == Aim::FirstRun && !record.runs.is_empty();
+                    self.tasks[index].records.push(record);
+                    if is_enough {
+                        return Ok(());
+                    }
+                    self.add_premises(index).for_each(|new| turns.push_front(new));
+                    (calls.observe)(self, Event::Searched(&self.tasks[index]));
+                }
+            }
+            let goes_on = round == QUICK_BUDGET && !self.is_quick;
+            if goes_on && self.tasks.iter().any(|it| self.is_paused(it)) {
+                (calls.observe)(self, Event::PastQuick);
+            }
+        }
+        Ok(())
+    }
+
+    fn search(
+        &self,
+        task: &Task,
+        (plan, goals): (Plan, Vec<Goal>),
+        caches: &mut Caches,
+        Callbacks { progress, engine, .. }: &mut Callbacks<'_>,
+    ) -> Result<Record, CheckError> {
+        let began = Instant::now();
+        let records = self.tasks.iter().flat_map(|it| &it.records);
+        let mut record = Record::new(records.clone().count(), plan, goals);
+        let before = self.counts_beside(task, plan.search);
+        let deadline = Deadline::start(self.limits(task, plan, before.unique));
+        let is_other = plan.search == Search::Full
+            && self.actors.is_none()
+            && self.storage_of(task) == Storage::OtherEngine;
+        let stop = records.filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
+        let spent = (deadline.limits.states == Some(0)).then_some(Stopped::States);
+        let progress = &mut |now: &Progress| progress(&before.and(now));
+        // All workers of a team must enter a search, even if one of them is already stopped.
+        match stop.or(deadline.met()).or(spent).filter(|_| !is_other) {
+            Some(limit) => record.end = End::Limit(limit),
+            None => {
+                Searcher { question: self, task, record: &mut record, deadline, caches, progress }
+                    .run(engine.as_deref_mut().filter(|_| is_other))?
+            }
+        }
+        if record.end == End::Limit(Stopped::Time) && self.precedes_saved(task, plan) {
+            record.end = End::Budget;
+            record.plan.budget = record.states();
+        }
+        if let Some(past) = &self.past {
+            for run in &mut record.runs {
+                run.model = from_the_start(&run.model);
+                run.actions.splice(..0, past.clone());
+            }
+        }
+        Ok(Record { time: began.elapsed(), ..record })
+    }
+
+    /// The counts of the task's pass, without its earlier tries of `search`.
+    fn counts_beside(&self, task: &Task, search: Search) -> Progress {
+        let records = self.tasks_in(task.pass).flat_map(|other| {
+            other.counted().filter(move |it| !std::ptr::eq(other, task) || it.plan.search != search)
+        });
+        records.fold(Progress::default(), |sum, it| sum.and(&it.counts.progress))
+    }
+
+    /// A resumed check repeats such a search, so half of the time is kept for the saved one.
+    fn precedes_saved(&self, task: &Task, plan: Plan) -> bool {
+        self.storage_of(task).is_saved() && plan.search != Search::Full && !plan.is_owed
+    }
+
+    /// The part of the caller's limits that this search may use.
+    fn limits(&self, task: &Task, plan: Plan, counted: u64) -> Limits {
+        let mut limits = self.deadline.left();
+        let half = self.deadline.halved();
+        limits.states =
+            limits.states.filter(|_| !plan.is_owed).map(|it| it.saturating_sub(counted));
+        if self.precedes_saved(task, plan) {
+            limits.time = half.left().time;
+        } else if plan.budget == UNLIMITED && (plan.search == Search::Full || self.actors.is_some())
+        {
+            if self.storage_of(task).is_saved() {
+                // Loading may have taken all the time, and a resumed check must make progress.
+                limits.time = limits.time.max(half.halved().limits.time);
+            }
+            let waits = |it: &Task| it.pass != task.pass && self.is_paused(it);
+            limits = if self.tasks.iter().any(waits) { limits.halved() } else { limits };
+        }
+        limits
+    }
+}

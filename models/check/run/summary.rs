@@ -1,0 +1,180 @@
+//! Converts the records to the released types [`Report`] and [`Decision`].
+
+use crate::check::choose::placed::Placed;
+use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::record::{Record, Search};
+use crate::check::internal::Searched;
+use crate::check::{Cleared, Decision, Judgement, Method, Report, Runs};
+use crate::cluster_model::{Action, Class, ClusterModel};
+use crate::scenario::{Expectation, Property};
+use crate::search::{Exploration, Limits, Stopped};
+
+/// The private part of a report.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Details {
+    /// The model of each counterexample. It may have a moved key, other clocks, or the check of the disk.
+    pub(crate) refuting: Vec<(Property, ClusterModel)>,
+    pub(crate) cleared: Vec<(Property, Cleared)>,
+    /// The delays that were searched with heartbeats in all placements.
+    pub(crate) heartbeats: Vec<(Property, u8)>,
+    pub(crate) extent: Option<(u32, u64)>,
+    pub(crate) searches: Vec<Searched>,
+    /// Whether a longer check would go on.
+    pub(crate) is_paused: bool,
+    /// Whether only the continuations of one run were searched.
+    pub(crate) has_past: bool,
+    pub(crate) limits_left: Limits,
+    /// Whether no verdict is tried in other placements, even if that is cheap.
+    pub(crate) keeps_placement: bool,
+}
+
+impl Question<'_> {
+    /// The report on the properties, or on the outcome that the models of `placed` seek.
+    pub(crate) fn report(&self, placed: &Placed) -> Report {
+        let (model, sought) = (&placed.models[0], placed.models[0].scenario().sought());
+        let second = sought.map_or(Pass::History, Pass::Outcome);
+        let asked = |pass| self.tasks_in(pass).next().map(|_| self.decision(pass, model));
+        let passes = [sought.map_or_else(|| asked(Pass::Main), |_| None), asked(second)];
+        let premises = self.tasks.iter().filter(|it| matches!(it.pass, Pass::Premise(_)));
+        let listed = self.scenario.expect.iter().map(|it| Goal::Violation(it.0));
+        let listed = listed.filter(|it| self.tasks_for(*it).next().is_some());
+        let properties = listed.chain(premises.map(|it| it.goals[0])).collect();
+        let goals = sought.map_or(properties, |it| vec![Goal::Outcome(it)]);
+        let judgements = goals.iter().map(|it| self.judgement(*it)).collect();
+        let report = Report::of(model, passes, judgements, self.methods(&goals));
+        let searches = if sought.is_none() { Searched::all(self) } else { Vec::new() };
+        let details = Details { searches, ..self.details(&goals) };
+        Report { placed: placed.clone(), details, ..report }
+    }
+
+    pub(crate) fn judgement(&self, goal: Goal) -> Judgement {
+        let listed = self.scenario.expect.iter().find(|it| Goal::Violation(it.0) == goal);
+        let of_premise = matches!(goal, Goal::Violation(_)).then_some(Expectation::Holds);
+        let expected = listed.map_or(of_premise, |it| it.1);
+        Judgement { property: goal.flag(), verdict: self.verdict(goal).0, expected }
+    }
+
+    fn methods(&self, goals: &[Goal]) -> Vec<(Property, Method)> {
+        goals.iter().filter_map(|it| Some((it.flag(), self.verdict(*it).1?))).collect()
+    }
+
+    fn details(&self, goals: &[Goal]) -> Details {
+        let is_paused = self.tasks.iter().any(|it| self.is_paused(it));
+        let (extent, limits_left) = (self.extent(goals), self.deadline.left());
+        let mut details = Details {
+            is_paused,
+            has_past: self.past.is_some(),
+            keeps_placement: self.keeps_placement,
+            extent,
+            limits_left,
+            ..Details::default()
+        };
+        for &goal in goals {
+            let flag = goal.flag();
+            details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));
+            details.heartbeats.extend(self.heartbeats(goal).map(|it| (flag, it)));
+            details.cleared.extend(self.cleared_in_each(goal).map(|it| (flag, it)));
+        }
+        details
+    }
+
+    pub(crate) fn heartbeats(&self, goal: Goal) -> Option<u8> {
+        self.tasks_for(goal).map(|it| it.bound(Search::Heartbeats, goal)).min().flatten()
+    }
+
+    pub(crate) fn cleared_in_each(&self, goal: Goal) -> impl Iterator<Item = Cleared> {
+        // A "holds" names the bound of the heartbeats as a gap.
+        let bound = self.scenario.delays().filter(|_| self.verdict(goal).1.is_some());
+        self.tasks_for(goal).map(move |task| {
+            let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
+            let written = task.bound(Search::Delays, goal);
+            let delays_without_heartbeats =
+                written.filter(|delays| *delays > 0 && runs == Runs::None);
+            Cleared { placement: task.model.placement(), runs, delays_without_heartbeats }
+        })
+    }
+
+    /// See [`Report::extent`].
+    fn extent(&self, goals: &[Goal]) -> Option<(u32, u64)> {
+        let pairs = goals.iter().flat_map(|&goal| self.tasks_for(goal).map(move |it| (it, goal)));
+        let open = Vec::from_iter(pairs.filter(|(task, goal)| self.is_open(task, *goal)));
+        let least = |search, count: fn(&Record) -> u64| {
+            let safety = open.iter().filter(|(_, goal)| goal.class() == Class::Safety);
+            safety.map(|(task, goal)| task.tries(search, *goal).map(count).max()).min().flatten()
+        };
+        let depth = least(Search::Full, |it| it.counts.progress.depth.saturating_sub(1).into());
+        let steps = least(Search::Walks, |it| it.counts.progress.generated);
+        open.first().map(|_| (depth.unwrap_or(0) as u32, steps.unwrap_or(0)))
+    }
+
+    /// The sum of `pass` over all placements, with the counterexamples in the placement of `model`.
+    pub(crate) fn decision(&self, pass: Pass, model: &ClusterModel) -> Decision {
+        let own = self.tasks_in(pass).find(|it| it.model.scenario() == model.scenario());
+        let own = own.expect("the scenario's own placement has all goals");
+        let runs = own.records.iter().flat_map(|it| &it.runs);
+        let refuted = runs.map(|it| (it.goal.flag(), it.actions.clone())).collect();
+        let sum = Exploration { refuted, ..self.counts(own) };
+        let no_abstraction = self.tasks_in(pass).find_map(|it| self.doubt(it)).map(String::from);
+        Decision { exploration: sum, methods: self.methods(&own.goals), no_abstraction }
+    }
+
+    /// The counts of the pass of `own` in all placements.
+    pub(crate) fn counts(&self, own: &Task) -> Exploration<Action> {
+        let mut sum = Exploration { stopped: self.stopped(own), ..Exploration::empty() };
+        self.tasks_in(own.pass).for_each(|task| self.add_counts(&mut sum, task));
+        sum
+    }
+
+    fn stopped(&self, own: &Task) -> Option<Stopped> {
+        let mut tasks = self.tasks_in(own.pass);
+        if tasks.clone().all(|it| self.is_done(it)) {
+            let is_refuted = own.goals.iter().all(|it| self.runs(*it).next().is_some());
+            let is_early = is_refuted && own.complete(Search::Full).is_none();
+            return is_early.then_some(Stopped::AllRefuted);
+        }
+        let last = tasks.clone().flat_map(|it| &it.records).filter_map(Record::limit).last();
+        let limit = self.ended_by(own.pass).or(last);
+        // If no search is left, the bound on delays has kept the replicas from agreeing.
+        let is_paused = tasks.any(|it| self.is_paused(it));
+        limit.or(Some(if is_paused { Stopped::States } else { Stopped::StatesAhead }))
+    }
+
+    fn add_counts(&self, sum: &mut Exploration<Action>, task: &Task) {
+        let mut elapsed = task.records.iter().map(|it| it.time).sum();
+        for Record { plan, counts, .. } in task.counted() {
+            let before = sum.progress;
+            sum.progress = before.and(&counts.progress);
+            sum.progress.agreed += before.agreed;
+            sum.progress.agreed_on_something += before.agreed_on_something;
+            sum.progress.exchanged_bytes += before.exchanged_bytes;
+            let is_bounded = matches!(plan.search, Search::Delays(_));
+            if plan.search == Search::Full || (is_bounded && self.scenario.delays().is_some()) {
+                sum.coverage = sum.coverage.with(counts.coverage);
+            }
+            // A resumed search includes the time of its earlier parts.
+            elapsed = counts.elapsed.max(elapsed);
+        }
+        sum.elapsed += elapsed;
+        sum.marks = sum.marks.with(task.marks());
+        sum.unkept =
+            sum.unkept.take().or(task.records.iter().rev().find_map(|it| it.counts.unkept.clone()));
+    }
+
+    fn doubt<'t>(&self, task: &'t Task) -> Option<&'t str> {
+        let is_unreal = task.goals.iter().any(|it| self.unconfirmed(task, *it).next().is_some());
+        let has_bounds = task.records.iter().any(|it| it.plan.search == Search::Delays(0));
+        let is_skipped = has_bounds && self.scenario.delays().is_none() && !task.has_reached_all();
+        let unreal = is_unreal.then_some("it has a counterexample for which no real run was found");
+        let skipped = is_skipped.then_some("a mechanism of `reaches` was not reached early");
+        task.records.iter().find_map(|it| it.doubt.as_deref()).or(unreal).or(skipped)
+    }
+}
+
+impl Report {
+    /// How far an inconclusive check came: the depth up to which it has searched the full model,
+    /// and the steps of its random runs.
+    #[doc(hidden)]
+    pub fn extent(&self) -> Option<(u32, u64)> {
+        self.details.extent
+    }
+}

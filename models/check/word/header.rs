@@ -1,0 +1,272 @@
+//! Describes what was checked: the cluster, its clients, and the faults that were allowed.
+
+use crate::check::{Report, with_delays};
+use crate::cluster_model::Kind;
+use crate::cluster_model::numbers::counted;
+use crate::scenario::internal::{Down, Task::Command, Task::Request, is_calm, written};
+use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, SetupStep, Versioning};
+use std::fmt;
+
+const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
+    read. Cassandra takes a clock as it is, so there a later write can lose where it wins here";
+
+/// The kind of a row of [`Report::header`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "each is named like its label")]
+pub enum Label {
+    Cluster,
+    Key,
+    Client,
+    Cart,
+    Before,
+    Members,
+    Operator,
+    Owners,
+    Bounds,
+    Clocks,
+    Stamps,
+    Excluded,
+    Fairness,
+    Note,
+    /// A further paragraph of the note.
+    More,
+}
+
+impl Label {
+    /// The word before the row.
+    pub fn name(self) -> &'static str {
+        match self {
+            Label::Cluster => "cluster",
+            Label::Key => "key",
+            Label::Client => "client",
+            Label::Cart => "cart",
+            Label::Before => "before",
+            Label::Members => "members",
+            Label::Operator => "operator",
+            Label::Owners => "owners",
+            Label::Bounds => "bounds",
+            Label::Clocks => "clocks",
+            Label::Stamps => "stamps",
+            Label::Excluded => "excluded",
+            Label::Fairness => "fairness",
+            Label::Note => "note",
+            Label::More => "",
+        }
+    }
+}
+
+/// What limits the runs of a check, beside its cluster.
+pub struct Bounds {
+    keys: usize,
+    clients: usize,
+    operations: usize,
+    /// Whether the setup has made some requests already.
+    has_earlier_operations: bool,
+    has_final_read: bool,
+    faults: String,
+    delays: Option<u8>,
+    changes: Option<String>,
+    placements: Option<String>,
+    left_out: &'static str,
+    setup: Vec<SetupStep>,
+    earlier_writes: usize,
+}
+
+impl fmt::Display for Bounds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let operation = if self.has_earlier_operations { "further operation" } else { "operation" };
+        let clients = counted(self.clients, "client");
+        write!(
+            f,
+            "{}, {clients} with {}",
+            counted(self.keys, "key"),
+            counted(self.operations, operation)
+        )?;
+        if self.has_final_read {
+            f.write_str(", then a get once nothing is in flight")?;
+        }
+        write!(f, ", {}", self.faults)?;
+        let delays = self.delays.map(|it| format!("runs {}", with_delays(it)));
+        for part in [&delays, &self.changes, &self.placements].into_iter().flatten() {
+            write!(f, ", {part}")?;
+        }
+        f.write_str(self.left_out)?;
+        if !self.setup.is_empty() {
+            write!(f, ", after a fixed setup ({})", joined(&self.setup, ", "))?;
+        }
+        if self.earlier_writes > 0 {
+            write!(f, ", after {}", counted(self.earlier_writes, "earlier write"))?;
+        }
+        Ok(())
+    }
+}
+
+impl Report {
+    /// Returns a sentence that says what was checked: the numbers of nodes, keys, clients,
+    /// operations and faults. It does not list the kinds of fault that were not allowed.
+    pub fn bounds(&self) -> String {
+        let nodes = counted(self.model.scenario().cluster.nodes.into(), "node");
+        format!("{nodes}, {}", self.bounds_of_runs())
+    }
+
+    pub(crate) fn bounds_of_runs(&self) -> Bounds {
+        let scenario = self.model.scenario();
+        let taken =
+            self.model.setup().iter().filter(|action| Kind::of(action) == Kind::Call).count();
+        let has_properties = !scenario.expect.is_empty();
+        Bounds {
+            keys: self.model.plan().keys().len(),
+            clients: scenario.clients.len(),
+            operations: scenario.clients.iter().map(Vec::len).sum::<usize>()
+                - taken
+                - scenario.past.len(),
+            has_earlier_operations: taken > 0,
+            has_final_read: scenario.setup.is_empty()
+                && has_properties
+                && scenario.sought().is_none(),
+            faults: self.possible_faults(),
+            delays: scenario.delays(),
+            changes: scenario.membership.as_ref().map(possible_changes),
+            placements: self.placements(),
+            left_out: if has_properties { self.model.leaves_out() } else { "" },
+            setup: scenario.setup.clone(),
+            earlier_writes: scenario.past.len(),
+        }
+    }
+
+    fn possible_faults(&self) -> String {
+        let faults = self.model.scenario().faults;
+        let mut text = match Down::of(&faults) {
+            down if down.is_none() => String::new(),
+            down => format!("{down} known to be down until the clients have finished, "),
+        };
+        text += &self.budgets_left();
+        text += match (faults.restored_disks, faults.unnoticed) {
+            (false, _) => "",
+            (true, false) => ", a crash may take a disk back to an earlier state",
+            (true, true) => ", a crash takes a disk back to its backup, and nobody tells the node",
+        };
+        if self.model.scenario().batches == Batches::Small {
+            text += ", one item in each page, batch and leaf";
+        }
+        if faults.zones.cuts {
+            text += ", partitions only between zones";
+        }
+        if let Some(zone) = self.model.scenario().lost_zone() {
+            text += &format!(", disks are lost only in zone {zone}");
+        }
+        text.extend(self.model.scenario().expiry.keys().map(|key| format!(", {key} expire")));
+        let has_stamps = self.model.scenario().cluster.versioning.has_stamps();
+        for mode in faults.modes() {
+            text += ", ";
+            text += match mode == FaultMode::SkewedClocks && !has_stamps {
+                true => {
+                    "clocks that disagree (these versions have no stamps, so it changes nothing)"
+                }
+                false => mode.meaning(),
+            };
+        }
+        text
+    }
+
+    /// Describes the faults that may still happen after the scenario's setup, as text.
+    fn budgets_left(&self) -> String {
+        let (faults, spent) = (self.model.scenario().faults, self.model.initial().spent);
+        let left = faults.left(spent);
+        let in_all = faults.total.map(|total| total.saturating_sub(spent.total()));
+        match in_all.filter(|&in_all| in_all < left.total()) {
+            _ if left.total() == 0 && !is_calm(&faults) => "no further faults".into(),
+            _ if left.total() == 0 => "no faults".into(),
+            Some(in_all) => {
+                format!("at most {left}, {} in all", counted(in_all.into(), "fault"))
+            }
+            None => format!("at most {left}"),
+        }
+    }
+
+    /// Describes the fairness assumption under which `converges` is checked. Returns `None` if
+    /// `converges` is not checked.
+    #[doc(hidden)]
+    pub fn fairness(&self) -> Option<String> {
+        let is_judged = self.judgements.iter().any(|one| one.property == Property::Converges);
+        is_judged.then(|| self.model.fairness())
+    }
+
+    /// Lists what cannot happen in this scenario. The list has each kind of fault that is not
+    /// allowed. It also has membership changes, if the scenario has none.
+    pub fn excluded(&self) -> Vec<&'static str> {
+        let scenario = self.model.scenario();
+        let faults = Fault::ALL.iter().filter(|&&fault| scenario.faults[fault] == 0);
+        let changes = scenario.membership.is_none().then_some("changes of the layout");
+        faults.map(|fault| fault.words().many).chain(changes).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn header(&self) -> String {
+        let mut text = self.model.scenario().title.clone();
+        for (label, row) in self.header_rows() {
+            let width = if label == Label::More { 0 } else { 10 };
+            text += &format!("\n{:width$}{row}", label.name());
+        }
+        text
+    }
+
+    pub(crate) fn header_rows(&self) -> Vec<(Label, String)> {
+        let scenario = self.model.scenario();
+        let cluster = &scenario.cluster;
+        let nodes = counted(cluster.nodes.into(), "node");
+        let mut rows = vec![(Label::Cluster, cluster.line(&nodes) + &scenario.placement.unusual())];
+        for key in self.model.plan().keys() {
+            let list = self.model.config().ring().preference_list(key);
+            let fallbacks = match list.fallbacks().collect::<Vec<_>>().as_slice() {
+                [] => String::new(),
+                nodes => format!(", fallbacks {}", joined(nodes, " ")),
+            };
+            rows.push((Label::Key, format!("{key}: {}{fallbacks}", joined(list.primaries(), " "))));
+        }
+        for (client, steps) in scenario.clients.iter().enumerate() {
+            let steps = (0..steps.len()).map(|it| written(scenario, Request(client, it)));
+            rows.push((Label::Client, format!("c{client}: {}", joined(steps, ", "))));
+        }
+        rows.extend(scenario.has_cart().then(|| (Label::Cart, scenario.cart.to_string())));
+        rows.extend(scenario.past.iter().map(|write| (Label::Before, write.to_string())));
+        if let Some(membership) = &scenario.membership {
+            rows.push((Label::Members, format!("the first {} of the nodes", membership.founders)));
+            for (operator, orders) in membership.operators.iter().enumerate() {
+                let orders = (0..orders.len()).map(|it| written(scenario, Command(operator, it)));
+                rows.push((Label::Operator, format!("{operator}: {}", joined(orders, ", "))));
+            }
+            rows.extend(self.placed.owners().into_iter().map(|owners| (Label::Owners, owners)));
+        }
+        rows.push((Label::Bounds, self.bounds()));
+        rows.extend(scenario.has_skew().then(|| match scenario.clocks() {
+            Some(ticks) => (Label::Clocks, format!("only ahead by {ticks:?} writes")),
+            None => (Label::Clocks, "equal, one write apart, and far apart in each order".into()),
+        }));
+        if scenario.has_skew() && cluster.versioning == Versioning::LastWriterWins {
+            rows.push((Label::Stamps, RAISED_STAMPS.into()));
+        }
+        rows.push((Label::Excluded, self.excluded().join(", ")));
+        rows.extend(self.fairness().map(|fairness| (Label::Fairness, fairness)));
+        let paragraphs = scenario.note.iter().flat_map(|note| note.trim().split("\n\n"));
+        for (place, paragraph) in paragraphs.enumerate() {
+            let label = if place == 0 { Label::Note } else { Label::More };
+            rows.push((label, joined(paragraph.split_whitespace(), " ")));
+        }
+        rows
+    }
+}
+
+fn possible_changes(membership: &Membership) -> String {
+    let orders: usize = membership.operators.iter().map(Vec::len).sum();
+    let pairs = joined(&membership.gossips, " ");
+    let gossips = match pairs.is_empty() {
+        true => "gossip between any two nodes".into(),
+        false => format!("gossip begun {} only", pairs),
+    };
+    format!("{}, {gossips}, one at a time", counted(orders, "operator command"))
+}
+
+fn joined<T: ToString>(items: impl IntoIterator<Item = T>, by: &str) -> String {
+    items.into_iter().map(|it| it.to_string()).collect::<Vec<_>>().join(by)
+}

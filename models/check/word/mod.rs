@@ -1,0 +1,8 @@
+//! Words the results of a check. `conclusion.rs` has the value that every front end shows.
+
+pub(crate) mod conclusion;
+pub(crate) mod empty;
+pub(crate) mod further;
+pub(crate) mod gist;
+pub(crate) mod header;
+pub(crate) mod placements;

@@ -1,0 +1,188 @@
+//! The facts that a run begins with: its faults, the operators' commands, and an injected bug.
+
+use super::Explainer;
+use super::facts::Fact;
+use crate::Action;
+use crate::trace::Trace;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{AnyLayout, Message};
+use dynamo_protocol::words::listed;
+use serde::Serialize;
+use std::fmt;
+
+#[derive(Clone, PartialEq, Serialize)]
+#[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
+pub(super) enum FaultFact {
+    Crash {
+        node: NodeId,
+        restarts: bool,
+    },
+    /// A crash takes the disk back to an earlier state.
+    Backup {
+        node: NodeId,
+    },
+    /// A node of `down` starts again.
+    Return {
+        node: NodeId,
+    },
+    DiskLoss {
+        node: NodeId,
+    },
+    FullDisk {
+        node: NodeId,
+    },
+    Partition {
+        nodes: Vec<NodeId>,
+    },
+    OneWayPartition {
+        nodes: Vec<NodeId>,
+    },
+    Drop {
+        from: NodeId,
+        to: NodeId,
+    },
+    Duplicate {
+        to: NodeId,
+    },
+    Timeout {
+        node: NodeId,
+    },
+    Suspicion {
+        node: NodeId,
+        peer: NodeId,
+    },
+    RepeatedPut {
+        node: NodeId,
+    },
+    LostAnswer {
+        client: usize,
+    },
+    TombstonesExpire,
+    HintExpires {
+        home: NodeId,
+    },
+}
+
+impl Explainer<'_> {
+    pub(super) fn add_faults(&mut self) {
+        let (run, scenario) = (self.run, self.run.model.scenario());
+        if scenario.has_skew() && run.node_ids().any(|it| scenario.skew(it.0) != scenario.skew(0)) {
+            self.add(Fact::Skew);
+        }
+        let down = run.model.down().chosen();
+        if !down.is_none() {
+            self.add(Fact::Down { nodes: run.node_ids().filter(|it| down.has(it.0)).collect() });
+        }
+        for (place, step) in run.steps.iter().enumerate() {
+            if let Some(fault) = run.fault(place) {
+                self.add(Fact::Fault { step: place + 1, fault });
+            }
+            if let Action::Order { what, .. } = &step.action {
+                self.add(Fact::Command { step: place + 1, command: what.clone() });
+            }
+        }
+        if let Some((place, _)) = run.bug_step() {
+            let choices = scenario.cluster.policy.unsafe_choices();
+            let choices = choices.filter(|_| run.model.variant().is_shipped());
+            let choices = choices.map(|(key, choice)| format!("{key} = {choice}")).collect();
+            self.add(Fact::Bug { step: place + 1, choices });
+        }
+    }
+}
+
+impl Trace {
+    /// The pattern has no `_`, so a new action does not compile until it is named here.
+    fn fault(&self, place: usize) -> Option<FaultFact> {
+        let step = &self.steps[place];
+        if self.model.is_part_of_down(&self.before(place).run, &step.action) {
+            return None;
+        }
+        let side = |set: u8| self.node_ids().filter(|it| set >> it.0 & 1 == 1).collect();
+        Some(match step.action {
+            Action::Crash(node) if step.after.host(node).disk().is_older() => {
+                FaultFact::Backup { node }
+            }
+            Action::Crash(node) => {
+                let restarts = self.steps[place..].iter().any(|it| it.after.up(node).is_some());
+                FaultFact::Crash { node, restarts }
+            }
+            Action::Recover(node) if self.model.down().has(node.0) => FaultFact::Return { node },
+            Action::LoseDisk(node) => FaultFact::DiskLoss { node },
+            Action::Fill(node) => FaultFact::FullDisk { node },
+            Action::Partition(far) => FaultFact::Partition { nodes: side(far) },
+            Action::OneWayPartition(far) => FaultFact::OneWayPartition { nodes: side(far) },
+            Action::Drop(ref it) => FaultFact::Drop { from: it.from, to: it.to },
+            Action::Duplicate(ref it) => FaultFact::Duplicate { to: it.to },
+            Action::Fire { node, premature: true, .. } => FaultFact::Timeout { node },
+            Action::Suspect { node, peer } if self.spends_a_fault(place) => {
+                FaultFact::Suspicion { node, peer }
+            }
+            Action::Repeat { node, .. } => FaultFact::RepeatedPut { node },
+            Action::LoseAnswer { client, .. } => FaultFact::LostAnswer { client },
+            Action::ExpireTombstones(_) => FaultFact::TombstonesExpire,
+            Action::ExpireHint { home, .. } => FaultFact::HintExpires { home },
+            Action::Call { .. }
+            | Action::FinalRead { .. }
+            | Action::Deliver(_)
+            | Action::Lose(_)
+            | Action::Fire { .. }
+            | Action::Recover(_)
+            | Action::Flush(_)
+            | Action::Heal
+            | Action::Order { .. }
+            | Action::GiveUp { .. }
+            | Action::MakeRoom(_)
+            | Action::Wipe(_)
+            | Action::Suspect { .. } => return None,
+        })
+    }
+}
+
+impl fmt::Display for FaultFact {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            FaultFact::Crash { node, restarts: false } => write!(f, "{node} crashed"),
+            FaultFact::Crash { node, restarts: true } => write!(f, "{node} crashed and restarted"),
+            FaultFact::Backup { node } => write!(f, "{node} went back to a backup"),
+            FaultFact::Return { node } => write!(f, "{node} came back"),
+            FaultFact::DiskLoss { node } => write!(f, "{node} lost its disk"),
+            FaultFact::FullDisk { node } => write!(f, "the disk of {node} was full"),
+            FaultFact::Partition { nodes } => {
+                write!(f, "a partition cut off {}", listed(nodes, " and "))
+            }
+            FaultFact::OneWayPartition { nodes } => {
+                write!(f, "a one-way partition silenced {}", listed(nodes, " and "))
+            }
+            FaultFact::Drop { from, to } => write!(f, "a message from {from} to {to} was lost"),
+            FaultFact::Duplicate { to } => write!(f, "a message to {to} was repeated"),
+            FaultFact::Timeout { node } => write!(f, "{node} had an early timeout"),
+            FaultFact::Suspicion { node, peer } => write!(f, "{node} suspected {peer}"),
+            FaultFact::RepeatedPut { node } => write!(f, "a put reached {node} twice"),
+            FaultFact::LostAnswer { client } => write!(f, "an answer to c{client} was lost"),
+            FaultFact::TombstonesExpire => f.write_str("the tombstones expired"),
+            FaultFact::HintExpires { home } => write!(f, "a hint for {home} expired"),
+        }
+    }
+}
+
+/// A sentence on a put that went to a dead node, because its sender had not noticed the crash.
+pub fn unnoticed_crash(run: &Trace) -> Option<String> {
+    for flight in &run.flights {
+        let (state, from, to) = (run.before(flight.sent), flight.from, flight.to);
+        let is_lost = |step: &usize| {
+            matches!(run.steps[*step].action, Action::Lose(_)) && run.before(*step).up(to).is_none()
+        };
+        if matches!(flight.message, Message::AnyLayout(AnyLayout::Forward(_)))
+            && flight.ends.iter().any(is_lost)
+            && state.up(from).is_some_and(|it| it.suspects().all(|peer| peer != to))
+        {
+            let dead =
+                run.before(flight.ends[0]).nodes.iter().filter(|it| it.up().is_none()).count();
+            return Some(format!(
+                "In this run, {from} has not noticed the crash of {to} yet. To ask about the time after \
+                 all have noticed, replace the crash by `down = {dead}` in [faults]."
+            ));
+        }
+    }
+    None
+}

@@ -1,0 +1,165 @@
+//! Explains a run: why it violates its property, or how it comes to an outcome.
+//!
+//! The explainer reads typed facts off the run (`facts.rs`). Sentences (`words.rs`) and JSON both come
+//! from these facts. A fact that the run does not show is left out, so an explanation may be short.
+//! `models/tests/facts/` compares the facts with the run.
+//!
+//! | file | facts |
+//! |---|---|
+//! | `faults.rs` | the faults, the operators' commands and an injected bug |
+//! | `violation.rs` | what makes the property false |
+//! | `requests.rs` | each replica's own answer to a get |
+//! | `failures.rs` | why a request failed |
+//! | `writes.rs` | why a node lacks a write |
+//! | `leftovers.rs` | what is left when the replicas do not converge |
+
+mod facts;
+mod failures;
+mod faults;
+mod leftovers;
+mod requests;
+mod violation;
+mod words;
+mod writes;
+
+pub use faults::unnoticed_crash;
+pub(super) use violation::Violation;
+
+use super::Trace;
+use crate::properties::availability::looks_ahead;
+use crate::{Ghost, Puts};
+use dynamo_scenario::internal::conditions_of;
+use dynamo_scenario::{ClientOutcome, Property};
+use facts::Fact;
+use requests::Call;
+use serde_json::{Value, json};
+
+/// The facts that lead a run to its violation or its outcome.
+pub struct Explanation {
+    facts: Vec<Fact>,
+}
+
+struct Explainer<'a> {
+    run: &'a Trace,
+    /// The history at the end of the run.
+    ghost: &'a Ghost,
+    calls: Vec<Call>,
+    facts: Vec<Fact>,
+}
+
+impl Explanation {
+    /// Explains the outcome `line`, or else the violation of the run's property.
+    pub fn of(run: &Trace, line: Option<&ClientOutcome>) -> Explanation {
+        let mut explainer = Explainer::new(run);
+        explainer.add_faults();
+        match (line, run.property) {
+            (Some(line), _) => explainer.add_outcome(line),
+            (None, Some(property)) => explainer.add_violation(property),
+            (None, None) => {}
+        }
+        Explanation { facts: explainer.facts }
+    }
+
+    /// Explains the violation in `run`, or else an outcome that its scenario lists. An outcome that
+    /// should never happen comes first.
+    pub fn of_ending(run: &Trace) -> Option<Explanation> {
+        if run.refutes() {
+            return Some(Explanation::of(run, None));
+        }
+        let claims = run.model.scenario().outcomes();
+        if claims.is_empty() {
+            return None;
+        }
+        let outcome = run.outcome();
+        let is_met = |line: &ClientOutcome| {
+            outcome.includes(line) && conditions_of(line).iter().all(|it| run.last().meets(*it))
+        };
+        let claim =
+            claims.iter().filter(|it| is_met(&it.outcome)).min_by_key(|it| it.is_possible)?;
+        Some(Explanation::of(run, Some(&claim.outcome)))
+    }
+
+    /// The sentences that stand beside a verdict.
+    pub fn text(&self) -> String {
+        let mut sentences = self.causes();
+        if let Some(violation) = self.violation().filter(|it| it.adds_to_causes()) {
+            sentences.push(words::sentence(violation));
+        }
+        sentences.join(" ")
+    }
+
+    /// The text and its facts. `docs/causes.md` describes them.
+    pub fn json(&self) -> Value {
+        json!({ "text": self.text(), "facts": self.facts })
+    }
+
+    /// Whether the run violates its property because a refused put has an effect.
+    pub fn is_false_refusal(run: &Trace) -> bool {
+        run.false_refusal().is_some()
+    }
+
+    /// The sentences without the violation, which [`Trace::why`] gives.
+    pub(super) fn causes(&self) -> Vec<String> {
+        words::causes(&self.facts)
+    }
+
+    fn violation(&self) -> Option<&Violation> {
+        self.facts.iter().find_map(|fact| match fact {
+            Fact::Violation(violation) => Some(violation),
+            _ => None,
+        })
+    }
+}
+
+impl<'a> Explainer<'a> {
+    fn new(run: &'a Trace) -> Explainer<'a> {
+        Explainer { run, ghost: &run.last().run.ghost, calls: run.calls(), facts: Vec::new() }
+    }
+
+    /// Adds a fact, unless it is known. Nodes that lack a write for the same reason share one fact.
+    fn add(&mut self, fact: Fact) {
+        if let Fact::Lacks { write, why, at: new } = &fact {
+            for known in &mut self.facts {
+                if let Fact::Lacks { write: same, why: reason, at } = known
+                    && (&*same, &*reason) == (write, why)
+                {
+                    let is_new = |it: &&facts::At| at.iter().all(|known| known.node != it.node);
+                    let new = Vec::from_iter(new.iter().filter(is_new).copied());
+                    return at.extend(new);
+                }
+            }
+        }
+        if !self.facts.contains(&fact) {
+            self.facts.push(fact);
+        }
+    }
+
+    fn add_violation(&mut self, property: Property) {
+        if property.is_about_convergence() {
+            return self.add_leftovers();
+        }
+        let violation = match looks_ahead(&property) {
+            true => Some(self.run.unavailability(property)),
+            false => self.run.violation(),
+        };
+        let writes = violation.as_ref().map_or(Puts::default(), Violation::writes);
+        match &violation {
+            Some(Violation::Invented { .. } | Violation::Deviation { .. }) => {}
+            Some(Violation::Unavailable { key, down, level, .. }) if level.is_empty() => {
+                self.add_shortage(property, key, down);
+            }
+            Some(Violation::Lost { .. } | Violation::Fragile { .. }) => self.add_loss(writes),
+            Some(Violation::Item { was_added: true, .. }) => self.add_loss(writes),
+            Some(Violation::Item { was_added: false, .. }) => self.add_merged_siblings(writes),
+            Some(Violation::Revived { .. } | Violation::Resurrected { .. }) => {
+                self.add_return(writes);
+            }
+            Some(Violation::SameId { .. } | Violation::Unmerged) => self.add_first_drop(writes),
+            Some(Violation::Rivals { .. }) => self.add_blind_reads(writes),
+            _ if property == Property::NoFalseFailure => self.add_last_failure(),
+            _ if self.run.breaks_an_answer() => self.add_last_get(property, writes),
+            _ => {}
+        }
+        self.facts.extend(violation.map(Fact::Violation));
+    }
+}

@@ -1,0 +1,324 @@
+//! Explains requests: which ones matter, and what each replica answered to a get.
+
+use super::Explainer;
+use super::facts::{Fact, Reply, Request};
+use super::writes::replicas_of;
+use crate::identify::versions_in;
+use crate::plan::request_id;
+use crate::shown::objects;
+use crate::trace::{Event, Trace};
+use crate::{Action, Puts, State};
+use dynamo_judge::internal::refused;
+use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::message::{Answer, AnyLayout, Message};
+use dynamo_protocol::node::OpenRequest;
+use dynamo_protocol::versions::Object;
+use dynamo_scenario::internal::names_request;
+use dynamo_scenario::{ClientOutcome, Property};
+use std::collections::BTreeMap;
+
+/// The most requests of an outcome that get an explanation.
+const MAX_EXPLAINED: usize = 2;
+
+/// One request of a run. Steps are given by their indexes.
+#[derive(Clone)]
+pub(super) struct Call {
+    pub(super) client: usize,
+    pub(super) index: usize,
+    pub(super) id: RequestId,
+    /// An index into the plan's keys.
+    pub(super) key: usize,
+    pub(super) put: Option<usize>,
+    pub(super) began: usize,
+    pub(super) end: Option<(usize, End)>,
+}
+
+#[derive(Clone)]
+pub(super) enum End {
+    Answer(NodeId, Answer),
+    GaveUp(NodeId),
+    AnswerLost,
+}
+
+/// How much a request adds to the explanation of an outcome. The first adds most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Interest {
+    /// It fails, misses a write, or returns siblings or a write that has not succeeded.
+    Surprising,
+    Get,
+    Put,
+}
+
+type Copies = BTreeMap<NodeId, Option<Object>>;
+
+impl Trace {
+    pub(super) fn calls(&self) -> Vec<Call> {
+        let (plan, mut calls) = (self.model.plan(), Vec::<Call>::new());
+        for (place, step) in self.steps.iter().enumerate() {
+            let before = self.before(place);
+            let (client, end) = match step.action {
+                Action::Call { client, .. } => (Some(client), None),
+                Action::FinalRead { .. } => (Some(plan.clients()), None),
+                Action::LoseAnswer { client, .. } => (Some(client), Some(End::AnswerLost)),
+                Action::GiveUp { client, node } => (Some(client), Some(End::GaveUp(node))),
+                _ => (None, None),
+            };
+            if let Some(client) = client.filter(|it| before.run.clients[*it].waiting.is_none()) {
+                let script = &before.run.clients[client];
+                let index = usize::from(script.done);
+                let (id, put) =
+                    (request_id(client, script.session, index), plan.put(client, index));
+                let key = self.key_read(before, client, &step.action).unwrap_or(0);
+                calls.push(Call { client, index, id, key, put, began: place, end: None });
+            }
+            let answers = step.events.iter().filter_map(|event| match event {
+                Event::Answers { node, client, answer } => {
+                    Some((*client, End::Answer(*node, answer.clone())))
+                }
+                _ => None,
+            });
+            for (client, end) in client.zip(end).into_iter().chain(answers) {
+                if let Some(call) = calls.iter_mut().rfind(|it| it.client == client) {
+                    call.end = Some((place, end));
+                }
+            }
+        }
+        calls
+    }
+}
+
+/// Chooses the requests to explain.
+impl Explainer<'_> {
+    pub(super) fn add_outcome(&mut self, line: &ClientOutcome) {
+        let mut named = self.calls.clone();
+        named.retain(|it| it.end.is_some() && names_request(line, (it.client, it.index)));
+        named.sort_by_key(|it| it.end.as_ref().map(|end| end.0));
+        let Some(most) = named.iter().map(|it| self.interest(it)).min() else { return };
+        let mut chosen = Vec::from_iter(named.iter().filter(|it| self.interest(it) == most));
+        let count = if most == Interest::Surprising { MAX_EXPLAINED } else { 1 };
+        chosen.drain(..chosen.len().saturating_sub(count));
+        for call in chosen {
+            match (call.put, self.returned(call)) {
+                (Some(put), _) if self.ghost.acknowledged.has(put) => {
+                    self.add_acknowledgement(put, self.run.steps.len());
+                }
+                (_, Some(_)) => self.add_get(call, self.missed(call)),
+                (_, None) => self.add_failure(call),
+            }
+        }
+        if most == Interest::Surprising {
+            return;
+        }
+        for get in &named {
+            let Some((end, _)) = self.returned(get).and(get.end.as_ref()) else { continue };
+            let later = self.calls.iter().filter(|it| it.key == get.key && it.began > *end);
+            if let Some(put) = later.filter(|it| it.client != get.client).find_map(|it| it.put) {
+                let (request, write) = (self.request(get), self.run.write(put));
+                return self.add(Fact::EndedBefore { request, write });
+            }
+        }
+    }
+
+    fn interest(&self, call: &Call) -> Interest {
+        match (call.put, self.returned(call)) {
+            (Some(put), _) if self.ghost.acknowledged.has(put) => Interest::Put,
+            (_, Some(returned)) if self.missed(call).is_empty() => {
+                let has_failed = |it: &Call| {
+                    let has_put = it
+                        .put
+                        .is_some_and(|put| returned.has(put) && !self.ghost.acknowledged.has(put));
+                    has_put && it.end.is_some()
+                };
+                let is_plain = returned.len() <= 1 && !self.calls.iter().any(has_failed);
+                if is_plain { Interest::Get } else { Interest::Surprising }
+            }
+            _ => Interest::Surprising,
+        }
+    }
+
+    /// Explains the get whose answer violates `property` in the last step. It lacks `wanted`, if the
+    /// violation names any writes.
+    pub(super) fn add_last_get(&mut self, property: Property, wanted: Puts) {
+        let mut gets = self.calls.clone();
+        gets.retain(|it| self.returned(it).is_some());
+        gets.sort_by_key(|it| it.end.as_ref().map(|end| end.0));
+        let Some(last) = gets.pop() else { return };
+        gets.retain(|it| {
+            it.key == last.key && it.end.as_ref().is_some_and(|end| end.0 < last.began)
+        });
+        gets.retain(|it| property != Property::MonotonicReads || it.client == last.client);
+        let acknowledged = self.run.before(last.began).run.ghost.acknowledged;
+        let read = gets.iter().filter_map(|it| self.returned(it)).fold(Puts::default(), Puts::with);
+        let missed = self.missed(&last);
+        let candidates = [wanted, acknowledged, read].map(|it| it.shared(missed));
+        let missed = candidates.into_iter().find(|it| !it.is_empty()).unwrap_or(missed);
+        let put = self.newest(missed);
+        let follows_a_get = matches!(property, Property::MonotonicReads | Property::Linearizable);
+        if follows_a_get
+            && (property == Property::MonotonicReads || put.is_none_or(|it| !acknowledged.has(it)))
+        {
+            let has_it = |get: &&Call| {
+                put.is_none_or(|put| self.covers(self.returned(get).unwrap_or_default(), put))
+            };
+            if let Some(earlier) = gets.iter().rfind(has_it) {
+                self.add_read(earlier);
+            }
+        }
+        self.add_get(&last, missed);
+    }
+
+    pub(super) fn add_last_failure(&mut self) {
+        let has_failed = |it: &&Call| {
+            self.returned(it).is_none()
+                && !it.put.is_some_and(|put| self.ghost.acknowledged.has(put))
+        };
+        let failed = self.calls.iter().filter(has_failed);
+        if let Some(call) = failed.max_by_key(|it| it.end.as_ref().map(|end| end.0)).cloned() {
+            self.add_failure(&call);
+        }
+    }
+
+    /// Explains the last get before each of the concurrent writes `puts`, if it missed another of them.
+    pub(super) fn add_blind_reads(&mut self, puts: Puts) {
+        for write in self.calls.clone().iter().filter(|it| it.put.is_some_and(|put| puts.has(put)))
+        {
+            let is_before = |it: &&Call| {
+                (it.client, it.key) == (write.client, write.key) && it.index < write.index
+            };
+            let get = self.calls.iter().filter(is_before).rfind(|it| self.returned(it).is_some());
+            if let Some(get) = get.cloned() {
+                self.add_get(&get, self.missed(&get).shared(puts));
+            }
+        }
+    }
+
+    pub(super) fn request(&self, call: &Call) -> Request {
+        let step = self.run.model.plan().step(call.client, call.index);
+        let op = self.run.op_name(call.client, call.index);
+        Request { name: step.map(|_| format!("c{}.{}", call.client, call.index + 1)), op }
+    }
+}
+
+/// Gets.
+impl Explainer<'_> {
+    /// The writes that a get has returned. `None` for a put, and for a get without a result.
+    fn returned(&self, call: &Call) -> Option<Puts> {
+        match &call.end {
+            Some((_, End::Answer(_, it @ (Answer::Found { .. } | Answer::NotFound { .. })))) => {
+                Some(self.run.model.sent_puts(self.ghost, call.key, &versions_in(it)))
+            }
+            _ => None,
+        }
+    }
+
+    /// The writes that began before the get ended, and that its result does not reflect.
+    fn missed(&self, call: &Call) -> Puts {
+        let Some((returned, (end, _))) = self.returned(call).zip(call.end.as_ref()) else {
+            return Puts::default();
+        };
+        let then = &self.run.steps[*end].after.run.ghost;
+        let begun =
+            then.called.shared(self.run.model.plan().puts_of(call.key)).without(refused(then));
+        match returned.is_empty() {
+            // A removed tombstone explains an empty answer.
+            true => then.uncovered(returned, begun),
+            false => begun.without(then.covered_by(returned)),
+        }
+    }
+
+    /// Says what the get has read, and why its replicas lack the newest write of `missed`.
+    fn add_get(&mut self, call: &Call, missed: Puts) {
+        let (put, returned) = (self.newest(missed), self.returned(call).unwrap_or_default());
+        if let Some(put) = put {
+            self.add_acknowledgement(put, call.began);
+        }
+        let replies = self.add_read(call);
+        let Some(put) = put else { return self.add_siblings(returned) };
+        for reply in replies {
+            if !reply.writes.iter().any(|it| self.covers(Puts::one(it.put), put)) {
+                self.add_absence(reply.replica.node, put, reply.step - 1);
+            } else if !returned.is_empty() {
+                self.add(self.outranked(put, returned, None));
+            }
+        }
+    }
+
+    fn add_read(&mut self, call: &Call) -> Vec<Reply> {
+        let Some((replies, (end, _))) = self.replies(call).zip(call.end.as_ref()) else {
+            return Vec::new();
+        };
+        let request = self.request(call);
+        self.add(Fact::Read { request, step: end + 1, replies: replies.clone() });
+        replies
+    }
+
+    /// Each replica's own answer. `None` unless the merge of these answers is the get's result.
+    fn replies(&self, call: &Call) -> Option<Vec<Reply>> {
+        let (end, End::Answer(node, answer)) = call.end.as_ref()? else { return None };
+        let (Answer::Found { replicas, .. } | Answer::NotFound { replicas, .. }) = answer else {
+            return None;
+        };
+        let (run, key) = (self.run, &self.run.model.plan().keys()[call.key]);
+        let (last, copies) = self.merged_copies(call, *node, *end)?;
+        let (mut replies, mut merged) = (Vec::new(), None::<Object>);
+        for replica in replicas_of(replicas) {
+            let Some(copy) = copies.get(&replica.node) else { continue };
+            let is_counted = |place| {
+                open_get(run.before(place), *node, call.id)
+                    .is_some_and(|it| it.0.get(&replica.node) == Some(copy))
+            };
+            let counted = (call.began..=last).rfind(|it| !is_counted(*it))?;
+            let read = match replica.node == *node {
+                true => counted,
+                false => run.flights[run.steps[counted].flight?].sent,
+            };
+            let puts = copy.as_ref().map_or(Puts::default(), |it| self.puts_in(key, it));
+            replies.push(Reply { replica, step: read + 1, writes: run.writes(puts) });
+            merged = merged.into_iter().chain(copy.clone()).reduce(|all, it| all.merge(&it));
+        }
+        let siblings = Vec::from_iter(merged.iter().flat_map(Object::siblings).cloned());
+        let is_whole = replies.iter().all(|it| {
+            copies[&it.replica.node].as_ref().map_or(0, |copy| copy.siblings().count())
+                <= it.writes.len()
+        });
+        (siblings == versions_in(answer) && is_whole && !replies.is_empty()).then_some(replies)
+    }
+
+    /// The step that fixes the result of a get, and the copies that its coordinator `node` has then.
+    /// With blocking read repair, that step comes before the answer in the step `end`.
+    fn merged_copies(&self, call: &Call, node: NodeId, end: usize) -> Option<(usize, Copies)> {
+        let open = |place| open_get(self.run.before(place), node, call.id);
+        let last =
+            (call.began..=end).rfind(|it| !open(*it).is_some_and(|(_, is_fixed)| is_fixed))?;
+        if last < end {
+            return Some((last, open(last + 1)?.0));
+        }
+        let mut copies = open(last).map(|it| it.0).unwrap_or_default();
+        if let Action::Deliver(it) | Action::Duplicate(it) = &self.run.steps[last].action
+            && let Message::AnyLayout(AnyLayout::Copy { object, .. }) = &it.message
+        {
+            copies.insert(it.from, object.clone());
+        } else {
+            let key = &self.run.model.plan().keys()[call.key];
+            copies.entry(node).or_insert_with(|| own_copy(self.run.before(last), node, key));
+        }
+        Some((last, copies))
+    }
+}
+
+/// The copies that an open get has, and whether its result is fixed.
+fn open_get(state: &State, node: NodeId, id: RequestId) -> Option<(Copies, bool)> {
+    match open_request(state, node, id)? {
+        OpenRequest::Get { copies, result, .. } => Some((copies, result.is_some())),
+        _ => None,
+    }
+}
+
+pub(super) fn open_request(state: &State, node: NodeId, id: RequestId) -> Option<OpenRequest> {
+    Some(state.up(node)?.progress([id]).requests.pop()?.1)
+}
+
+fn own_copy(state: &State, node: NodeId, key: &Key) -> Option<Object> {
+    let copies = objects(state.host(node).disk()).filter(|it| it.0 == key);
+    copies.map(|it| it.1.clone()).reduce(|all, it| all.merge(&it))
+}

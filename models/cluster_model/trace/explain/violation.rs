@@ -1,0 +1,329 @@
+//! What makes a property false at the end of a run.
+
+use super::facts::Write;
+use crate::identify::{set_of, versions_in};
+use crate::properties::convergence::Disagreement;
+use crate::shown::objects;
+use crate::trace::{Event, Lasso, Trace};
+use crate::{Action, Puts, State};
+use dynamo_judge::internal::refused;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::versions::Written;
+use dynamo_scenario::{Fault, Property};
+use serde::Serialize;
+
+#[derive(Clone, PartialEq, Serialize)]
+#[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
+pub(crate) enum Violation {
+    /// The merged copies have only `left`. `holder` has a copy that does not count.
+    Lost {
+        writes: Vec<Write>,
+        left: Vec<Write>,
+        holder: Option<NodeId>,
+    },
+    /// The loss of these nodes' disks would lose the writes.
+    Fragile {
+        writes: Vec<Write>,
+        nodes: Vec<NodeId>,
+        has_lost_a_disk: bool,
+    },
+    /// The merged cart lacks an added item, or has a removed one. `writes` has the put that added it.
+    Item {
+        item: String,
+        was_added: bool,
+        cart: Vec<String>,
+        writes: Vec<Write>,
+    },
+    Rivals {
+        writes: Vec<Write>,
+    },
+    /// A get has returned these deleted values after their tombstone was removed.
+    Revived {
+        writes: Vec<Write>,
+    },
+    Resurrected {
+        writes: Vec<Write>,
+        nodes: Vec<NodeId>,
+    },
+    SameId {
+        writes: Vec<Write>,
+    },
+    /// A copy has these siblings, although they are not concurrent. A write can be there twice.
+    FalseSiblings {
+        node: NodeId,
+        writes: Vec<Write>,
+        siblings: usize,
+    },
+    Unmerged,
+    Deviation {
+        deviation: String,
+    },
+    FalseRefusal {
+        writes: Vec<Write>,
+        node: NodeId,
+    },
+    Failure {
+        has_setup: bool,
+    },
+
+    // The answer to the last get.
+    /// No client has sent this value, or this tombstone.
+    Invented {
+        value: Option<String>,
+    },
+    ReturnsRefused {
+        writes: Vec<Write>,
+    },
+    MissesOwn {
+        client: usize,
+        writes: Vec<Write>,
+    },
+    MissesRead {
+        client: usize,
+        writes: Vec<Write>,
+    },
+    ReturnsDeleted {
+        client: usize,
+        writes: Vec<Write>,
+    },
+    MissesAcknowledged {
+        writes: Vec<Write>,
+    },
+    ReturnsOverwritten {
+        writes: Vec<Write>,
+    },
+
+    // What can follow the run.
+    /// No such request succeeds while the nodes `down` are down.
+    Unavailable {
+        op: &'static str,
+        key: String,
+        level: String,
+        down: Vec<NodeId>,
+    },
+    /// The same, for nodes that a brief search has not found.
+    UnavailableSomehow,
+    NeverSettles {
+        lasso: Lasso,
+        why: Disagreement,
+    },
+    FairRunFails,
+    /// Only this many states can follow, and the replicas agree in none.
+    NeverAgrees {
+        states: usize,
+        reaps: bool,
+    },
+}
+
+impl Violation {
+    /// The writes that the violation is about.
+    pub(super) fn writes(&self) -> Puts {
+        use Violation as V;
+        match self {
+            V::Lost { writes, .. }
+            | V::Fragile { writes, .. }
+            | V::Item { writes, .. }
+            | V::Rivals { writes }
+            | V::Revived { writes }
+            | V::Resurrected { writes, .. }
+            | V::SameId { writes }
+            | V::MissesOwn { writes, .. }
+            | V::MissesRead { writes, .. }
+            | V::MissesAcknowledged { writes } => set_of(writes.iter().map(|it| it.put)),
+            _ => Puts::default(),
+        }
+    }
+
+    /// Whether it says more than the verdict and the other facts.
+    pub(super) fn adds_to_causes(&self) -> bool {
+        use Violation as V;
+        !matches!(
+            self,
+            V::Lost { .. }
+                | V::Failure { .. }
+                | V::MissesOwn { .. }
+                | V::MissesRead { .. }
+                | V::MissesAcknowledged { .. }
+        )
+    }
+}
+
+impl Trace {
+    /// `None` if the property is not false at the end, or if its violation has no short description.
+    pub(crate) fn violation(&self) -> Option<Violation> {
+        let (property, state) = (self.property.filter(|_| self.refutes())?, self.last());
+        match property {
+            Property::NoLostWrite => Some(self.lost(self.model.lost(state, 0))),
+            Property::DurableF => self.fragile(),
+            Property::NoLostItem => self.item(self.model.lost_item(state)?, true),
+            Property::NoReturnedItem => self.item(self.model.returned_item(state)?, false),
+            Property::NoSiblings => {
+                Some(Violation::Rivals { writes: self.writes(self.model.rivals(state)?) })
+            }
+            Property::NoResurrection if !state.run.ghost.revived.is_empty() => {
+                Some(Violation::Revived { writes: self.writes(state.run.ghost.revived) })
+            }
+            Property::NoResurrection => self.resurrected(),
+            Property::UniqueDots => self.same_id(),
+            Property::NoFalseConcurrency | Property::BoundedSiblings => self.false_siblings(),
+            Property::OnlyMerges => Some(Violation::Unmerged),
+            Property::Refines => {
+                let last = self.steps.len().checked_sub(1)?;
+                let deviation =
+                    self.model.deviation(self.before(last), &self.steps[last].action)?;
+                Some(Violation::Deviation { deviation: deviation.to_string() })
+            }
+            Property::NoFalseFailure => {
+                let has_setup = !self.model.setup().is_empty();
+                self.false_refusal().or(Some(Violation::Failure { has_setup }))
+            }
+            _ if property.is_about_continuations() => self.ahead().cloned(),
+            _ => self.wrong_answer(property),
+        }
+    }
+
+    pub(super) fn false_refusal(&self) -> Option<Violation> {
+        self.property.filter(|it| *it == Property::NoFalseFailure)?;
+        let (put, node) = self.model.false_refusal(self.last())?;
+        Some(Violation::FalseRefusal { writes: vec![self.write(put)], node })
+    }
+
+    fn holders(&self, puts: Puts) -> impl Iterator<Item = NodeId> {
+        let state = self.last();
+        self.node_ids().filter(move |node| {
+            let mut copies = objects(state.host(*node).disk());
+            copies.any(|(key, it)| {
+                !self.model.puts_in(&state.run.ghost, key, it).shared(puts).is_empty()
+            })
+        })
+    }
+
+    fn lost(&self, lost: Puts) -> Violation {
+        let plan = self.model.plan();
+        let of_keys = (0..plan.keys().len()).map(|key| plan.puts_of(key));
+        let of_keys = of_keys.filter(|puts| !puts.shared(lost).is_empty());
+        let left = self.model.held(self.last()).shared(of_keys.fold(Puts::default(), Puts::with));
+        let holder = self.holders(lost).next().filter(|_| left.is_empty());
+        Violation::Lost { writes: self.writes(lost), left: self.writes(left), holder }
+    }
+
+    /// Finds a minimal set of disks whose loss would lose an acknowledged write.
+    fn fragile(&self) -> Option<Violation> {
+        let lost = |removed| self.model.lost(self.last(), removed);
+        let mut needed = self.model.removals(self.last()).find(|it| !lost(*it).is_empty())?;
+        for node in 0..self.nodes() {
+            if !lost(needed & !(1 << node)).is_empty() {
+                needed &= !(1 << node);
+            }
+        }
+        if needed == 0 {
+            return Some(self.lost(lost(0)));
+        }
+        Some(Violation::Fragile {
+            writes: self.writes(lost(needed)),
+            nodes: self.node_ids().filter(|it| needed >> it.0 & 1 == 1).collect(),
+            has_lost_a_disk: self.last().spent[Fault::DiskLoss] > 0,
+        })
+    }
+
+    /// `add` is the put that added the item.
+    fn item(&self, add: usize, was_added: bool) -> Option<Violation> {
+        let item = self.model.plan().step_of(add).edit.as_ref()?.item().to_string();
+        let cart =
+            self.model.cart_of(self.last(), add).items().iter().map(|it| it.to_string()).collect();
+        Some(Violation::Item { item, was_added, cart, writes: vec![self.write(add)] })
+    }
+
+    fn resurrected(&self) -> Option<Violation> {
+        let gone = self.before(self.steps.len().checked_sub(1)?).run.ghost.gone;
+        let values = gone.shared(self.model.held(self.last()));
+        Some(Violation::Resurrected {
+            writes: self.writes(values),
+            nodes: self.holders(values).collect(),
+        })
+    }
+
+    fn same_id(&self) -> Option<Violation> {
+        let state = self.last();
+        let stored = state.nodes.iter().flat_map(|it| objects(it.disk()));
+        let sent = state.network.iter().flat_map(|it| it.message.objects());
+        let dots = self.model.dots(stored.chain(sent.filter_map(|(key, it)| Some((key?, it)))));
+        for (dot, _) in &dots {
+            let puts = dots.iter().filter(|it| it.0 == *dot && it.1 < self.model.plan().puts());
+            let puts = set_of(puts.map(|it| it.1));
+            if puts.len() > 1 {
+                return Some(Violation::SameId { writes: self.writes(puts) });
+            }
+        }
+        None
+    }
+
+    fn false_siblings(&self) -> Option<Violation> {
+        for (node, disk) in self.node_ids().zip(&self.model.disks(self.last())) {
+            for copy in &disk.copies {
+                if copy.has_twins || self.last().run.ghost.has_order_within(copy.held) {
+                    let (writes, siblings) = (self.writes(copy.held), copy.siblings);
+                    return Some(Violation::FalseSiblings { node, writes, siblings });
+                }
+            }
+        }
+        None
+    }
+
+    /// What is wrong with the answer of the last step.
+    fn wrong_answer(&self, property: Property) -> Option<Violation> {
+        let step = self.steps.last()?;
+        let (client, answer) = step.events.iter().find_map(|event| match event {
+            Event::Answers { client, answer, .. } => Some((*client, answer)),
+            _ => None,
+        })?;
+        let (before, ghost) = (self.before(self.steps.len() - 1), &step.after.run.ghost);
+        let key = self.key_read(before, client, &step.action)?;
+        let is_sent = |it: &Written| {
+            self.model.sent_put(ghost, key, it).is_some_and(|it| ghost.called.has(it))
+        };
+        if let Some(invented) = versions_in(answer).into_iter().find(|it| !is_sent(it)) {
+            return Some(Violation::Invented { value: invented.value.map(|it| it.to_string()) });
+        }
+        let (returned, script) = (self.model.returned(answer), &before.run.clients[client]);
+        let some = |puts: Puts| (!puts.is_empty()).then(|| self.writes(puts));
+        let missing = |puts: Puts| some(puts.without(ghost.covered_by(returned)));
+        let memory = script.memory.get(&(key as u8)).cloned().unwrap_or_default();
+        match property {
+            Property::ReadYourWrites => {
+                Some(Violation::MissesOwn { client, writes: missing(memory.own)? })
+            }
+            Property::MonotonicReads => match missing(memory.read) {
+                Some(writes) => Some(Violation::MissesRead { client, writes }),
+                None => {
+                    let writes = some(script.vanished(key as u8).shared(returned))?;
+                    Some(Violation::ReturnsDeleted { client, writes })
+                }
+            },
+            Property::Regular => {
+                let now = before.run.ghost.acknowledged.shared(self.model.plan().puts_of(key));
+                let acknowledged = script.waiting.as_ref().map_or(now, |it| it.acknowledged);
+                if let Some(writes) = some(returned.shared(refused(ghost))) {
+                    Some(Violation::ReturnsRefused { writes })
+                } else if let Some(writes) = missing(acknowledged) {
+                    Some(Violation::MissesAcknowledged { writes })
+                } else {
+                    let writes = some(ghost.overwritten_by(acknowledged).shared(returned))?;
+                    Some(Violation::ReturnsOverwritten { writes })
+                }
+            }
+            _ => None,
+        }
+    }
+
+    /// The key that a client has just read, as an index into the plan's keys.
+    pub(crate) fn key_read(&self, before: &State, client: usize, action: &Action) -> Option<usize> {
+        let plan = self.model.plan();
+        let script = &before.run.clients[client];
+        match (&script.waiting, action) {
+            (Some(waiting), _) => Some(usize::from(waiting.key)),
+            (None, Action::FinalRead { key, .. }) => plan.keys().iter().position(|k| k == key),
+            (None, _) => Some(plan.key(plan.step(client, usize::from(script.done))?)),
+        }
+    }
+}

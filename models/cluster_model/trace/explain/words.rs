@@ -1,0 +1,398 @@
+//! The sentences for the facts of a run. Each says only what its fact holds.
+
+use super::facts::{At, Fact, Failure, Holding, Lack, Leftover, Replica, Reply, Request, Write};
+use super::violation::Violation;
+use crate::numbers::counted;
+use crate::trace::Lasso;
+use dynamo_protocol::words::listed;
+use std::fmt;
+
+/// The faults in one sentence, and then one sentence for each other fact except the violation.
+pub(super) fn causes(facts: &[Fact]) -> Vec<String> {
+    let (mut faults, mut commands, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    let mut needs_no_fault = true;
+    for fact in facts {
+        let Some(clause) = clause(fact) else {
+            let needs_one = matches!(
+                fact,
+                Fact::Violation(Violation::Unavailable { .. } | Violation::UnavailableSomehow)
+            );
+            needs_no_fault &= !needs_one;
+            continue;
+        };
+        let list = match fact {
+            Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } => &mut faults,
+            Fact::Command { .. } => &mut commands,
+            _ => &mut others,
+        };
+        needs_no_fault &=
+            !matches!(fact, Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } | Fact::Bug { .. });
+        if !list.contains(&clause) && !facts.iter().any(|other| names_the_fault(other, fact)) {
+            list.push(clause);
+        }
+    }
+    let mut all = Vec::new();
+    if needs_no_fault {
+        all.push("no fault is needed".to_string());
+    } else if !faults.is_empty() {
+        all.push(listed(faults, ", and "));
+    }
+    if !commands.is_empty() {
+        all.push(format!("an operator ran {}", and(commands)));
+    }
+    all.iter().chain(&others).map(sentence).collect()
+}
+
+/// Whether the sentence of `fact` already tells of `fault`.
+fn names_the_fault(fact: &Fact, fault: &Fact) -> bool {
+    let Fact::Fault { step, .. } = fault else { return false };
+    match fact {
+        Fact::Lacks { why, at, .. } => {
+            use Lack::{Backup, BufferLost, DiskLost, Expired, MessageLost};
+            matches!(why, Backup | BufferLost | DiskLost | Expired | MessageLost)
+                && at.iter().any(|it| it.step == *step)
+        }
+        Fact::Failed { step: same, failure: Failure::AnswerLost, .. } => same == step,
+        _ => false,
+    }
+}
+
+/// Ends a clause with a full stop. It gets a capital letter, unless it begins with a name such as `n0`.
+pub(super) fn sentence(clause: impl fmt::Display) -> String {
+    let mut text = format!("{clause}.");
+    if text.is_char_boundary(1) && !text.as_bytes().get(1).is_some_and(u8::is_ascii_digit) {
+        text[..1].make_ascii_uppercase();
+    }
+    text
+}
+
+fn and<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
+    listed(items, " and ")
+}
+
+/// The form of a word that fits one item, or several.
+fn by_number<'a, T>(items: &[T], one: &'a str, many: &'a str) -> &'a str {
+    if items.len() == 1 { one } else { many }
+}
+
+fn content(writes: &[Write]) -> String {
+    if writes.is_empty() { "nothing".into() } else { listed(writes, " beside ") }
+}
+
+/// Groups the places that have the same writes, as in `v1 at n0 and n1, and nothing at n2`.
+fn contents<'a, T: fmt::Display>(all: impl Iterator<Item = (T, &'a [Write])>) -> String {
+    let mut groups: Vec<(&[Write], Vec<T>)> = Vec::new();
+    for (place, writes) in all {
+        match groups.iter_mut().find(|it| it.0 == writes) {
+            Some((_, places)) => places.push(place),
+            None => groups.push((writes, vec![place])),
+        }
+    }
+    let groups = groups
+        .into_iter()
+        .map(|(writes, places)| format!("{} at {}", content(writes), and(places)));
+    listed(groups, ", and ")
+}
+
+fn clause(fact: &Fact) -> Option<String> {
+    Some(match fact {
+        Fact::Skew => "the clocks disagreed".into(),
+        Fact::Down { nodes } => format!("{} {} down", and(nodes), by_number(nodes, "was", "were")),
+        Fact::Fault { fault, .. } => fault.to_string(),
+        Fact::Command { command, .. } => format!("`{command}`"),
+        Fact::Bug { step, choices } if choices.is_empty() => {
+            format!("the variant first acts in step {step}")
+        }
+        Fact::Bug { step, choices } => {
+            format!("the injected bug `{}` first acts in step {step}", choices.join(", "))
+        }
+        Fact::Acknowledged { write, replicas, .. } => {
+            format!("{write} was acknowledged once {} had it", and(replicas))
+        }
+        Fact::Read { request, replies, .. } => {
+            let replies =
+                replies.iter().map(|Reply { replica, writes, .. }| (replica, &writes[..]));
+            format!("{request} read {}", contents(replies))
+        }
+        Fact::EndedBefore { request, write } => format!("{request} ended before {write} was sent"),
+        Fact::Lacks { write, why, at } => lack(write, *why, at),
+        Fact::Outranked { write, by, last_writer_wins: true, .. } => {
+            format!("last-writer-wins kept {} and dropped {write}", and(by))
+        }
+        Fact::Outranked { write, by, at, .. } => {
+            let place = at.map_or("a merge".into(), |it| format!("step {}", it.step));
+            format!("{} replaced {write} in {place} without having read it", and(by))
+        }
+        Fact::Uncounted { write, nodes } => {
+            format!("{write} is left only on {}, where no get looks for it", and(nodes))
+        }
+        Fact::Concurrent { writes } => {
+            format!("{} are concurrent: none was written over another", and(writes))
+        }
+        Fact::Failed { request, failure: why, .. } => failure(request, why),
+        Fact::Refilling { node, .. } => {
+            format!("{node} was still refilling, so its copy did not count")
+        }
+        Fact::Shortage { need, owners } => {
+            format!("a request needs {need} of the owners {}", and(owners))
+        }
+        Fact::Left { is_permanent: true, leftover, .. } => format!("in the end, {leftover}"),
+        Fact::Left { is_permanent: false, leftover, .. } => format!("again and again, {leftover}"),
+        Fact::Off { setting } => format!("{setting} is off"),
+        Fact::Violation(_) => return None,
+    })
+}
+
+fn lack(write: &Write, why: Lack, at: &[At]) -> String {
+    let (nodes, its) = (and(at.iter().map(|it| it.node)), by_number(at, "its", "their"));
+    match why {
+        Lack::Unstored => format!("no node had stored {write} when {nodes} answered"),
+        Lack::HintOn(holder) => format!("{holder} still kept {write} as a hint for {nodes}"),
+        Lack::InFlight => format!("{write} was still on its way to {nodes}"),
+        Lack::Unsent => format!("no node had sent {write} to {nodes}"),
+        Lack::Unreached => format!("{write} had not reached {nodes}"),
+        Lack::MessageLost => format!("{write} was lost on its way to {nodes}"),
+        Lack::DiskFull => format!("{nodes} had no room for {write}"),
+        Lack::Declined => format!("{nodes} got {write}, but did not store it"),
+        Lack::DiskLost => {
+            format!("{nodes} lost {write} with {its} {}", by_number(at, "disk", "disks"))
+        }
+        Lack::BufferLost => {
+            format!("{nodes} crashed, and lost {write} with {its} unflushed writes")
+        }
+        Lack::Backup => format!("{nodes} went back to a backup without {write}"),
+        Lack::Expired => format!("{write} expired on {nodes}"),
+        Lack::HandedOff => format!("{nodes} released {its} hint of {write} after a handoff"),
+        Lack::Reaped => format!("{nodes} removed the tombstone of {write}"),
+        Lack::Moved => format!("{nodes} no longer owned the key, and dropped {write}"),
+        Lack::Dropped => format!("{nodes} dropped {write}"),
+    }
+}
+
+fn failure(request: &Request, failure: &Failure) -> String {
+    match failure {
+        Failure::TooFew { need, replicas } => {
+            let got =
+                if replicas.is_empty() { "none".into() } else { format!("only {}", and(replicas)) };
+            format!("{request} needed {}, and got {got}", counted((*need).into(), "replica"))
+        }
+        Failure::Missing { missing, zone, level } => {
+            let level = if level.is_empty() { String::new() } else { format!(" for {level}") };
+            let zone = zone.as_ref().map_or(String::new(), |it| format!(" in the zone {it}"));
+            format!("{request} had too few replicas{level}: it lacked {}{zone}", and(missing))
+        }
+        Failure::Unrepaired => {
+            format!("{request} had a result, but blocking read repair reached too few replicas")
+        }
+        Failure::Forwarded { node, to } => {
+            format!("{node} forwarded {request} to {to}, and got no answer in time")
+        }
+        Failure::TimedOut { node } => format!("{request} failed at {node}"),
+        Failure::Refused { node, reason } => format!("{node} refused {request}: {reason}"),
+        Failure::SessionForgotten { node } => {
+            format!("{node} did not serve the session of {request}")
+        }
+        Failure::Unanswered { node } => format!("{request} got no answer from {node}"),
+        Failure::AnswerLost => format!("the answer to {request} was lost"),
+    }
+}
+
+impl fmt::Display for Leftover {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Leftover::Hint { node, home, writes } => {
+                write!(f, "{node} still keeps {} as a hint for {home}", content(writes))
+            }
+            Leftover::Copies { copies }
+                if copies.iter().all(|it| it.writes == copies[0].writes) =>
+            {
+                write!(
+                    f,
+                    "the owners have {}, but with different versions",
+                    content(&copies[0].writes)
+                )
+            }
+            Leftover::Copies { copies } => {
+                let copies = copies.iter().map(|Holding { node, writes }| (node, &writes[..]));
+                write!(f, "the owners differ: there is {}", contents(copies))
+            }
+            Leftover::Stranded { write, nodes } => {
+                write!(f, "{write} is on {}, but on no owner", and(nodes))
+            }
+            Leftover::Tombstone { nodes } => {
+                write!(f, "a tombstone on {} is not reaped", and(nodes))
+            }
+            Leftover::Refill { nodes } => write!(f, "the refill of {} is not finished", and(nodes)),
+            Leftover::OpenChange { nodes } => {
+                write!(f, "a layout change is still open on {}", and(nodes))
+            }
+            Leftover::Layouts => f.write_str("the members have different layouts"),
+            Leftover::Stopped { nodes } => {
+                write!(f, "{} {} not serve", and(nodes), by_number(nodes, "does", "do"))
+            }
+            Leftover::Partition => f.write_str("the partition lasts"),
+            Leftover::Work => f.write_str("background work finds something to do"),
+            Leftover::Message => f.write_str("a message is in flight"),
+        }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(
+            &of_copies(self).or_else(|| of_requests(self)).unwrap_or_else(|| of_what_follows(self)),
+        )
+    }
+}
+
+/// The clause for a violation that the nodes' copies show.
+fn of_copies(violation: &Violation) -> Option<String> {
+    let was = |writes: &[Write]| format!("{} {}", and(writes), by_number(writes, "was", "were"));
+    Some(match violation {
+        Violation::Lost { writes, holder: Some(node), .. } => format!(
+            "{} acknowledged, and no owner has it: the copy on {node} does not count any more",
+            was(writes)
+        ),
+        Violation::Lost { writes, left, .. } if left.is_empty() => {
+            format!("{} acknowledged, and no copy of it is left", was(writes))
+        }
+        Violation::Lost { writes, left, .. } => format!(
+            "{} acknowledged, but when the copies are merged only {} is left",
+            was(writes),
+            content(left)
+        ),
+        Violation::Fragile { writes, nodes, has_lost_a_disk } => format!(
+            "now only {} {} {writes}; if {} lost{}, {writes} is gone",
+            and(nodes),
+            by_number(nodes, "holds", "hold"),
+            by_number(nodes, "its disk is", "their disks are"),
+            if *has_lost_a_disk { " too" } else { "" },
+            writes = and(writes),
+        ),
+        Violation::Item { item, was_added, cart, .. } => format!(
+            "the item {item} was {}, but when the copies are merged the cart holds {}",
+            if *was_added { "added" } else { "removed" },
+            if cart.is_empty() { "nothing".into() } else { cart.join(", ") }
+        ),
+        Violation::Resurrected { writes, nodes } => format!(
+            "{} overwritten, but is on {}, and no newer version hides it any more",
+            was(writes),
+            and(nodes)
+        ),
+        Violation::SameId { writes } => format!("{} got the same id", and(writes)),
+        Violation::FalseSiblings { node, writes, siblings } if *siblings > writes.len() => {
+            format!("{node} holds {siblings} siblings of only {}", and(writes))
+        }
+        Violation::FalseSiblings { node, writes, .. } => {
+            format!("{node} holds {}, although one was written over another", content(writes))
+        }
+        Violation::Unmerged => "the last step has taken a version from a copy".into(),
+        Violation::Deviation { deviation } => format!("the last step {deviation}"),
+        _ => return None,
+    })
+}
+
+/// The clause for a violation that the clients' answers show.
+fn of_requests(violation: &Violation) -> Option<String> {
+    let was = |writes: &[Write]| format!("{} {}", and(writes), by_number(writes, "was", "were"));
+    Some(match violation {
+        Violation::Rivals { writes } if writes.len() == 1 => {
+            format!("{} succeeded over a write that its client had not read", and(writes))
+        }
+        Violation::Rivals { writes } => {
+            format!("{} succeeded without seeing each other", and(writes))
+        }
+        Violation::Revived { writes } => format!(
+            "{} deleted, a replica has no tombstone any more, and a get has returned it",
+            was(writes)
+        ),
+        Violation::FalseRefusal { writes, node } => {
+            format!("the client was told that {} is refused, but {node} stores it", and(writes))
+        }
+        Violation::Failure { has_setup: false } => "a request failed before any fault".into(),
+        Violation::Failure { has_setup: true } => {
+            "a request failed before any fault after the setup".into()
+        }
+        Violation::Invented { value } => format!(
+            "the get returned {}, which no client had sent for this key",
+            value.as_ref().map_or("a tombstone".into(), |it| format!("`{it}`"))
+        ),
+        Violation::ReturnsRefused { writes } => {
+            format!("the get returned {}, which was refused", and(writes))
+        }
+        Violation::MissesOwn { client, writes } => {
+            format!("c{client} was told earlier that {} stored", was(writes))
+        }
+        Violation::MissesRead { client, writes } => {
+            format!("c{client} had read {} before", and(writes))
+        }
+        Violation::ReturnsDeleted { client, writes } => {
+            format!("c{client} had seen before that {} deleted", was(writes))
+        }
+        Violation::MissesAcknowledged { writes } => {
+            format!("{} acknowledged before the get began", was(writes))
+        }
+        Violation::ReturnsOverwritten { writes } => {
+            format!("{} had been overwritten before", and(writes))
+        }
+        _ => return None,
+    })
+}
+
+/// The clause for a violation that only the states after the run show.
+fn of_what_follows(violation: &Violation) -> String {
+    match violation {
+        Violation::Unavailable { op, key, level, down } => {
+            let down = match down.is_empty() {
+                true => "even with every node up".into(),
+                false => format!("with {} down", and(down)),
+            };
+            format!("{down}, whatever else happens, no new `{op} {key}{level}` succeeds")
+        }
+        Violation::UnavailableSomehow => {
+            "for some choice of failed nodes, no new request of that kind succeeds".into()
+        }
+        Violation::NeverSettles { lasso: Lasso { cycle: 0, .. }, why } => {
+            format!("nothing has to happen any more, and {}", why.words())
+        }
+        Violation::NeverSettles { lasso, why } => format!(
+            "{} for ever; every message arrives and every timer fires, but again and again {}",
+            lasso.repeats(),
+            why.words()
+        ),
+        Violation::NeverAgrees { states: 0, .. } => {
+            "nothing can happen any more, and the replicas are not equal".into()
+        }
+        Violation::NeverAgrees { states, reaps } => format!(
+            "without further faults only {} can follow, and in none of them, nor here, are all \
+             replicas equal, all hints at home{} and no message on its way",
+            counted(*states, "state"),
+            if *reaps { ", all deleted keys gone" } else { "" }
+        ),
+        _ => "a fair run without further faults follows, and does not end in agreement".into(),
+    }
+}
+
+impl fmt::Display for Write {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.value {
+            Some(value) => f.write_str(value),
+            None => write!(f, "the delete {}", self.request),
+        }
+    }
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(f, "the {} {name}", self.op),
+            None => f.write_str("the final get"),
+        }
+    }
+}
+
+impl fmt::Display for Replica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.is_fallback { "the fallback " } else { "" }, self.node)
+    }
+}

@@ -1,0 +1,273 @@
+//! Follows a write through a run: where it was stored, why it missed a node, and how a node lost it.
+
+use super::Explainer;
+use super::facts::{At, Fact, Lack, Replica};
+use super::requests::End;
+use crate::shown::objects;
+use crate::trace::Flight;
+use crate::{Action, Host, Puts, State};
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
+use dynamo_protocol::store::{Record, RecordKey, Store as _};
+use dynamo_protocol::versions::Object;
+
+/// What the clients' history says about copies.
+impl Explainer<'_> {
+    pub(super) fn key_of(&self, put: usize) -> &Key {
+        let plan = self.run.model.plan();
+        &plan.keys()[plan.key(plan.step_of(put))]
+    }
+
+    pub(super) fn puts_in(&self, key: &Key, object: &Object) -> Puts {
+        self.run.model.puts_in(self.ghost, key, object)
+    }
+
+    /// The puts of `key` in the copy and the hints of `host`.
+    fn puts_on(&self, host: &Host, key: &Key) -> Puts {
+        let copies = objects(host.disk()).filter(|it| it.0 == key);
+        copies.fold(Puts::default(), |all, (_, it)| all.with(self.puts_in(key, it)))
+    }
+
+    /// Whether `puts` has `put`, or a write that overwrote it.
+    pub(super) fn covers(&self, puts: Puts, put: usize) -> bool {
+        self.ghost.covered_by(puts).has(put)
+    }
+
+    pub(super) fn has(&self, state: &State, node: NodeId, put: usize) -> bool {
+        self.covers(self.puts_on(state.host(node), self.key_of(put)), put)
+    }
+
+    /// The copy in `message` that covers `put`. An answer to a get is not stored, so it does not count.
+    fn carried<'m>(&self, message: &'m Message, put: usize) -> Option<&'m Object> {
+        let key = self.key_of(put);
+        let mut copies = message.objects().filter(|it| it.0 == Some(key)).map(|it| it.1);
+        copies.find(|it| self.covers(self.puts_in(key, it), put))
+    }
+
+    /// A write of `puts` that no other of them overwrote. An acknowledged one comes first.
+    pub(super) fn newest(&self, puts: Puts) -> Option<usize> {
+        let newest = puts.without(self.ghost.overwritten_by(puts));
+        newest.iter().max_by_key(|put| self.ghost.acknowledged.has(*put))
+    }
+}
+
+impl Explainer<'_> {
+    /// Says which replicas had stored `put` when it was acknowledged, if that was before the step `end`.
+    pub(super) fn add_acknowledgement(&mut self, put: usize, end: usize) {
+        let call = self.calls.iter().find(|it| it.put == Some(put));
+        let Some((place, End::Answer(_, Answer::Stored { replicas }))) =
+            call.and_then(|it| it.end.clone())
+        else {
+            return;
+        };
+        let mut replicas = replicas_of(&replicas);
+        // A node with a bug can count a replica that has stored nothing.
+        replicas.retain(|it| (0..=place + 1).any(|at| self.has(self.run.before(at), it.node, put)));
+        if place < end && !replicas.is_empty() {
+            self.add(Fact::Acknowledged { write: self.run.write(put), step: place + 1, replicas });
+        }
+    }
+
+    /// Says why `node` lacks `put` before the step `end`.
+    pub(super) fn add_absence(&mut self, node: NodeId, put: usize, end: usize) {
+        if self.has(self.run.before(end), node, put) || self.add_drop(node, put, end) {
+            return;
+        }
+        if let Some((why, place)) = self.why_unreached(node, put, end) {
+            let at = vec![At { node, step: place + 1 }];
+            self.add(Fact::Lacks { write: self.run.write(put), why, at });
+        }
+    }
+
+    /// Says how `node` last lost or declined `put` before the step `end`. Returns whether it did.
+    fn add_drop(&mut self, node: NodeId, put: usize, end: usize) -> bool {
+        let mut places = (0..end).rev();
+        let drop = places.find_map(|it| self.loss(node, put, it).or(self.rejection(node, put, it)));
+        let Some(fact) = drop else { return false };
+        let is_outranked =
+            |it: &Fact| matches!(it, Fact::Outranked { write, .. } if write.put == put);
+        // The same merge happens on each replica.
+        if !(is_outranked(&fact) && self.facts.iter().any(is_outranked)) {
+            self.add(fact);
+        }
+        true
+    }
+
+    /// How `node` loses `put`, or the write that stands for it, in the step `place`.
+    fn loss(&self, node: NodeId, put: usize, place: usize) -> Option<Fact> {
+        let (before, step, key) =
+            (self.run.before(place), &self.run.steps[place], self.key_of(put));
+        if !self.has(before, node, put) || self.has(&step.after, node, put) {
+            return None;
+        }
+        let (old, new) = (before.host(node), step.after.host(node));
+        let (held, left) = (self.puts_on(old, key), self.puts_on(new, key));
+        let lost = held.iter().find(|it| self.covers(Puts::one(*it), put))?;
+        let at = At { node, step: place + 1 };
+        let had_own = old.disk().get(&RecordKey::Object(key.clone())).is_some();
+        let owns = new.up().is_some_and(|it| it.ring().preference_list(key).contains_primary(node));
+        let why = match &step.action {
+            Action::LoseDisk(_) | Action::Wipe(_) => Lack::DiskLost,
+            Action::Crash(_) if old.disk().goes_back() => Lack::Backup,
+            Action::Crash(_) => Lack::BufferLost,
+            Action::ExpireHint { .. } | Action::ExpireTombstones(_) => Lack::Expired,
+            Action::Deliver(it) | Action::Duplicate(it)
+                if matches!(it.message, Message::AnyLayout(AnyLayout::HandedOff { .. })) =>
+            {
+                Lack::HandedOff
+            }
+            action
+                if !left.is_empty()
+                    && (!left.without(held).is_empty() || brings_a_copy(action)) =>
+            {
+                return Some(self.outranked(lost, left, Some(at)));
+            }
+            _ if left.is_empty() && had_own && !owns => Lack::Moved,
+            _ if left.is_empty() && had_own && self.ghost.reaped.has(lost) => Lack::Reaped,
+            _ => Lack::Dropped,
+        };
+        Some(Fact::Lacks { write: self.run.write(lost), why, at: vec![at] })
+    }
+
+    /// Why `node` does not keep `put`, if a message brings it in the step `place`.
+    fn rejection(&self, node: NodeId, put: usize, place: usize) -> Option<Fact> {
+        let (step, key) = (&self.run.steps[place], self.key_of(put));
+        let (Action::Deliver(envelope) | Action::Duplicate(envelope)) = &step.action else {
+            return None;
+        };
+        let brought = self.carried(&envelope.message, put).filter(|_| envelope.to == node)?;
+        if self.has(&step.after, node, put) {
+            return None;
+        }
+        let (disk, at) = (step.after.host(node).disk(), At { node, step: place + 1 });
+        let copies = objects(disk).filter(|it| it.0 == key);
+        let merged = self.puts_in(key, &copies.fold(brought.clone(), |all, it| all.merge(it.1)));
+        if !self.covers(merged, put) && !merged.is_empty() {
+            return Some(self.outranked(put, merged, Some(at)));
+        }
+        let why = if disk.is_full { Lack::DiskFull } else { Lack::Declined };
+        Some(Fact::Lacks { write: self.run.write(put), why, at: vec![at] })
+    }
+
+    pub(super) fn outranked(&self, put: usize, by: Puts, at: Option<At>) -> Fact {
+        let (write, by) = (self.run.write(put), self.run.writes(by));
+        Fact::Outranked { write, by, at, last_writer_wins: self.run.model.is_register() }
+    }
+
+    /// Why `put` has not come to `node` before the step `end`, and the step that shows it. `None` for a
+    /// fallback that was never meant to get it.
+    fn why_unreached(&self, node: NodeId, put: usize, end: usize) -> Option<(Lack, usize)> {
+        let (run, state, key) = (self.run, self.run.before(end), self.key_of(put));
+        if !(0..=end).any(|at| run.node_ids().any(|it| self.has(run.before(at), it, put))) {
+            return Some((Lack::Unstored, end));
+        }
+        let is_for_it =
+            |to: NodeId, message: &Message| to == node && self.carried(message, put).is_some();
+        if state.network.iter().any(|it| is_for_it(it.to, &it.message)) {
+            return Some((Lack::InFlight, end));
+        }
+        for holder in run.node_ids() {
+            let hint =
+                state.host(holder).disk().get(&RecordKey::Hint { home: node, key: key.clone() });
+            if let Some(Record::Object(hint)) = hint
+                && self.covers(self.puts_in(key, &hint), put)
+            {
+                return Some((Lack::HintOn(holder), end));
+            }
+        }
+        let sent = |it: &&Flight| it.sent < end && is_for_it(it.to, &it.message);
+        let sent = Vec::from_iter(run.flights.iter().filter(sent));
+        if let Some(lost) = sent.iter().flat_map(|it| &it.ends).filter(|it| **it < end).max() {
+            return Some((Lack::MessageLost, *lost));
+        }
+        let ring = state.up(node).map_or(&**run.model.config().ring(), |it| it.ring());
+        if !ring.preference_list(key).contains_primary(node) {
+            return None;
+        }
+        let is_of_this_run = self.calls.iter().any(|it| it.put == Some(put));
+        Some((if sent.is_empty() && is_of_this_run { Lack::Unsent } else { Lack::Unreached }, end))
+    }
+
+    /// Says which replicas had an acknowledged write of `puts`, and what became of each copy.
+    pub(super) fn add_loss(&mut self, puts: Puts) {
+        let Some(put) = self.newest(puts) else { return };
+        let (run, end) = (self.run, self.run.steps.len());
+        self.add_acknowledgement(put, end);
+        let (holders, others): (Vec<_>, Vec<_>) =
+            run.node_ids().partition(|it| self.has(run.last(), *it, put));
+        for node in others {
+            self.add_drop(node, put, end);
+        }
+        if holders.is_empty() || self.covers(run.model.held(run.last()), put) {
+            return;
+        }
+        let key = self.key_of(put);
+        let copies =
+            run.last().nodes.iter().flat_map(|it| objects(it.disk())).filter(|it| it.0 == key);
+        let merged = copies.map(|it| it.1.clone()).reduce(|all, it| all.merge(&it));
+        let merged = merged.map_or(Puts::default(), |it| self.puts_in(key, &it));
+        if self.covers(merged, put) {
+            self.add(Fact::Uncounted { write: run.write(put), nodes: holders });
+        } else if !merged.is_empty()
+            && !self.facts.iter().any(|it| matches!(it, Fact::Outranked { .. }))
+        {
+            self.add(self.outranked(put, merged, None));
+        }
+    }
+
+    /// Says why nothing hides the overwritten `values`: what became of the write that replaced them.
+    pub(super) fn add_return(&mut self, values: Puts) {
+        let (run, end) = (self.run, self.run.steps.len());
+        let replaces = |put: &usize| !self.ghost.overwrote(*put).shared(values).is_empty();
+        let replacing = self.ghost.acknowledged.iter().filter(replaces).map(Puts::one);
+        let Some(put) = self.newest(replacing.fold(Puts::default(), Puts::with)) else { return };
+        for node in run.node_ids() {
+            let held = self.puts_on(run.last().host(node), self.key_of(put));
+            if !held.shared(values).is_empty() {
+                self.add_absence(node, put, end);
+            } else if !self.has(run.last(), node, put) {
+                self.add_drop(node, put, end);
+            }
+        }
+    }
+
+    /// Says how a node first lost one of `puts`. Without `puts`, it takes any write in the last step.
+    pub(super) fn add_first_drop(&mut self, puts: Puts) {
+        let end = self.run.steps.len();
+        let (puts, start) = match puts.is_empty() {
+            true => (self.ghost.called, end.saturating_sub(1)),
+            false => (puts, 0),
+        };
+        for place in start..end {
+            for node in self.run.node_ids() {
+                if let Some(fact) = puts.iter().find_map(|put| self.loss(node, put, place)) {
+                    return self.add(fact);
+                }
+            }
+        }
+    }
+
+    /// Says that the merged copies of the key of `puts` have concurrent siblings.
+    pub(super) fn add_merged_siblings(&mut self, puts: Puts) {
+        let (model, plan) = (&self.run.model, self.run.model.plan());
+        let Some(put) = puts.iter().next() else { return };
+        let of_key = plan.puts_of(plan.key(plan.step_of(put)));
+        self.add_siblings(model.held(self.run.last()).shared(of_key));
+    }
+
+    pub(super) fn add_siblings(&mut self, puts: Puts) {
+        if puts.len() > 1 && !self.ghost.has_order_within(puts) {
+            self.add(Fact::Concurrent { writes: self.run.writes(puts) });
+        }
+    }
+}
+
+fn brings_a_copy(action: &Action) -> bool {
+    matches!(action, Action::Deliver(it) | Action::Duplicate(it) if it.message.objects().next().is_some())
+}
+
+pub(super) fn replicas_of(replicas: &Replicas) -> Vec<Replica> {
+    let owners = replicas.primaries.iter().map(|&node| Replica { node, is_fallback: false });
+    let fallbacks = replicas.fallbacks.iter().map(|&node| Replica { node, is_fallback: true });
+    owners.chain(fallbacks).collect()
+}

@@ -1,0 +1,44 @@
+//! The short labels of a diagram.
+
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::message::Answer;
+use dynamo_scenario::{Move, Order};
+
+pub(super) fn answer_name(answer: &Answer) -> String {
+    match answer {
+        Answer::Stored { .. } => "stored".into(),
+        Answer::Found { siblings, .. } => {
+            format!(
+                "found {}",
+                Vec::from_iter(siblings.iter().map(ToString::to_string)).join(" | ")
+            )
+        }
+        Answer::NotFound { .. } => "not found".into(),
+        Answer::QuorumUnavailable { .. } => "quorum unavailable".into(),
+        Answer::TimedOut => "timed out".into(),
+        Answer::Refused(_) => "refused".into(),
+        Answer::OtherSession { .. } => "other session".into(),
+    }
+}
+
+pub(super) fn timer_name(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Request(_) => "request-timeout",
+        Timer::Straggler(_) => "straggler-timeout",
+        Timer::Handoff(_) => "handoff",
+        Timer::Retry(_) => "retry",
+        Timer::Exchange(_) => "exchange",
+        Timer::Reap => "reap",
+        Timer::Gossip(_) => "gossip",
+        Timer::Settle => "settle",
+        Timer::Verify => "verify",
+    }
+}
+
+pub(super) fn order_name(order: &Order) -> String {
+    match order.what[..] {
+        [Move::Replication(_)] => "replication".into(),
+        [one] => one.to_string(),
+        _ => "change".into(),
+    }
+}
