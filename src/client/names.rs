@@ -176,9 +176,12 @@ impl Names {
 
     /// One sentence for each name whose latest lookup has failed, or whose first has not ended.
     pub fn warnings(&self) -> Vec<String> {
-        let lookups = self.shared.lookups();
-        let failed = self.hosts.iter().zip(&*lookups).filter(|(_, it)| it.resolves != Some(true));
-        failed.map(|(host, _)| format!("warning: {}", Unresolved(host.clone()))).collect()
+        let warning = |(host, lookup): (&Host, &Lookup)| match lookup.resolves {
+            Some(true) => None,
+            Some(false) => Some(format!("warning: {}", Unresolved(host.clone()))),
+            None => Some(format!("warning: the host name {host} has not resolved yet")),
+        };
+        self.hosts.iter().zip(&*self.shared.lookups()).filter_map(warning).collect()
     }
 }
 
@@ -212,5 +215,6 @@ mod tests {
         }
         assert_eq!(Vec::from_iter(names.of_each().iter().map(Vec::len)), [0, 0, 2]);
         assert_eq!(names.warnings().len(), 2);
+        assert!(names.warnings()[1].ends_with("db:0 has not resolved yet"));
     }
 }

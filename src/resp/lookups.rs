@@ -24,18 +24,26 @@ impl Lookups {
         log: fn(&str),
     ) -> Result<Arc<Lookups>> {
         let names = Names::watch(hosts);
-        if !names.wait(PING_TIMEOUT) && names.addresses().is_empty() {
-            names.wait(Duration::MAX);
-        }
+        // Without a named cluster, any slow name may show that the hosts are of two clusters.
+        let are_all_known =
+            names.wait(if cluster.is_some() { PING_TIMEOUT } else { Duration::MAX });
         let mut book = Book::new(&[], cluster);
         let Some(caller) = settings.nodes.iter().find_map(|it| Caller::towards(*it).ok()) else {
             book.update(&names.of_each(), &Answers::new());
             return Ok(Arc::new(Lookups { book: RwLock::new(book), names }));
         };
         let mut caller = caller.sealed(settings.secrets.as_ref());
-        let resolved = names.of_each();
-        let answers = ask(&mut caller, &resolved.concat());
-        book.update(&resolved, &answers);
+        let mut survey = |book: &mut Book| {
+            let resolved = names.of_each();
+            let answers = ask(&mut caller, &resolved.concat());
+            book.update(&resolved, &answers);
+            answers
+        };
+        let mut answers = survey(&mut book);
+        if !are_all_known && book.cluster().is_none() {
+            names.wait(Duration::MAX);
+            answers = survey(&mut book);
+        }
         book.check(&answers)?;
         let lookups = Arc::new(Lookups { book: RwLock::new(book), names });
         let (weak, mut warned) = (Arc::downgrade(&lookups), lookups.names.warnings());

@@ -20,6 +20,15 @@ impl Wanted {
     pub(crate) fn name(&self) -> Option<&str> {
         self.cluster.as_deref().filter(|name| !name.is_empty())
     }
+
+    /// Waits briefly for the first lookups, and returns whether all have ended. Without `--cluster` the
+    /// first host tells which cluster is meant, so the wait for its lookup has no limit.
+    pub(crate) fn await_names(&self, names: &Names) -> bool {
+        if self.name().is_none() {
+            names.wait_for_first(1, Duration::MAX);
+        }
+        names.wait(PING_TIMEOUT)
+    }
 }
 
 /// The nodes that a command may use.
@@ -44,9 +53,12 @@ impl Found {
         // Several local clusters may share the default ports.
         let is_default = names.hosts().iter().map(Host::to_string).eq(NODES);
         let mut found = Found::default();
-        // A slow name is needed only if no other leads to the cluster.
-        if !names.wait(PING_TIMEOUT) {
-            found = Found::check(&names.addresses(), wanted, sealing, timeout)?;
+        // Another slow name is needed only if none of the rest leads to the cluster.
+        if !wanted.await_names(names) {
+            found = match Found::check(&names.addresses(), wanted, sealing, timeout) {
+                Err(_) if wanted.name().is_some() => Found::default(),
+                checked => checked?,
+            };
         }
         if found.nodes.is_empty() {
             names.wait(Duration::MAX);
