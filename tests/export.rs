@@ -112,7 +112,7 @@ fn an_export_goes_on_where_it_was_cut_and_an_import_notices_the_cut() {
     let said =
         Cluster::start_plan(&patient(3)).exits(64, &format!("export {} --resume", file.display()));
     assert!(said.contains("another cluster"), "{said}");
-    for length in [0, 100, whole.len() / 2, last] {
+    for length in [0, whole.find('\n').unwrap() + 30, whole.len() / 2, last] {
         fs::write(&file, &whole[..length]).unwrap();
         cluster.exits(64, "import out");
         cluster.succeeds("export out --resume");
@@ -142,6 +142,39 @@ fn an_export_is_not_resumed_from_a_cluster_that_was_founded_anew() {
     }
     assert!((0..3).all(|node| cluster.came_up(node)));
     assert!(cluster.exits(64, "export out --resume").contains("this cluster lacks k3"));
+}
+
+#[test]
+fn an_export_is_resumed_after_a_move_but_not_from_a_restored_copy() {
+    let mut cluster = filled(3);
+    // After a change the layout is on the disks, and a copy has the addresses of its original in it.
+    cluster.succeeds("admin weight n1 2");
+    cluster.succeeds(&format!("admin commit --wait {}", u64::MAX));
+    cluster.succeeds("status --wait 60");
+    let (whole, file) = (export(&cluster), cluster.folder().join("out"));
+    let begun = &whole[..whole.len() / 2];
+    let restart_elsewhere = |cluster: &mut Cluster, nodes: &[usize]| {
+        for &node in nodes {
+            cluster.stop(node);
+            let address = dynamo_harness::free_address();
+            cluster.configs.iter_mut().for_each(|it| it.nodes[node].address = address);
+        }
+        (0..3).filter(|node| !nodes.contains(node)).for_each(|node| _ = cluster.stop(node));
+        for node in 0..3 {
+            cluster.write_config(&cluster.configs[node]);
+            cluster.restart(node);
+        }
+        cluster.succeeds("status --wait 60");
+        fs::write(&file, begun).unwrap();
+    };
+    restart_elsewhere(&mut cluster, &[2]);
+    cluster.succeeds("export out --resume");
+    restart_elsewhere(&mut cluster, &[0, 1, 2]);
+    assert!(cluster.exits(64, "export out --resume").contains("a copy of this one"));
+    // Versions up to 0.1.3 wrote no addresses.
+    let (name, rest) = begun.split_once('@').unwrap();
+    fs::write(&file, format!("{name}{}", &rest[rest.find('"').unwrap()..])).unwrap();
+    cluster.succeeds("export out --resume");
 }
 
 #[test]

@@ -133,7 +133,8 @@ impl Bulk {
     }
 
     /// Returns a name that identifies the cluster and its current members. The name includes the
-    /// members' addresses, so two clusters with equal settings get different names.
+    /// addresses of the layout, so two clusters with equal settings get different names. A restored
+    /// copy can have the name of its original.
     pub fn name_of_cluster(&self) -> String {
         let addresses =
             self.membership.current().members().iter().map(|member| member.address.as_str());
@@ -310,7 +311,7 @@ impl Bulk {
 
     /// Returns the members and their addresses. During a layout change, the members of the next
     /// layout are included once data starts to move.
-    fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
+    pub(super) fn members(&self) -> BTreeMap<NodeId, BTreeSet<SocketAddr>> {
         if let Some((node, address)) = self.only {
             return [(node, [address].into())].into();
         }

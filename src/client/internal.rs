@@ -36,6 +36,12 @@ pub fn bulk(
     Bulk::connect_to(cluster, nodes, secrets, timeout)
 }
 
+/// The addresses at which `bulk` calls the members. Unlike those of the layout, they differ between a
+/// restored copy and its original.
+pub fn called_by(bulk: &Bulk) -> Vec<SocketAddr> {
+    bulk.members().into_values().flatten().collect()
+}
+
 /// Chooses one of the addresses that a host name resolves to. Prefers the `known` address if it is
 /// still among them, because name servers change the order of their answers.
 pub fn choose_address(known: Option<SocketAddr>, found: &[SocketAddr]) -> Option<SocketAddr> {

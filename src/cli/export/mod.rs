@@ -9,6 +9,7 @@ mod reader;
 pub use line::Bytes;
 
 use anyhow::{Context as _, Result, bail, ensure};
+use dynamo_node::client::internal::called_by;
 use dynamo_node::client::{Bulk, Key, Span};
 use dynamo_node::wire::scan::{MAX_BYTES, MAX_OBJECTS};
 use dynamo_protocol::versions::{Object, Versioning};
@@ -24,9 +25,24 @@ pub struct Export {
     pub keys: u64,
 }
 
+/// Names the cluster in an export's first line: `NAME@ADDRESS,ADDRESS,...`. A restored copy has the
+/// name of its original, but none of its addresses.
+fn source(cluster: &Bulk) -> String {
+    let addresses = Vec::from_iter(called_by(cluster).iter().map(ToString::to_string));
+    format!("{}@{}", cluster.name_of_cluster(), addresses.join(","))
+}
+
+/// Whether an export that was `begun` at one [`source`] may go on at the `present` one. One common
+/// address is enough, because members move. Versions up to 0.1.3 wrote only the name.
+fn is_same_source(begun: &str, present: &str) -> bool {
+    let (name, addresses) = present.split_once('@').unwrap_or((present, ""));
+    let Some((its_name, its_addresses)) = begun.split_once('@') else { return begun == name };
+    its_name == name && its_addresses.split(',').any(|old| addresses.split(',').any(|it| it == old))
+}
+
 impl Export {
     pub fn new(cluster: &Bulk, prefix: &str) -> Export {
-        let head = Head { cluster: cluster.name_of_cluster(), prefix: prefix.into() };
+        let head = Head { cluster: source(cluster), prefix: prefix.into() };
         Export { head: Some(head), span: Some(Span::of(Key::from(prefix))), keys: 0 }
     }
 
@@ -41,8 +57,8 @@ impl Export {
                 _ if text.length == 0 => break,
                 (Some(Line::Head(Head { cluster, prefix })), Some(asked)) => {
                     ensure!(
-                        cluster == asked.cluster,
-                        "it is of another cluster, or of other members"
+                        is_same_source(&cluster, &asked.cluster),
+                        "it is of another cluster, of a copy of this one, or of other members"
                     );
                     ensure!(prefix == asked.prefix, "it was begun with --prefix {prefix:?}");
                     self.head = None;

@@ -20,6 +20,9 @@ use std::time::{Duration, Instant};
 /// Interval between polls of the progress of a change.
 pub(super) const LOOK_EVERY: Duration = Duration::from_millis(100);
 
+/// A longer `--wait` is cut to these 136 years, so that the deadline does not overflow.
+const MAX_WAIT: Duration = Duration::from_secs(u32::MAX as u64);
+
 #[derive(clap::Args)]
 pub(super) struct CommitArgs {
     /// The plan's hash, as `dynamo admin plan` printed it. If the plan has changed since then,
@@ -105,7 +108,7 @@ impl Admin {
             let text = format!("layout {version} {short} is proposed; see `dynamo admin status`\n");
             return self.print(&json!({ "result": "proposed", "layout": long }), &text);
         };
-        let deadline = started + Duration::from_secs(seconds);
+        let deadline = started + Duration::from_secs(seconds).min(MAX_WAIT);
         let (before, (status, members)) = (members, self.follow(version, deadline)?);
         if members.membership.current() == before.membership.current() {
             bail!("the change was withdrawn; the plan is still staged");
