@@ -1,7 +1,7 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
 pub use crate::book::{Addresses, Answers, Book, Identity, STRAGGLERS, ask, ask_until, unwanted};
-pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved};
+pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_address};
 pub use crate::routing::Routing;
 
 use crate::{Bulk, Client, Secrets, distinct};

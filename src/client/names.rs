@@ -2,7 +2,7 @@
 //! server can change: a name that does not resolve is a node that does not answer, not bad input.
 
 use std::fmt;
-use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs as _};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::str::FromStr;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -64,9 +64,14 @@ impl Host {
         }
     }
 
-    /// Looks up one address, for example to listen on. Blocks while the name server is silent.
+    /// Looks up an address to listen on. Blocks while the name server is silent.
     pub fn address(&self) -> Result<SocketAddr, Unresolved> {
-        self.all().first().copied().ok_or_else(|| Unresolved(self.clone()))
+        own_address(&self.all()).ok_or_else(|| Unresolved(self.clone()))
+    }
+
+    /// Like [`Host::look_up`], but the result is never empty.
+    pub fn addresses(&self) -> Result<Vec<SocketAddr>, Unresolved> {
+        Some(self.look_up()).filter(|it| !it.is_empty()).ok_or_else(|| Unresolved(self.clone()))
     }
 
     /// Looks up all addresses of a node. Some name servers answer `0.0.0.0` for a blocked name.
@@ -87,6 +92,19 @@ impl Host {
         found.sort_by_key(SocketAddr::is_ipv6);
         crate::distinct(&found)
     }
+}
+
+/// Chooses the address to listen on. A name may still have the address of a former machine.
+pub fn own_address(found: &[SocketAddr]) -> Option<SocketAddr> {
+    let first = *found.first()?;
+    let mut family = found.iter().copied().filter(|it| it.is_ipv4() == first.is_ipv4());
+    family.find(|it| is_local(it.ip())).or(Some(first))
+}
+
+/// Whether this machine has the address `ip`. Some machines bind any address, but connect only from their own.
+pub fn is_local(ip: IpAddr) -> bool {
+    let route = UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, 1)));
+    route.is_ok()
 }
 
 /// Looks up each host name on a thread of its own, again and again, until this value is dropped.

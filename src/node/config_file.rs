@@ -3,7 +3,7 @@
 
 use super::config::{NodeConfig, with_plain_ids};
 use super::host_names::{self, HostNames, UNRESOLVED};
-use dynamo_client::internal::{Names, Unresolved};
+use dynamo_client::internal::{Names, Unresolved, own_address};
 use dynamo_shell::file::{self, BadFile};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -75,9 +75,11 @@ impl ConfigFile {
         members.sort_by_key(|(name, _)| name != self.config.name());
         let names = Names::watch(&Vec::from_iter(members.iter().map(|(_, host)| host.clone())));
         names.wait(Duration::MAX);
+        let me = self.config.name().to_owned();
         let NodeConfig { nodes, joiner, .. } = &mut self.config;
         for ((name, _), found) in members.iter().zip(names.of_each()) {
-            let address = found.first().copied().unwrap_or(UNRESOLVED);
+            let address = if *name == me { own_address(&found) } else { found.first().copied() };
+            let address = address.unwrap_or(UNRESOLVED);
             if let Some(joiner) = joiner.as_mut().filter(|it| it.name == *name) {
                 joiner.address = address;
             } else if nodes.iter().all(|it| it.address != address)

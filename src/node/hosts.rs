@@ -14,9 +14,9 @@ use super::host_names::UNRESOLVED;
 use super::recording::RecordedDisk;
 use super::wire::caller::{Caller, PING_TIMEOUT};
 use super::wire::seal::Secrets;
-use super::wire::status::Digests;
+use super::wire::status::{Digests, Members};
 use dynamo_client::internal::{Host, LOOK_UP_EVERY, choose_address};
-use dynamo_protocol::membership::Membership;
+use dynamo_protocol::membership::{LayoutHash, Membership};
 use dynamo_shell::Shell;
 use dynamo_shell::internal::resolve_host;
 use mio::Waker;
@@ -53,6 +53,8 @@ pub(super) struct Hosts {
     /// This node's own entry, with its real address, which may differ from the one in `config`.
     pub(super) me: JoinerConfig,
     pub(super) secrets: Option<Secrets>,
+    /// The cluster's id. It covers no address, so founders that resolved names differently share it.
+    cluster: Option<LayoutHash>,
 }
 
 fn locked(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
@@ -70,10 +72,12 @@ impl Hosts {
         let literal = literal.filter(|(name, _)| name != config.name());
         let addresses =
             resolved.map(|node| (node.name.clone(), node.address)).chain(literal).collect();
-        let votes = votes(config, &addresses, secrets.as_ref());
+        let cluster = config.protocol()?.founding().map(|it| it.cluster());
+        let votes = votes(config, &addresses, cluster, secrets.as_ref());
         let shared =
             Arc::new(Mutex::new(Shared { addresses, has_news: true, ..Shared::default() }));
-        let mut hosts = Hosts { shared, config: config.clone(), me: config.me()?, secrets };
+        let mut hosts =
+            Hosts { shared, config: config.clone(), me: config.me()?, secrets, cluster };
         if let Some(founding) = winner(votes) {
             hosts.adopt(&founding);
         }
@@ -88,9 +92,11 @@ impl Hosts {
 
     /// Starts the lookup threads. They wake the event loop when they have a new result.
     pub(super) fn watch(&self, waker: &Arc<Waker>) -> std::io::Result<()> {
+        let cluster = self.cluster;
         let others = self.config.hosts.iter().filter(|(name, _)| *name != self.config.name());
         for (name, host) in others {
             let (name, host, mut has_warned) = (name.clone(), host.clone(), false);
+            let secrets = self.secrets.clone();
             repeat(Arc::downgrade(&self.shared), waker.clone(), move |shared| {
                 let found = host.parse().map(|it: Host| it.look_up()).unwrap_or_default();
                 if found.is_empty() && !has_warned {
@@ -99,9 +105,12 @@ impl Hosts {
                     );
                 }
                 has_warned = found.is_empty();
-                let addresses = &mut locked(shared).addresses;
-                let chosen = choose_address(addresses.get(&name).copied(), &found);
-                addresses.extend(chosen.map(|address| (name.clone(), address)));
+                let known = locked(shared).addresses.get(&name).copied();
+                let chosen = follow_member(known, &found, |address| {
+                    member_at(address, cluster, secrets.as_ref())
+                        .is_some_and(|it| it.me.name == name)
+                });
+                locked(shared).addresses.extend(chosen.map(|address| (name.clone(), address)));
             })?;
         }
         if founding_of(&self.config).is_empty() {
@@ -113,7 +122,7 @@ impl Hosts {
             let addresses =
                 Some(locked(shared)).filter(|it| !it.has_changed).map(|it| it.addresses.clone());
             let Some(addresses) = addresses else { return };
-            let votes = votes(&config, &addresses, secrets.as_ref());
+            let votes = votes(&config, &addresses, cluster, secrets.as_ref());
             mine = winner([votes, vec![mine.clone()]].concat()).unwrap_or_default();
             locked(shared).winner = Some(mine.clone());
         })
@@ -160,6 +169,32 @@ fn repeat(
     thread::Builder::new().spawn(run).map(drop)
 }
 
+/// Chooses one of the addresses that a member's name has. It keeps the `known` address, unless the
+/// member is silent there and `answers` at another. A node's socket reaches only one family of addresses.
+fn follow_member(
+    known: Option<SocketAddr>,
+    found: &[SocketAddr],
+    answers: impl Fn(SocketAddr) -> bool,
+) -> Option<SocketAddr> {
+    let usual = choose_address(known, found)?;
+    let is_other = |it: &SocketAddr| *it != usual && it.is_ipv4() == usual.is_ipv4();
+    if !found.iter().any(is_other) || answers(usual) {
+        return Some(usual);
+    }
+    found.iter().copied().filter(is_other).find(|it| answers(*it)).or(Some(usual))
+}
+
+/// Asks who is at `address`. Returns `None` if no node of `cluster` answers.
+fn member_at(
+    address: SocketAddr,
+    cluster: Option<LayoutHash>,
+    secrets: Option<&Secrets>,
+) -> Option<Box<Members>> {
+    let mut caller = Caller::towards(address).ok()?.sealed(secrets);
+    let its = caller.examine(address, Digests::Layout, PING_TIMEOUT).ok()??.members?;
+    (Some(its.membership.cluster()) == cluster).then_some(its)
+}
+
 /// Returns the addresses that `config` has for the initial members with host names. The result is
 /// empty for a node that joins later: such a node gets its layout from the first member that
 /// contacts it.
@@ -170,10 +205,11 @@ fn founding_of(config: &NodeConfig) -> Founding {
 }
 
 /// Asks the cluster's other initial members for their initial layouts. Returns one layout for each
-/// member that answers.
+/// member that answers. A stale name may lead to any other node, whose answer does not count.
 fn votes(
     config: &NodeConfig,
     addresses: &BTreeMap<String, SocketAddr>,
+    cluster: Option<LayoutHash>,
     secrets: Option<&Secrets>,
 ) -> Vec<Founding> {
     let mine = founding_of(config);
@@ -183,17 +219,15 @@ fn votes(
         let founding = mine.keys().map(|id| Some((*id, address(*id)?)));
         founding.collect::<Option<Founding>>().filter(|_| theirs.version() == 0)
     };
-    let ask = |node: SocketAddr| {
-        let mut caller = Caller::towards(node).ok()?.sealed(secrets);
-        of_membership(
-            &caller.examine(node, Digests::Nothing, PING_TIMEOUT).ok()??.members?.membership,
-        )
+    let ask = |(id, address): (u64, SocketAddr)| {
+        let its = member_at(address, cluster, secrets).filter(|it| it.me.id.0 == id)?;
+        of_membership(&its.membership)
     };
     let others = config.nodes.iter().filter(|node| node.name != config.name() && !mine.is_empty());
-    let others = others.map(|node| addresses.get(&node.name).copied().unwrap_or(node.address));
+    let others = others.map(|it| (it.id, addresses.get(&it.name).copied().unwrap_or(it.address)));
     thread::scope(|scope| {
         let spawn = |node| thread::Builder::new().spawn_scoped(scope, move || ask(node)).ok();
-        let asked = Vec::from_iter(others.filter(|node| *node != UNRESOLVED).filter_map(spawn));
+        let asked = Vec::from_iter(others.filter(|(_, at)| *at != UNRESOLVED).filter_map(spawn));
         asked.into_iter().filter_map(|thread| thread.join().ok()?).collect()
     })
 }
@@ -219,6 +253,14 @@ mod tests {
         assert_eq!(choose_address(Some(at(2)), &[at(1), at(2)]), Some(at(2)));
         assert_eq!(choose_address(Some(at(3)), &[at(1), at(2)]), Some(at(1)));
         assert_eq!(choose_address(Some(at(3)), &[]), None);
+    }
+
+    #[test]
+    fn a_silent_member_is_followed_to_another_address_of_its_name() {
+        let found = [at(1), at(2), at(3)];
+        assert_eq!(follow_member(Some(at(2)), &found, |_| true), Some(at(2)));
+        assert_eq!(follow_member(Some(at(2)), &found, |it| it == at(3)), Some(at(3)));
+        assert_eq!(follow_member(Some(at(2)), &found, |_| false), Some(at(2)));
     }
 
     #[test]

@@ -25,7 +25,7 @@ use mio::{Events, Interest, Poll, Token, Waker};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::SeedableRng as _;
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -100,14 +100,8 @@ fn shell_of(
     let mut shell = Shell::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
     shell.store_id = Some(shell.node().store().log().last().life.store());
     dynamo_shell::internal::name_cluster(&mut shell, config.cluster.name.clone());
-    dynamo_shell::internal::listen(&mut shell, bound, is_local);
+    dynamo_shell::internal::listen(&mut shell, bound, dynamo_client::internal::is_local);
     shell
-}
-
-/// Whether this machine has the address `ip`. Some machines bind any address, but connect only from their own.
-fn is_local(ip: IpAddr) -> bool {
-    let route = UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, 1)));
-    route.is_ok()
 }
 
 impl Server {

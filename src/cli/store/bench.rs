@@ -112,10 +112,10 @@ fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
 fn client(args: &BenchArgs, found: &Found, number: usize) -> Result<Box<dyn Store>> {
     let contact @ Contact { timeout, .. } = &args.contact;
     if let Some(host) = &args.redis {
-        return Ok(Box::new(Remote::new(host.address()?, *timeout, Redis::new(args.wait))));
+        return Ok(Box::new(Remote::new(host.addresses()?[0], *timeout, Redis::new(args.wait))));
     }
     if let Some(host) = args.etcd.iter().cycle().nth(number) {
-        return Ok(Box::new(Remote::new(host.address()?, *timeout, Etcd::default())));
+        return Ok(Box::new(Remote::new(host.addresses()?[0], *timeout, Etcd::default())));
     }
     let mut client = contact.client(found)?;
     (0..number.checked_rem(found.nodes.len()).unwrap_or(0)).for_each(|_| client.next_node());
