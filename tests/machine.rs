@@ -265,6 +265,12 @@ fn a_name_that_does_not_resolve_is_a_node_that_does_not_answer() {
     for verb in ["get k --no-context", "put k v --no-context", "keys", "bench", "status"] {
         cluster.exits(1, &format!("{verb} --timeout-ms 100 --node {NO_HOST}"));
     }
+    for flags in ["", " --json", " --wait 0"] {
+        let said = cluster.exits(1, &format!("status --node {NO_HOST}{flags}"));
+        assert!(said.contains(&format!("{NO_HOST} does not answer")), "{said}");
+        assert!(!said.contains("0.0.0.0"), "{said}");
+    }
+    cluster.exits(1, &format!("status {nodes}"));
     // The first node keeps the plan, so no other may stand in for it.
     assert!(cluster.exits(1, &format!("admin plan {nodes}")).contains("does not answer"));
     cluster.exits(1, &format!("admin join n1 {NO_HOST}"));

@@ -127,3 +127,30 @@ fn the_library_accepts_only_the_named_cluster() {
     assert_eq!(bulk(&both).unwrap().name_of_cluster(), shop.bulk().name_of_cluster());
     assert!(bulk(&both[..1]).is_err());
 }
+
+#[test]
+fn status_leaves_out_the_named_nodes_of_another_cluster() {
+    let ([mail, shop], both) = mail_and_shop();
+    shop.succeeds("status --wait 60");
+    let said = mail.succeeds(&format!("status {both} --cluster shop"));
+    assert!(!said.contains(&mail.address(0).to_string()), "{said}");
+}
+
+#[test]
+fn a_member_cannot_get_the_address_of_a_node_of_another_cluster() {
+    let ([mail, shop], _) = mail_and_shop();
+    let said = mail.exits(1, &format!("admin address n0 {}", shop.address(0)));
+    assert!(said.contains("is of another cluster"), "{said}");
+}
+
+#[test]
+fn a_node_of_another_cluster_has_no_vote_on_the_founding_layout() {
+    let (mut ours, other) = (cluster(1), cluster(2));
+    let founded = ours.members(0).membership.digest();
+    ours.stop(0);
+    ours.configs[0].hosts.insert("n1".into(), other.address(1).to_string());
+    ours.write_config(&ours.configs[0]);
+    ours.stop(1);
+    ours.restart(0);
+    assert_eq!(ours.members(0).membership.digest(), founded);
+}

@@ -1,11 +1,11 @@
 //! `dynamo status`: shows the state of nodes, and whether the cluster is fully healthy (*whole*).
 
-use super::connect::{NODES, Sealing, TIMEOUT_MS, Wanted, host, milliseconds};
+use super::connect::{NOBODY, NODES, Sealing, TIMEOUT_MS, Wanted, host, milliseconds};
 use super::{say, tell};
 use crate::hex;
 use anyhow::{Result, anyhow};
 use comfy_table::Table;
-use dynamo_node::client::internal::{Host, Names, unwanted};
+use dynamo_node::client::internal::{Answers, Host, Names, STRAGGLERS, ask_until, unwanted};
 use dynamo_node::wire::caller::PING_TIMEOUT;
 use dynamo_node::wire::status::{Digests, Members, Status};
 use dynamo_protocol::membership::Membership;
@@ -13,10 +13,10 @@ use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::ring::RangeId;
 use dynamo_shell::admin::survey::{Round, Survey, state, suspects};
 use dynamo_shell::counters::Counters;
-use dynamo_shell::internal::Cluster;
+use dynamo_shell::internal::{Cluster, addresses};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -34,9 +34,6 @@ const PAUSE: Duration = Duration::from_millis(25);
 
 /// The maximum number of nodes that are queried at once. Each takes a thread and a socket.
 const AT_ONCE: usize = 64;
-
-/// Stands for a host name that does not resolve. The kernel sends nothing to port 0.
-const UNRESOLVED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// Show the state of nodes, and whether the cluster is whole.
 ///
@@ -87,9 +84,12 @@ pub(crate) struct StatusArgs {
 pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
     let names =
         Names::watch(&if args.nodes.is_empty() { default_nodes()? } else { args.nodes.clone() });
-    let survey = survey(&args, &names)?;
+    let (survey, unresolved) = survey(&args, &names)?;
     names.warnings().into_iter().for_each(tell);
-    let (mut reasons, is_whole) = (survey.reasons(), survey.is_whole());
+    let (mut reasons, is_whole) = (survey.reasons(), survey.is_whole() && unresolved.is_empty());
+    reasons.extend(unresolved.iter().map(|host| format!("{host} does not answer")));
+    let asked = survey.nodes.iter().map(|(node, status)| (node.to_string(), status.as_ref()));
+    let rows = Vec::from_iter(asked.chain(unresolved.iter().map(|host| (host.to_string(), None))));
     let is_partial = reasons.is_empty() && !is_whole;
     if is_partial {
         reasons.push(match Vec::from_iter(survey.unheard()).join(" ") {
@@ -98,7 +98,7 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
         });
     }
     if args.json {
-        let nodes = Vec::from_iter(survey.nodes.iter().map(|(node, its)| as_json(*node, its)));
+        let nodes = Vec::from_iter(rows.iter().map(|(node, its)| as_json(node, *its)));
         let object = json!({
             "whole": (!is_partial).then_some(is_whole),
             "reasons": reasons,
@@ -107,7 +107,7 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
         });
         say(format_args!("{object}\n"))?;
     } else {
-        say(format_args!("{}\n", table(&survey.nodes)))?;
+        say(format_args!("{}\n", table(&rows)))?;
         tell(match (is_whole, is_partial) {
             (true, _) => "the cluster is whole: all members are ready, and the replicas agree",
             (_, true) => "it is unknown whether the cluster is whole:",
@@ -115,7 +115,7 @@ pub(crate) fn run(args: StatusArgs) -> Result<ExitCode> {
         });
         reasons.iter().for_each(|reason| tell(format_args!("  {reason}")));
     }
-    Ok(match survey.all_answer() {
+    Ok(match survey.all_answer() && unresolved.is_empty() {
         false => ExitCode::FAILURE,
         true if is_whole || (is_partial && args.asks_named_nodes()) => ExitCode::SUCCESS,
         true => NOT_WHOLE.into(),
@@ -144,29 +144,55 @@ impl StatusArgs {
         }
         Ok(())
     }
+
+    /// Drops the answers of other clusters than that of `--cluster`. If such a node has a member's
+    /// address, the member does not answer.
+    fn without_others(&self, round: Round) -> Round {
+        let answers = round.iter().filter_map(|(node, status)| Some((*node, status.as_ref()?)));
+        let ours = answers.filter(|(_, status)| self.accepts(status));
+        let members = ours.flat_map(|(node, status)| addresses(status, node));
+        let members = Vec::from_iter(members.map(|(_, at)| at));
+        let keep = |(node, status): (SocketAddr, Option<Status>)| match status {
+            Some(other) if !self.accepts(&other) => members.contains(&node).then_some((node, None)),
+            status => Some((node, status)),
+        };
+        round.into_iter().filter_map(keep).collect()
+    }
+}
+
+#[derive(Default)]
+struct Targets {
+    nodes: Vec<SocketAddr>,
+    /// The given hosts that have no address.
+    unresolved: Vec<Host>,
 }
 
 /// Polls the nodes until the cluster is fully healthy, or until the `--wait` time is over. If all
 /// members are healthy and only their Merkle roots differ, polling continues past that time, up to
 /// [`ROUNDS`] polls in total. With `--deep` there are no such extra polls.
-fn survey(args: &StatusArgs, names: &Names) -> Result<Survey> {
+///
+/// Also returns the hosts that count as silent because they have no address.
+fn survey(args: &StatusArgs, names: &Names) -> Result<(Survey, Vec<Host>)> {
     let end = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0).into());
-    let (mut survey, mut nodes, mut rounds) = (Survey::default(), Vec::new(), 0);
+    let (mut survey, mut targets, mut rounds) = (Survey::default(), Targets::default(), 0);
     loop {
         if !survey.is_complete() {
-            nodes = nodes_to_ask(args, names)?;
+            targets = nodes_to_ask(args, names)?;
         }
         let digests = if args.deep { Digests::Objects } else { Digests::Roots };
-        let round = ask(&args.sealing, &nodes, digests, args.timeout)?;
+        let round = ask(&args.sealing, &targets.nodes, digests, args.timeout)?;
         match args.check(&round) {
-            Ok(()) => survey.add(round),
+            Ok(()) => survey.add(args.without_others(round)),
             Err(error) if Instant::now() >= end => return Err(error),
-            Err(_) => survey.add(nodes.iter().map(|node| (*node, None)).collect()),
+            Err(_) => survey.add(targets.nodes.iter().map(|node| (*node, None)).collect()),
+        }
+        if survey.is_complete() && !args.asks_named_nodes() {
+            targets.unresolved.clear();
         }
         rounds += 1;
         let compares_again = survey.is_complete() && !args.deep && rounds < ROUNDS;
         if survey.is_whole() || (!compares_again && Instant::now() >= end) {
-            return Ok(survey);
+            return Ok((survey, targets.unresolved));
         }
         thread::sleep(if compares_again { PAUSE } else { 10 * PAUSE });
     }
@@ -204,38 +230,52 @@ fn default_nodes() -> Result<Vec<Host>> {
 }
 
 /// Returns all members, or the given nodes if the user asks only for them or none of them answers.
-fn nodes_to_ask(args: &StatusArgs, names: &Names) -> Result<Vec<SocketAddr>> {
+fn nodes_to_ask(args: &StatusArgs, names: &Names) -> Result<Targets> {
     if !args.asks_named_nodes() {
-        let are_all_known = names.wait(PING_TIMEOUT);
-        let mut found = members(args, given(names))?;
+        let are_all_known = args.wanted.await_names(names);
+        let mut found = members(args, &given(args, names)?.nodes)?;
         if found.is_none() && !are_all_known {
             names.wait(Duration::MAX);
-            found = members(args, given(names))?;
+            found = members(args, &given(args, names)?.nodes)?;
         }
-        if let Some(members) = found {
-            return Ok(members);
+        if let Some(nodes) = found {
+            return Ok(Targets { nodes, unresolved: Vec::new() });
         }
     }
     names.wait(Duration::MAX);
-    Ok(given(names))
+    given(args, names)
 }
 
-/// Returns the addresses of each host, or [`UNRESOLVED`]. A node listens on one family of addresses.
-fn given(names: &Names) -> Vec<SocketAddr> {
-    let mut nodes = Vec::new();
-    for addresses in names.of_each() {
-        let first = addresses.first().copied().unwrap_or(UNRESOLVED);
-        nodes.push(first);
-        nodes.extend(addresses.iter().skip(1).filter(|it| it.is_ipv4() == first.is_ipv4()));
+fn given(args: &StatusArgs, names: &Names) -> Result<Targets> {
+    let mut targets = Targets::default();
+    for (host, addresses) in names.hosts().iter().zip(names.of_each()) {
+        targets.unresolved.extend(addresses.is_empty().then(|| host.clone()));
+        targets.nodes.extend(of_one_family(args, addresses)?);
     }
-    nodes
+    Ok(targets)
+}
+
+/// A cluster listens on IPv4 or on IPv6, and a name may have both. Keeps the family that answers, or
+/// else IPv4.
+fn of_one_family(args: &StatusArgs, mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>> {
+    if addresses.iter().any(SocketAddr::is_ipv4) && addresses.iter().any(SocketAddr::is_ipv6) {
+        let first = |answers: &Answers| {
+            let is_wanted = |it: &Cluster| args.wanted.name().is_none_or(|name| it.is_called(name));
+            answers.iter().find(|(_, it)| is_wanted(&it.cluster)).map(|(at, _)| *at)
+        };
+        let mut caller = args.sealing.caller(NOBODY)?;
+        let patience = |answers: &Answers| first(answers).map(|_| STRAGGLERS);
+        let answers = ask_until(&mut caller, &addresses, 2 * PING_TIMEOUT, patience);
+        let is_ipv4 = first(&answers).is_none_or(|it| it.is_ipv4());
+        addresses.retain(|it| it.is_ipv4() == is_ipv4);
+    }
+    Ok(addresses)
 }
 
 /// Returns the addresses of all members, according to the first node in `known` that answers, or
 /// `None` if none answers. Adds the nodes that the user has named, if they are on the other
 /// side of a split, or of another cluster that `--cluster` does not rule out.
-fn members(args: &StatusArgs, mut known: Vec<SocketAddr>) -> Result<Option<Vec<SocketAddr>>> {
-    known.retain(|it| *it != UNRESOLVED);
+fn members(args: &StatusArgs, known: &[SocketAddr]) -> Result<Option<Vec<SocketAddr>>> {
     let sealing = &args.sealing;
     let are_named = !args.nodes.is_empty() || std::env::var_os("DYNAMO_NODES").is_some();
     for (place, &node) in known.iter().enumerate() {
@@ -243,8 +283,8 @@ fn members(args: &StatusArgs, mut known: Vec<SocketAddr>) -> Result<Option<Vec<S
             && args.accepts(&status)
             && let Some(its) = &status.members
         {
-            let addresses = dynamo_shell::internal::addresses(&status, node);
-            let mut members = Vec::from_iter(addresses.into_iter().map(|(_, at)| at));
+            let mut members =
+                Vec::from_iter(addresses(&status, node).into_iter().map(|(_, at)| at));
             let others = known[place + 1..].iter().filter(|it| are_named && !members.contains(it));
             for (other, status) in
                 ask(sealing, &Vec::from_iter(others.copied()), Digests::Layout, PING_TIMEOUT)?
@@ -270,14 +310,14 @@ fn serves_apart(Members { me, membership, .. }: &Members, known: &Membership) ->
     !known.has(me.id) && (membership.is_rival_of(known) || serves)
 }
 
-fn table(all: &[(SocketAddr, Option<Status>)]) -> Table {
+fn table(all: &[(String, Option<&Status>)]) -> Table {
     let mut table =
         super::table(["node", "state", "hints", "suspects", "pending", "ranges", "faults"]);
     for (node, status) in all {
         let row = match status {
-            None => vec![node.to_string(), "no answer".into()],
+            None => vec![node.clone(), "no answer".into()],
             Some(status) => vec![
-                node.to_string(),
+                node.clone(),
                 state(status).into(),
                 status.hints.to_string(),
                 suspects(status).join(" "),
@@ -291,15 +331,15 @@ fn table(all: &[(SocketAddr, Option<Status>)]) -> Table {
     table
 }
 
-fn as_json(node: SocketAddr, status: &Option<Status>) -> Value {
+fn as_json(node: &str, status: Option<&Status>) -> Value {
     let Some(status) = status else {
-        return json!({ "node": node.to_string(), "answers": false });
+        return json!({ "node": node, "answers": false });
     };
     let range = |(range, hash): &(RangeId, Hash)| json!([range.0, hex(&hash.0)]);
     let mut counters: BTreeMap<&str, u64> = Counters::zeros().iter().collect();
     counters.extend(status.counters.iter().map(|(name, count)| (name.as_str(), *count)));
     json!({
-        "node": node.to_string(),
+        "node": node,
         "answers": true,
         "state": state(status).replace(' ', "-"),
         "refilling": status.refilling,

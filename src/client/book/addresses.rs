@@ -40,7 +40,7 @@ impl Addresses {
         self.members.get(&node).into_iter().flatten().copied()
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = SocketAddr> {
+    pub fn all(&self) -> impl Iterator<Item = SocketAddr> {
         self.members.values().flatten().copied()
     }
 

@@ -51,7 +51,7 @@ impl Admin {
         self.stage(Step::Replace { old, new })
     }
 
-    pub(super) fn address(&self, name: &str, address: SocketAddr) -> Result<ExitCode> {
+    pub(super) fn address(&self, name: &str, host: &Host) -> Result<ExitCode> {
         let members = self.members()?;
         let (known, planned) = (&members.membership, planned_layout(&members));
         // A plan builds on the present layout, so it lacks the joiners of a change under way.
@@ -61,8 +61,9 @@ impl Admin {
             Some(joiner) => joiner.id,
             None => find(planned?.members().iter(), name)?.id,
         };
+        let (address, there) = self.seek(name, host, &members)?;
         let step = Step::Address { node, address: address.to_string() };
-        match self.who_is_at(address)? {
+        match there {
             None => bail!("no node answers at {address}; start {name} there first"),
             Some(there) if there.me.id != node => {
                 let its = there.me.name;
@@ -179,7 +180,6 @@ impl Admin {
     /// omit.
     pub(super) fn newcomer(&self, args: JoinArgs) -> Result<Member> {
         let JoinArgs { name, address, id, weight, zone } = args;
-        let address = address.address()?;
         let members = self.members()?;
         let is_called = |member: &Member| member.name == name;
         if members.membership.members().any(is_called) {
@@ -188,14 +188,7 @@ impl Admin {
         if planned_layout(&members)?.members().iter().any(is_called) {
             bail!("{name} is staged already; see `dynamo admin plan`");
         }
-        let there = self.who_is_at(address)?;
-        if there.as_ref().is_some_and(|t| t.membership.cluster() != members.membership.cluster()) {
-            bail!(
-                "the node at {address} is of another cluster than {}: [cluster] and [[nodes]] must \
-                 be the same in their files, but for addresses",
-                members.me.name
-            );
-        }
+        let (address, there) = self.seek(&name, &address, &members)?;
         if there.as_ref().is_some_and(|there| !there.hints.is_empty()) {
             bail!(
                 "{name} keeps hints from its time as a member; wait until it has handed them off, or, if \
@@ -226,6 +219,33 @@ impl Admin {
             zone: zone.or(there.and_then(|there| there.zone)),
             address: address.to_string(),
         })
+    }
+
+    /// Looks for the node called `name` at each address of `host`. Returns its address and its answer, or
+    /// else those of another node, or else the first address. Refuses a node of another cluster.
+    fn seek(
+        &self,
+        name: &str,
+        host: &Host,
+        ours: &Members,
+    ) -> Result<(SocketAddr, Option<Members>)> {
+        let is_ours = |it: &Members| it.membership.cluster() == ours.membership.cluster();
+        let (addresses, mut other) = (host.addresses()?, None);
+        for &address in &addresses {
+            match self.who_is_at(address)? {
+                Some(it) if is_ours(&it) && it.me.name == name => return Ok((address, Some(it))),
+                there => other = other.or(there.map(|it| (address, it))),
+            }
+        }
+        match other {
+            None => Ok((addresses[0], None)),
+            Some((address, there)) if is_ours(&there) => Ok((address, Some(there))),
+            Some((address, _)) => bail!(
+                "the node at {address} is of another cluster than {}: [cluster] and [[nodes]] must \
+                 be the same in their files, but for addresses",
+                ours.me.name
+            ),
+        }
     }
 
     /// Asks the node at `address` for its identity and the membership that it knows. Returns `None`

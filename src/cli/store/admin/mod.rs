@@ -171,14 +171,19 @@ fn silent(node: impl Display) -> anyhow::Error {
 }
 
 /// Chooses the first host that is not of an unwanted cluster. One node keeps the plan, so a silent
-/// host is not skipped, and the order in which a name server lists addresses does not count.
+/// host is not skipped, and the order in which a name server lists addresses does not count. Of a
+/// name's addresses, a silent one is skipped only if no member has it.
 fn first_node(names: &Names, found: &Found) -> Result<SocketAddr> {
+    let is_in_use = |address: SocketAddr| {
+        let mut members = found.answers.values().flat_map(|it| it.members.all());
+        found.answers.contains_key(&address) || members.any(|it| it == address)
+    };
     for (host, addresses) in names.hosts().iter().zip(names.of_each()) {
         if addresses.is_empty() {
             return Err(silent(host));
         }
         let ours = addresses.into_iter().filter(|it| found.nodes.contains(it));
-        if let Some(node) = ours.min_by_key(|it| (!found.answers.contains_key(it), *it)) {
+        if let Some(node) = ours.min_by_key(|it| (!is_in_use(*it), *it)) {
             return Ok(node);
         }
     }
@@ -213,7 +218,7 @@ impl Admin {
             Verb::Zone { name, zone } => {
                 self.stage(Step::Zone { node: self.planned(&name)?, zone })
             }
-            Verb::Address { name, address } => self.address(&name, address.address()?),
+            Verb::Address { name, address } => self.address(&name, &address),
             Verb::Replication(args) => self.replicate(args),
             Verb::Plan => self.plan(),
             Verb::Commit(args) => self.commit(&args),
