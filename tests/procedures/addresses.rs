@@ -1,6 +1,7 @@
 //! The procedures of `docs/addresses.md`.
 
 use super::{admin, assert_whole, filled, join, start_with};
+use crate::support::wait_until;
 use dynamo_harness::free_address;
 
 #[test]
@@ -17,6 +18,11 @@ fn a_founder_moves_before_the_first_change() {
 #[ignore = "`.ci/thorough procedures` runs it"]
 fn a_grown_cluster_is_restored_on_new_machines() {
     restore_on_new_machines(false);
+}
+
+#[test]
+#[ignore = "`.ci/thorough procedures` runs it"]
+fn a_cluster_that_reaps_is_restored_on_new_machines() {
     restore_on_new_machines(true);
 }
 
@@ -24,6 +30,7 @@ fn restore_on_new_machines(reap: bool) {
     let mut cluster = filled(3, reap);
     let joiner = cluster.start_joiner();
     join(&cluster, joiner);
+    admin(&cluster, "weight n1 2");
     let addresses = [(); 4].map(|()| free_address());
     (0..4).for_each(|node| cluster.kill(node));
     for node in 0..4 {
@@ -31,12 +38,17 @@ fn restore_on_new_machines(reap: bool) {
         config.nodes.iter_mut().zip(addresses).for_each(|(it, new)| it.address = new);
         config.joiner.iter_mut().for_each(|it| it.address = addresses[3]);
         config.cluster.reap = false;
+        config.reap_ms = 5_000;
         config.hosts.insert("n3".into(), addresses[3].to_string());
         cluster.write_config(&cluster.configs[node]);
         cluster.spawn(node, &["--restored"]);
     }
     assert_whole(&cluster, 3);
+    (0..4).for_each(|node| _ = cluster.obeyed(node, &["clear"]));
     admin(&cluster, &format!("address n0 {}", addresses[0]));
+    let plan = admin(&cluster, "plan");
+    assert!(addresses.iter().all(|it| plan.contains(&it.to_string())), "{plan}");
+    assert!(!plan.contains("weight 2"), "{plan}");
     admin(&cluster, "commit --wait 60");
     assert_whole(&cluster, 0);
     for node in 0..4 {
@@ -46,5 +58,10 @@ fn restore_on_new_machines(reap: bool) {
             config.cluster.reap = reap;
         });
         assert_whole(&cluster, node);
+    }
+    if reap {
+        cluster.succeeds("put gone v --replace");
+        cluster.succeeds("delete gone --replace");
+        wait_until("reaping", || (0..4).any(|node| cluster.counter(node, "reaped") > 0));
     }
 }
