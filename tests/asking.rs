@@ -311,7 +311,7 @@ fn a_printed_scenario_asks_what_its_flags_asked() {
     for flags in [
         "--n 3 --property regular",
         "--n 2 --faults crashes=1",
-        "hint --property converges,refines",
+        "--n 2 --faults drops=1 --property converges --property refines",
     ] {
         let printed = file("asking-printed.toml", &out(&dynamo(&format!("check {flags} --print"))));
         let asked = |output: std::process::Output| {

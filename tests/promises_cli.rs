@@ -23,7 +23,7 @@ fn clause(fault: Fault) -> &'static str {
         Fault::Crash => "a node crashes",
         Fault::Drop => "a message is lost",
         Fault::Duplicate => "a message arrives twice",
-        Fault::Timeout => "a timeout is early",
+        Fault::Timeout => "a node has an early timeout",
         Fault::DiskLoss => "disk",
         Fault::Partition => "the network splits",
         _ => panic!("promises are not asked with a {fault}"),

@@ -6,7 +6,7 @@
 
 use super::{Promise, ample_nodes, proved, settled};
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Cluster, Faults, Quorum, Versioning};
+use crate::scenario::{Cluster, Fault, Faults, Quorum, Versioning};
 use dynamo_protocol::words::listed;
 
 /// A condition that clients or operators must meet for a guarantee to hold.
@@ -90,7 +90,9 @@ impl Terms {
 
     /// The kinds of fault, such as `a crash, a lost message or a partition`.
     pub(super) fn kinds(&self) -> String {
-        let kinds = self.faults.budgets.iter().map(|(it, _)| format!("a {}", it.words().one));
+        let article = |fault| if fault == Fault::Timeout { "an" } else { "a" };
+        let kinds =
+            self.faults.budgets.iter().map(|(it, _)| format!("{} {}", article(it), it.words().one));
         listed(kinds, " or ")
     }
 }

@@ -79,6 +79,16 @@ impl Conclusion {
         }
     }
 
+    /// The other verdict that the goal could have, in one word.
+    pub fn opposite(&self) -> &'static str {
+        match (self.line, self.run.is_some()) {
+            (Some(_), true) => "never",
+            (Some(_), false) => "possible",
+            (None, true) => "holds",
+            (None, false) => "refuted",
+        }
+    }
+
     /// Such as `never with up to 1 delay`.
     pub fn claim(&self) -> String {
         format!("{}{}", self.word(), self.scope)
@@ -97,7 +107,7 @@ impl Conclusion {
 
     /// A clause on why a verdict without a run says little: it is empty, or other owners reverse it.
     pub fn reservation(&self) -> Option<String> {
-        let opposite = if self.line.is_some() { "possible" } else { "refuted" };
+        let opposite = self.opposite();
         let elsewhere =
             self.elsewhere.as_ref().map(|owners| format!("it is {opposite} with {owners}"));
         self.empty.clone().or(elsewhere)

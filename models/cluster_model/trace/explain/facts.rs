@@ -42,6 +42,11 @@ pub(super) enum Fact {
         step: usize,
         replies: Vec<Reply>,
     },
+    /// `write` was acknowledged before the client of `later` sent it.
+    Precedes {
+        write: Write,
+        later: Write,
+    },
     /// The get had its answer before the client of `write` sent it.
     EndedBefore {
         request: Request,

@@ -26,10 +26,11 @@ pub use faults::unnoticed_crash;
 pub(super) use violation::Violation;
 
 use super::Trace;
+use crate::internal::model_like;
 use crate::properties::availability::looks_ahead;
 use crate::{Ghost, Puts};
 use dynamo_scenario::internal::conditions_of;
-use dynamo_scenario::{ClientOutcome, Property};
+use dynamo_scenario::{ClientOutcome, Property, Sought};
 use facts::Fact;
 use requests::Call;
 use serde_json::{Value, json};
@@ -66,16 +67,9 @@ impl Explanation {
         if run.refutes() {
             return Some(Explanation::of(run, None));
         }
-        let claims = run.model.scenario().outcomes();
-        if claims.is_empty() {
-            return None;
-        }
-        let outcome = run.outcome();
-        let is_met = |line: &ClientOutcome| {
-            outcome.includes(line) && conditions_of(line).iter().all(|it| run.last().meets(*it))
-        };
-        let claim =
-            claims.iter().filter(|it| is_met(&it.outcome)).min_by_key(|it| it.is_possible)?;
+        let lines = run.model.scenario().outcomes().iter().enumerate();
+        let met = lines.filter(|(index, it)| ends_in(run, *index, &it.outcome)).map(|it| it.1);
+        let claim = met.min_by_key(|it| it.is_possible)?;
         Some(Explanation::of(run, Some(&claim.outcome)))
     }
 
@@ -109,6 +103,15 @@ impl Explanation {
             _ => None,
         })
     }
+}
+
+/// Whether `run` ends in the outcome `line`, which has this index in its scenario.
+fn ends_in(run: &Trace, index: usize, line: &ClientOutcome) -> bool {
+    // Only a model that seeks the line tells the kinds of failure apart.
+    let seeking = run.model.scenario().clone().seeking(Sought::Line(index));
+    let Ok(model) = model_like(&run.model, &seeking) else { return false };
+    model.outcome_of(run.steps.iter().map(|step| &step.action)).includes(line)
+        && conditions_of(line).iter().all(|it| run.last().meets(*it))
 }
 
 impl<'a> Explainer<'a> {

@@ -102,7 +102,15 @@ impl Explainer<'_> {
                 (Some(put), _) if self.ghost.acknowledged.has(put) => {
                     self.add_acknowledgement(put, self.run.steps.len());
                 }
-                (_, Some(_)) => self.add_get(call, self.missed(call)),
+                (_, Some(_)) => {
+                    let missed = self.missed(call);
+                    self.add_earlier_read(
+                        &named,
+                        call,
+                        self.newest(missed).filter(|it| !self.precedes(*it, call)),
+                    );
+                    self.add_get(call, missed);
+                }
                 (_, None) => self.add_failure(call),
             }
         }
@@ -152,19 +160,41 @@ impl Explainer<'_> {
         let missed = self.missed(&last);
         let candidates = [wanted, acknowledged, read].map(|it| it.shared(missed));
         let missed = candidates.into_iter().find(|it| !it.is_empty()).unwrap_or(missed);
-        let put = self.newest(missed);
-        let follows_a_get = matches!(property, Property::MonotonicReads | Property::Linearizable);
-        if follows_a_get
-            && (property == Property::MonotonicReads || put.is_none_or(|it| !acknowledged.has(it)))
-        {
-            let has_it = |get: &&Call| {
-                put.is_none_or(|put| self.covers(self.returned(get).unwrap_or_default(), put))
-            };
-            if let Some(earlier) = gets.iter().rfind(has_it) {
-                self.add_read(earlier);
+        match (property, self.newest(missed)) {
+            (Property::MonotonicReads, put) => self.add_earlier_read(&gets, &last, put),
+            (Property::Linearizable, Some(put)) if !self.precedes(put, &last) => {
+                self.add_earlier_read(&gets, &last, Some(put));
+                self.add_later_write(put, self.returned(&last).unwrap_or_default());
             }
+            (Property::Linearizable, None) => _ = gets.last().map(|it| self.add_read(it)),
+            _ => {}
         }
         self.add_get(&last, missed);
+    }
+
+    /// Whether `put` was acknowledged before `call` began.
+    fn precedes(&self, put: usize, call: &Call) -> bool {
+        self.run.before(call.began).run.ghost.acknowledged.has(put)
+    }
+
+    /// Says what the last of `gets` has read that saw `put`, and that ended before `later` began.
+    fn add_earlier_read(&mut self, gets: &[Call], later: &Call, put: Option<usize>) {
+        let Some(put) = put else { return };
+        let has_seen_it = |get: &&Call| {
+            get.end.as_ref().is_some_and(|end| end.0 < later.began)
+                && self.returned(get).is_some_and(|it| self.covers(it, put))
+        };
+        if let Some(get) = gets.iter().rfind(has_seen_it) {
+            self.add_read(get);
+        }
+    }
+
+    /// Names a write of `returned` that was sent only after `put` was acknowledged.
+    fn add_later_write(&mut self, put: usize, returned: Puts) {
+        let later = self.calls.iter().filter(|it| self.precedes(put, it));
+        if let Some(later) = later.filter_map(|it| it.put).find(|it| returned.has(*it)) {
+            self.add(Fact::Precedes { write: self.run.write(put), later: self.run.write(later) });
+        }
     }
 
     pub(super) fn add_last_failure(&mut self) {

@@ -115,6 +115,9 @@ fn clause(fact: &Fact) -> Option<String> {
             format!("{request} read {}", contents(replies))
         }
         Fact::EndedBefore { request, write } => format!("{request} ended before {write} was sent"),
+        Fact::Precedes { write, later } => {
+            format!("{write} was acknowledged before {later} was sent")
+        }
         Fact::Lacks { write, why, at } => lack(write, *why, at),
         Fact::Outranked { write, by, last_writer_wins: true, .. } => {
             format!("last-writer-wins kept {} and dropped {write}", and(by))
@@ -132,6 +135,13 @@ fn clause(fact: &Fact) -> Option<String> {
         Fact::Failed { request, failure: why, .. } => failure(request, why),
         Fact::Refilling { node, .. } => {
             format!("{node} was still refilling, so its copy did not count")
+        }
+        Fact::Shortage { need, owners } if usize::from(*need) == owners.len() => {
+            format!(
+                "a request needs {} {}",
+                by_number(owners, "the owner", "all of the owners"),
+                and(owners)
+            )
         }
         Fact::Shortage { need, owners } => {
             format!("a request needs {need} of the owners {}", and(owners))

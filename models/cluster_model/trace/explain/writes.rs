@@ -73,10 +73,9 @@ impl Explainer<'_> {
         if self.has(self.run.before(end), node, put) || self.add_drop(node, put, end) {
             return;
         }
-        if let Some((why, place)) = self.why_unreached(node, put, end) {
-            let at = vec![At { node, step: place + 1 }];
-            self.add(Fact::Lacks { write: self.run.write(put), why, at });
-        }
+        let (why, place) = self.why_unreached(node, put, end);
+        let at = vec![At { node, step: place + 1 }];
+        self.add(Fact::Lacks { write: self.run.write(put), why, at });
     }
 
     /// Says how `node` last lost or declined `put` before the step `end`. Returns whether it did.
@@ -154,17 +153,16 @@ impl Explainer<'_> {
         Fact::Outranked { write, by, at, last_writer_wins: self.run.model.is_register() }
     }
 
-    /// Why `put` has not come to `node` before the step `end`, and the step that shows it. `None` for a
-    /// fallback that was never meant to get it.
-    fn why_unreached(&self, node: NodeId, put: usize, end: usize) -> Option<(Lack, usize)> {
+    /// Why `put` has not come to `node` before the step `end`, and the step that shows it.
+    fn why_unreached(&self, node: NodeId, put: usize, end: usize) -> (Lack, usize) {
         let (run, state, key) = (self.run, self.run.before(end), self.key_of(put));
         if !(0..=end).any(|at| run.node_ids().any(|it| self.has(run.before(at), it, put))) {
-            return Some((Lack::Unstored, end));
+            return (Lack::Unstored, end);
         }
         let is_for_it =
             |to: NodeId, message: &Message| to == node && self.carried(message, put).is_some();
         if state.network.iter().any(|it| is_for_it(it.to, &it.message)) {
-            return Some((Lack::InFlight, end));
+            return (Lack::InFlight, end);
         }
         for holder in run.node_ids() {
             let hint =
@@ -172,20 +170,16 @@ impl Explainer<'_> {
             if let Some(Record::Object(hint)) = hint
                 && self.covers(self.puts_in(key, &hint), put)
             {
-                return Some((Lack::HintOn(holder), end));
+                return (Lack::HintOn(holder), end);
             }
         }
         let sent = |it: &&Flight| it.sent < end && is_for_it(it.to, &it.message);
         let sent = Vec::from_iter(run.flights.iter().filter(sent));
         if let Some(lost) = sent.iter().flat_map(|it| &it.ends).filter(|it| **it < end).max() {
-            return Some((Lack::MessageLost, *lost));
-        }
-        let ring = state.up(node).map_or(&**run.model.config().ring(), |it| it.ring());
-        if !ring.preference_list(key).contains_primary(node) {
-            return None;
+            return (Lack::MessageLost, *lost);
         }
         let is_of_this_run = self.calls.iter().any(|it| it.put == Some(put));
-        Some((if sent.is_empty() && is_of_this_run { Lack::Unsent } else { Lack::Unreached }, end))
+        (if sent.is_empty() && is_of_this_run { Lack::Unsent } else { Lack::Unreached }, end)
     }
 
     /// Says which replicas had an acknowledged write of `puts`, and what became of each copy.

@@ -77,7 +77,7 @@ pub(super) fn verdict(args: &CheckArgs, one: &Conclusion) -> String {
     let mut text = one.answer();
     text.extend(one.cause().map(|cause| format!(" {cause}")));
     if one.outcome == Outcome::Different && args.question.with.is_empty() {
-        text += " The file expects the opposite.";
+        text += &format!(" The file expects `{}`.", one.opposite());
     }
     let mut lines = vec![hanging("  ", &text)];
     // `delays::text` says how far the properties were searched.

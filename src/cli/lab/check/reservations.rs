@@ -52,7 +52,7 @@ pub(super) fn placements_of_the_suite(all: &[Unlisted<'_>]) -> Option<String> {
         |it: &&Unlisted<'_>| is_built_in(it.named) && !placements(&it.others).is_empty();
     let count = all.iter().filter(is_narrow).count();
     let text = format!(
-        "In {count} of the scenarios, the keys were not tried with all owners. The check of one scenario names them."
+        "In {count} of the scenarios, not all owners of the keys were tried. A single check says more."
     );
     (count > 0).then(|| paragraph("", &text))
 }
