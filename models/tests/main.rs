@@ -28,6 +28,7 @@ mod engines;
 mod exact;
 mod expiry;
 mod explorer;
+mod facts;
 mod false_holds;
 mod falsifier;
 mod families;
