@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 const EXACT: &[&str] = &[
     "acknowledged/step",
     "acknowledged/write",
+    "acknowledged/counted",
     "acknowledged/replicas/0/node",
     "acknowledged/replicas/0/is-fallback",
     "read/step",
@@ -18,7 +19,6 @@ const EXACT: &[&str] = &[
     "read/replies/0/is-fallback",
     "fault/node",
     "fault/kind",
-    "fault/restarts",
     "failed/step",
     "failed/need",
     "left/is-permanent",

@@ -17,10 +17,7 @@ pub(super) fn fault(run: &Run, fact: &Value) -> Checked {
             ensure!(run.before(step).host(*node).disk().goes_back(), "the disk has no backup");
             json!({"kind": "backup", "node": node.0})
         }
-        Action::Crash(node) => {
-            let restarts = run.trace.steps[step..].iter().any(|it| it.after.up(*node).is_some());
-            json!({"kind": "crash", "node": node.0, "restarts": restarts})
-        }
+        Action::Crash(node) => json!({"kind": "crash", "node": node.0}),
         Action::Recover(node) if down_from_the_start(run).contains(node) => {
             json!({"kind": "return", "node": node.0})
         }

@@ -3,6 +3,7 @@
 use super::fields::{Checked, list, word};
 use super::requests::is_refilling;
 use super::run::{Nodes, Run, objects, writes_in};
+use dynamo_models::scenario::ReadRepair;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::versions::Object;
 use serde_json::Value;
@@ -29,10 +30,7 @@ fn is_left(run: &Run, fact: &Value, step: usize) -> Checked<bool> {
             let found = keys.map(|key| is_stored(run, fact, step, key));
             found.collect::<Checked<Vec<bool>>>()?.contains(&true)
         }
-        "refill" => match fact.get("node") {
-            Some(it) => is_refilling(run, step, run.node(it)?),
-            None => run.node_set(&fact["nodes"])?.iter().all(|it| is_refilling(run, step, *it)),
-        },
+        "refill" => run.node_set(&fact["nodes"])?.iter().all(|it| is_refilling(run, step, *it)),
         "open-change" => up().any(|it| it.membership().is_some_and(|it| it.change().is_some())),
         "layouts" => {
             BTreeSet::from_iter(up().map(|it| it.membership().map(|it| it.digest()))).len() > 1
@@ -84,6 +82,7 @@ pub(super) fn off(run: &Run, fact: &Value) -> Checked {
     let cluster = &run.trace.model.scenario().cluster;
     let is_on = match word(&fact["setting"]) {
         "handoff" => cluster.handoff,
+        "read-repair" => cluster.read_repair != ReadRepair::Off,
         "anti-entropy" => cluster.anti_entropy,
         setting => return Err(format!("the setting `{setting}` is unknown")),
     };

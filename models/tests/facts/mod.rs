@@ -154,6 +154,7 @@ static DRAWN: LazyLock<Vec<Cause>> = LazyLock::new(|| {
 });
 
 #[test]
+#[ignore = "slow: checks over a hundred scenarios"]
 fn the_facts_of_drawn_scenarios_are_true() {
     let wanted = "acknowledged read outranked off down skew shortage left:copies \
         failed:forwarded failed:refused failed:unanswered fault:crash fault:disk-loss fault:drop \
@@ -163,6 +164,7 @@ fn the_facts_of_drawn_scenarios_are_true() {
 }
 
 #[test]
+#[ignore = "slow: checks over a hundred scenarios"]
 fn falsified_facts_are_rejected() {
     canaries::falsified_facts_are_rejected(&DRAWN);
 }

@@ -25,6 +25,7 @@ pub(super) fn acknowledged(run: &Run, fact: &Value) -> Checked {
     let answer = answer_in(write, step)?;
     let Answer::Stored { replicas } = answer else { return Err(format!("the answer is {answer}")) };
     let mut holders = roles(replicas);
+    ensure!(fact["counted"] == holders.len(), "the answer counts {replicas:?}");
     holders.retain(|node, _| run.has_had(step + 1, *node, write));
     ensure!(run.replicas(&fact["replicas"])? == holders, "{holders:?} of {replicas:?} have had it");
     Ok(())
@@ -109,7 +110,10 @@ pub(super) fn failed(run: &Run, fact: &Value) -> Checked {
     let (request, step) = (run.request(&fact["request"])?, run.step_in(fact)?);
     let (kind, action) = (word(&fact["kind"]), &run.step(step)?.action);
     let is_true = match kind {
-        "unanswered" => request.given_up == Some(step) && fact["node"] == request.node.0,
+        "unanswered" | "not-sent" => {
+            let is_unsent = request.sent.is_none() && run.before(step).up(request.node).is_none();
+            request.given_up == Some(step) && fact["node"] == request.node.0 && is_unsent == (kind == "not-sent")
+        }
         "answer-lost" => request.sent == Some(step) && matches!(action, Action::LoseAnswer { .. }),
         _ => return failed_with_answer(run, fact, request, step),
     };
@@ -156,6 +160,12 @@ fn failed_with_answer(run: &Run, fact: &Value, request: &Request, step: usize) -
                 && fact["zone"].as_str().is_none_or(is_in)
         }
         ("unrepaired", Answer::QuorumUnavailable { .. }) => request.op == "get" && is_blocking(run),
+        ("renewed", Answer::QuorumUnavailable { .. }) => {
+            let steps = request.sent.unwrap_or(1)..=decided + 1;
+            let mut views = Vec::from_iter(steps.filter_map(|it| Some(run.before(it).up(coordinator)?.view())));
+            views.dedup();
+            run.node(&fact["node"])? == coordinator && views.len() > 1
+        }
         ("forwarded", Answer::TimedOut) => {
             let ends = (run.node(&fact["node"])?, run.node(&fact["to"])?);
             let mut flights = run.flights(request).filter(|it| (it.from, it.to) == ends);
@@ -164,7 +174,9 @@ fn failed_with_answer(run: &Run, fact: &Value, request: &Request, step: usize) -
         ("refused", Answer::Refused(_)) | ("session-forgotten", Answer::OtherSession { .. }) => {
             run.node(&fact["node"])? == coordinator
         }
-        ("timed-out", Answer::TimedOut) => fact.get("node").is_none_or(|it| *it == coordinator.0),
+        ("timed-out", Answer::TimedOut | Answer::QuorumUnavailable { .. }) => {
+            [coordinator, request.node].contains(&run.node(&fact["node"])?)
+        }
         _ => false,
     };
     ensure!(is_true, "{coordinator} answered `{answer}`, and had heard {heard:?}");

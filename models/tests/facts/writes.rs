@@ -55,13 +55,16 @@ fn lacks_after(run: &Run, write: &Request, why: &str, node: NodeId, step: usize)
     let is_true = match why {
         "message-lost" => is_offered && is_lost,
         "disk-full" => is_offered && !is_lost && disk.is_full,
+        "other-layout" => {
+            let view = before.up(node).map(|it| it.view());
+            is_offered && matches!(&it.action, Action::Deliver(it) | Action::Duplicate(it) if Some(it.view) != view)
+        }
         "declined" => is_offered && !is_lost && !disk.is_full,
         "disk-lost" => had && [Action::LoseDisk(node), Action::Wipe(node)].contains(&it.action),
         "buffer-lost" => had && it.action == Action::Crash(node) && !disk.goes_back(),
         "backup" => had && it.action == Action::Crash(node) && disk.goes_back(),
-        "expired" => {
-            had && matches!(it.action, Action::ExpireHint { .. } | Action::ExpireTombstones(_))
-        }
+        "hint-expired" => had && matches!(it.action, Action::ExpireHint { .. }),
+        "tombstone-expired" => had && matches!(it.action, Action::ExpireTombstones(_)),
         "handed-off" => {
             let message = flight.map(|it| &it.message);
             is_removed

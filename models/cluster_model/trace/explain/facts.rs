@@ -30,10 +30,12 @@ pub(super) enum Fact {
         step: usize,
         choices: Vec<String>,
     },
-    /// The client is told in this step that its write is stored. `replicas` have held it by then.
+    /// The client is told in this step that its write is stored. The answer has `counted` replicas.
+    /// Of these, `replicas` have held it by then.
     Acknowledged {
         write: Write,
         step: usize,
+        counted: usize,
         replicas: Vec<Replica>,
     },
     /// The copies that a get has merged for its answer in this step.
@@ -160,13 +162,16 @@ pub(super) enum Lack {
     // In the step, a message with the write does not arrive, or arrives in vain.
     MessageLost,
     DiskFull,
+    /// The sender has another layout than the node.
+    OtherLayout,
     Declined,
 
     // In the step, the node loses the write.
     DiskLost,
     BufferLost,
     Backup,
-    Expired,
+    HintExpired,
+    TombstoneExpired,
     HandedOff,
     Reaped,
     /// The node drops a key that it no longer owns.
@@ -191,6 +196,10 @@ pub(super) enum Failure {
     },
     /// Blocking read repair has reached too few replicas.
     Unrepaired,
+    /// The layout of the coordinator `node` has changed, so it has begun to count again.
+    Renewed {
+        node: NodeId,
+    },
     Forwarded {
         node: NodeId,
         to: NodeId,
@@ -206,6 +215,10 @@ pub(super) enum Failure {
         node: NodeId,
     },
     Unanswered {
+        node: NodeId,
+    },
+    /// The client may ask only `node`, which is down.
+    NotSent {
         node: NodeId,
     },
     AnswerLost,

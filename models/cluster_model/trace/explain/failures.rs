@@ -4,11 +4,12 @@ use super::Explainer;
 use super::facts::{Fact, Failure, Replica};
 use super::requests::{Call, End, open_request};
 use super::writes::replicas_of;
-use crate::{Action, State};
+use crate::{Action, Disk, State};
 use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::level::Count;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
-use dynamo_protocol::node::OpenRequest;
-use dynamo_scenario::{Property, Quorum};
+use dynamo_protocol::node::{Node, OpenRequest};
+use dynamo_scenario::{Property, Quorum, ReadRepair};
 use std::collections::BTreeSet;
 
 impl Explainer<'_> {
@@ -16,8 +17,11 @@ impl Explainer<'_> {
         let Some((end, how)) = &call.end else { return };
         let failure = match *how {
             End::AnswerLost => Failure::AnswerLost,
+            End::GaveUp(node) if call.began == *end => Failure::NotSent { node },
             End::GaveUp(node) => Failure::Unanswered { node },
-            End::Answer(node, Answer::OtherSession { .. }) => Failure::SessionForgotten { node },
+            End::Answer(node, Answer::OtherSession { .. }) => {
+                Failure::SessionForgotten { node: self.origin_of_answer(node, *end).0 }
+            }
             End::Answer(node, Answer::Refused(refusal)) => {
                 let (node, place) = self.origin_of_answer(node, *end);
                 Failure::Refused { node, reason: reason(refusal, self.run.before(place), node) }
@@ -54,67 +58,99 @@ impl Explainer<'_> {
         }
     }
 
-    /// Says which replicas the coordinator `node` had counted when it gave up in the step `place`.
-    fn add_missed_quorum(
-        &mut self,
-        call: &Call,
-        (node, place): (NodeId, usize),
-        (got, need): (u8, u8),
-    ) {
+    /// Says why the coordinator `node` gave up in the step `place`. It has told the client `count`: the
+    /// answers that it got, and those that it needed.
+    fn add_missed_quorum(&mut self, call: &Call, (node, place): (NodeId, usize), count: (u8, u8)) {
         let (run, state) = (self.run, self.run.before(place));
         let (Some(coordinator), Some((end, _))) = (state.up(node), &call.end) else { return };
         let key = &run.model.plan().keys()[call.key];
-        let owners = coordinator.ring().preference_list(key).primaries();
-        let replica = |node| Replica { node, is_fallback: !owners.contains(&node) };
-        let mut asked = BTreeSet::from_iter(owners.iter().copied());
-        let (mut is_repairing, mut replicas) = (false, Vec::new());
-        match open_request(state, node, call.id) {
-            Some(OpenRequest::Put { tally, .. }) => {
-                asked.extend(tally.asked().filter(|it| it.home.is_none()).map(|it| it.node));
-                replicas = replicas_of(&tally.replicas());
-            }
-            Some(OpenRequest::Get { copies, result, .. }) => {
-                (is_repairing, replicas) =
-                    (result.is_some(), copies.into_keys().map(replica).collect());
-            }
-            // The request fails at once, so only the coordinator can have counted.
-            _ if got == 1 => replicas.push(replica(node)),
-            _ => {}
-        }
-        let missing = Vec::from_iter(
-            asked.into_iter().filter(|it| replicas.iter().all(|one| one.node != *it)),
+        let mut owners = BTreeSet::from_iter(
+            coordinator.ring().preference_list(key).primaries().iter().copied(),
         );
-        let step = run.model.plan().step(call.client, call.index);
-        let quorum = step.map_or(run.model.scenario().final_quorum(), |it| it.quorum);
-        let level = quorum.and_then(Quorum::level).unwrap_or_default().words(call.put.is_some());
-        let is_changing = coordinator.membership().is_some_and(|it| it.change().is_some());
-        let zone = |node: &NodeId| run.model.scenario().placement.zone(node.0);
-        let failure = if is_repairing {
-            Failure::Unrepaired
-        } else if replicas.len() == usize::from(got)
-            && !is_changing
-            && (level.is_empty() || zone(&node).is_none())
-        {
-            Failure::TooFew { need, replicas }
-        } else if let Some(first) = missing.first() {
-            let zone = zone(first).filter(|_| missing.iter().all(|it| zone(it) == zone(first)));
-            let (missing, level) = (missing.clone(), level.trim().to_string());
-            Failure::Missing { missing, zone: zone.map(|it| it.to_string()), level }
-        } else {
-            Failure::TimedOut { node }
+        let replica = |node| Replica { node, is_fallback: !owners.contains(&node) };
+        let replicas = match open_request(state, node, call.id) {
+            Some(OpenRequest::Put { tally, .. }) => {
+                owners.extend(tally.asked().filter(|it| it.home.is_none()).map(|it| it.node));
+                replicas_of(&tally.replicas())
+            }
+            Some(OpenRequest::Get { copies, .. }) => copies.into_keys().map(replica).collect(),
+            // The request fails at once, so only the coordinator can have counted.
+            _ if count.0 == 1 => vec![replica(node)],
+            _ => Vec::new(),
         };
+        owners.retain(|it| replicas.iter().all(|one| one.node != *it));
+        let missing = Vec::from_iter(owners);
+        let failure = self.special_failure(call, node, place);
+        let failure =
+            failure.or_else(|| self.shortfall(call, coordinator, (replicas, &missing), count));
+        let failure = failure.unwrap_or(Failure::TimedOut { node });
         self.add(Fact::Failed { request: self.request(call), step: end + 1, failure });
-        for node in missing.into_iter().filter(|_| call.put.is_none()) {
-            let is_refusal =
-                |message: &Message| *message == AnyLayout::Refilling { id: call.id }.into();
+        for owner in missing.into_iter().filter(|_| call.put.is_none()) {
+            let refusal = Message::from(AnyLayout::Refilling { id: call.id });
             let refusal = run
                 .flights
                 .iter()
-                .find(|it| it.from == node && it.sent <= place && is_refusal(&it.message));
-            let asked =
-                refusal.map(|it| it.sent).or((node == coordinator.id()).then_some(call.began));
-            self.add_refill(node, key, asked);
+                .find(|it| it.from == owner && it.sent <= place && it.message == refusal);
+            self.add_refill(
+                owner,
+                key,
+                refusal.map(|it| it.sent).or((owner == node).then_some(call.began)),
+            );
         }
+    }
+
+    /// The failures that the replicas' first answers do not explain.
+    fn special_failure(&self, call: &Call, node: NodeId, place: usize) -> Option<Failure> {
+        let (run, step) = (self.run, &self.run.steps[place]);
+        let open = |place| open_request(run.before(place), node, call.id);
+        let view = |state: &State| state.up(node).map(|it| it.view());
+        if (call.began..=place)
+            .any(|it| open(it).is_some() && view(run.before(it)) != view(&step.after))
+        {
+            return Some(Failure::Renewed { node });
+        }
+        if call.put.is_some() || run.model.config().settings().read_repair != ReadRepair::Blocking {
+            return None;
+        }
+        // A further copy cannot end the reading in a failure, but only the repair that it begins.
+        let is_copy = |it: usize| {
+            matches!(run.flights[it].message, Message::AnyLayout(AnyLayout::Copy { .. }))
+        };
+        if step.flight.is_some_and(is_copy)
+            || matches!(open(place), Some(OpenRequest::Get { result: Some(_), .. }))
+        {
+            return Some(Failure::Unrepaired);
+        }
+        // The coordinator's own copy may have ended the reading, and its own repair may have failed.
+        let counts_itself = open(place).is_none() || run.model.scenario().asks_sloppily();
+        (counts_itself && step.after.host(node).disk().is_full)
+            .then_some(Failure::TimedOut { node })
+    }
+
+    /// Gives the counted `replicas` if the request needs one quorum, and else the `missing` owners.
+    fn shortfall(
+        &self,
+        call: &Call,
+        coordinator: &Node<Disk>,
+        (replicas, missing): (Vec<Replica>, &[NodeId]),
+        (got, need): (u8, u8),
+    ) -> Option<Failure> {
+        let scenario = self.run.model.scenario();
+        let step = self.run.model.plan().step(call.client, call.index);
+        let quorum = step.map_or(scenario.final_quorum(), |it| it.quorum);
+        let level = quorum.and_then(Quorum::level).unwrap_or_default();
+        let counts_zones =
+            level.is_local() || [level.replicas, level.owners].contains(&Some(Count::EachQuorum));
+        let is_changing = coordinator.membership().is_some_and(|it| it.change().is_some());
+        if replicas.len() == usize::from(got) && !is_changing && !counts_zones {
+            return Some(Failure::TooFew { need, replicas });
+        }
+        let zone_of = |node: &NodeId| scenario.placement.zone(node.0);
+        let zone = zone_of(missing.first()?).filter(|_| counts_zones);
+        let zone =
+            zone.filter(|_| missing.iter().all(|it| zone_of(it) == zone)).map(|it| it.to_string());
+        let level = level.words(call.put.is_some()).trim().to_string();
+        Some(Failure::Missing { missing: missing.to_vec(), zone, level })
     }
 
     fn add_refill(&mut self, node: NodeId, key: &Key, place: Option<usize>) {

@@ -15,7 +15,6 @@ use std::fmt;
 pub(super) enum FaultFact {
     Crash {
         node: NodeId,
-        restarts: bool,
     },
     /// A crash takes the disk back to an earlier state.
     Backup {
@@ -102,10 +101,7 @@ impl Trace {
             Action::Crash(node) if step.after.host(node).disk().is_older() => {
                 FaultFact::Backup { node }
             }
-            Action::Crash(node) => {
-                let restarts = self.steps[place..].iter().any(|it| it.after.up(node).is_some());
-                FaultFact::Crash { node, restarts }
-            }
+            Action::Crash(node) => FaultFact::Crash { node },
             Action::Recover(node) if self.model.down().has(node.0) => FaultFact::Return { node },
             Action::LoseDisk(node) => FaultFact::DiskLoss { node },
             Action::Fill(node) => FaultFact::FullDisk { node },
@@ -141,10 +137,9 @@ impl Trace {
 impl fmt::Display for FaultFact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            FaultFact::Crash { node, restarts: false } => write!(f, "{node} crashed"),
-            FaultFact::Crash { node, restarts: true } => write!(f, "{node} crashed and restarted"),
+            FaultFact::Crash { node } => write!(f, "{node} crashed"),
             FaultFact::Backup { node } => write!(f, "{node} went back to a backup"),
-            FaultFact::Return { node } => write!(f, "{node} came back"),
+            FaultFact::Return { node } => write!(f, "{node} came back later"),
             FaultFact::DiskLoss { node } => write!(f, "{node} lost its disk"),
             FaultFact::FullDisk { node } => write!(f, "the disk of {node} was full"),
             FaultFact::Partition { nodes } => {

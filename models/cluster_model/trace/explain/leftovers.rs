@@ -7,6 +7,7 @@ use crate::{Disk, Puts, State};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
+use dynamo_scenario::ReadRepair;
 
 impl Explainer<'_> {
     /// A counterexample may end as soon as the replicas are doomed. The facts are then those of the
@@ -34,6 +35,10 @@ impl Explainer<'_> {
             }
             Leftover::Copies { copies } => {
                 self.add_missing_copies(copies, place);
+                let has_get = self.calls.iter().any(|it| it.put.is_none());
+                if has_get && settings.read_repair == ReadRepair::Off {
+                    self.add(Fact::Off { setting: "read-repair" });
+                }
                 if !settings.anti_entropy {
                     self.add(Fact::Off { setting: "anti-entropy" });
                 }

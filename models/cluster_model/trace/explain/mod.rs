@@ -132,7 +132,14 @@ impl<'a> Explainer<'a> {
                 }
             }
         }
-        if !self.facts.contains(&fact) {
+        let is_known = |known: &Fact| match (known, &fact) {
+            // The same merge happens on each replica.
+            (Fact::Outranked { write: one, .. }, Fact::Outranked { write: other, .. }) => {
+                one == other
+            }
+            _ => *known == fact,
+        };
+        if !self.facts.iter().any(is_known) {
             self.facts.push(fact);
         }
     }

@@ -5,13 +5,13 @@ use super::facts::{Fact, Reply, Request};
 use super::writes::replicas_of;
 use crate::identify::versions_in;
 use crate::plan::request_id;
-use crate::shown::objects;
 use crate::trace::{Event, Trace};
-use crate::{Action, Puts, State};
+use crate::{Action, Host, Puts, State};
 use dynamo_judge::internal::refused;
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::message::{Answer, AnyLayout, Message};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
 use dynamo_protocol::node::OpenRequest;
+use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
 use dynamo_scenario::internal::names_request;
 use dynamo_scenario::{ClientOutcome, Property};
@@ -289,7 +289,7 @@ impl Explainer<'_> {
             return None;
         };
         let (run, key) = (self.run, &self.run.model.plan().keys()[call.key]);
-        let (last, copies) = self.merged_copies(call, *node, *end)?;
+        let (last, copies) = self.merged_copies(call, (*node, *end), replicas)?;
         let (mut replies, mut merged) = (Vec::new(), None::<Object>);
         for replica in replicas_of(replicas) {
             let Some(copy) = copies.get(&replica.node) else { continue };
@@ -316,7 +316,12 @@ impl Explainer<'_> {
 
     /// The step that fixes the result of a get, and the copies that its coordinator `node` has then.
     /// With blocking read repair, that step comes before the answer in the step `end`.
-    fn merged_copies(&self, call: &Call, node: NodeId, end: usize) -> Option<(usize, Copies)> {
+    fn merged_copies(
+        &self,
+        call: &Call,
+        (node, end): (NodeId, usize),
+        replicas: &Replicas,
+    ) -> Option<(usize, Copies)> {
         let open = |place| open_get(self.run.before(place), node, call.id);
         let last =
             (call.began..=end).rfind(|it| !open(*it).is_some_and(|(_, is_fixed)| is_fixed))?;
@@ -330,7 +335,10 @@ impl Explainer<'_> {
             copies.insert(it.from, object.clone());
         } else {
             let key = &self.run.model.plan().keys()[call.key];
-            copies.entry(node).or_insert_with(|| own_copy(self.run.before(last), node, key));
+            let is_fallback = replicas.fallbacks.contains(&node);
+            copies
+                .entry(node)
+                .or_insert_with(|| own_copy(self.run.before(last).host(node), key, is_fallback));
         }
         Some((last, copies))
     }
@@ -348,7 +356,14 @@ pub(super) fn open_request(state: &State, node: NodeId, id: RequestId) -> Option
     Some(state.up(node)?.progress([id]).requests.pop()?.1)
 }
 
-fn own_copy(state: &State, node: NodeId, key: &Key) -> Option<Object> {
-    let copies = objects(state.host(node).disk()).filter(|it| it.0 == key);
-    copies.map(|it| it.1.clone()).reduce(|all, it| all.merge(&it))
+/// An owner answers from its copy, and a fallback from its hints.
+fn own_copy(host: &Host, key: &Key, is_fallback: bool) -> Option<Object> {
+    let copies = host.disk().records().filter_map(|record| match record {
+        (RecordKey::Object(it), Record::Object(copy)) if it == key && !is_fallback => Some(copy),
+        (RecordKey::Hint { key: it, .. }, Record::Object(hint)) if it == key && is_fallback => {
+            Some(hint)
+        }
+        _ => None,
+    });
+    copies.cloned().reduce(|all, it| all.merge(&it))
 }

@@ -10,27 +10,17 @@ use std::fmt;
 /// The faults in one sentence, and then one sentence for each other fact except the violation.
 pub(super) fn causes(facts: &[Fact]) -> Vec<String> {
     let (mut faults, mut commands, mut others) = (Vec::new(), Vec::new(), Vec::new());
-    let mut needs_no_fault = true;
-    for fact in facts {
-        let Some(clause) = clause(fact) else {
-            let needs_one = matches!(
-                fact,
-                Fact::Violation(Violation::Unavailable { .. } | Violation::UnavailableSomehow)
-            );
-            needs_no_fault &= !needs_one;
-            continue;
-        };
+    for fact in facts.iter().filter(|it| !facts.iter().any(|other| replaces(other, it))) {
         let list = match fact {
             Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } => &mut faults,
             Fact::Command { .. } => &mut commands,
             _ => &mut others,
         };
-        needs_no_fault &=
-            !matches!(fact, Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } | Fact::Bug { .. });
-        if !list.contains(&clause) && !facts.iter().any(|other| names_the_fault(other, fact)) {
+        if let Some(clause) = clause(fact).filter(|it| !list.contains(it)) {
             list.push(clause);
         }
     }
+    let needs_no_fault = !facts.iter().any(is_a_fault);
     let mut all = Vec::new();
     if needs_no_fault {
         all.push("no fault is needed".to_string());
@@ -43,16 +33,31 @@ pub(super) fn causes(facts: &[Fact]) -> Vec<String> {
     all.iter().chain(&others).map(sentence).collect()
 }
 
-/// Whether the sentence of `fact` already tells of `fault`.
-fn names_the_fault(fact: &Fact, fault: &Fact) -> bool {
-    let Fact::Fault { step, .. } = fault else { return false };
+fn is_a_fault(fact: &Fact) -> bool {
     match fact {
-        Fact::Lacks { why, at, .. } => {
-            use Lack::{Backup, BufferLost, DiskLost, Expired, MessageLost};
-            matches!(why, Backup | BufferLost | DiskLost | Expired | MessageLost)
-                && at.iter().any(|it| it.step == *step)
+        Fact::Violation(it) => {
+            matches!(it, Violation::Unavailable { .. } | Violation::UnavailableSomehow)
         }
-        Fact::Failed { step: same, failure: Failure::AnswerLost, .. } => same == step,
+        _ => matches!(fact, Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } | Fact::Bug { .. }),
+    }
+}
+
+/// Whether the sentence of `fact` makes that of `fault` unnecessary.
+fn replaces(fact: &Fact, fault: &Fact) -> bool {
+    use Lack::{Backup, BufferLost, DiskLost, HintExpired, MessageLost, TombstoneExpired};
+    match (fact, fault) {
+        (Fact::Lacks { why, at, .. }, Fact::Fault { step, .. }) => {
+            matches!(
+                why,
+                Backup | BufferLost | DiskLost | HintExpired | MessageLost | TombstoneExpired
+            ) && at.iter().any(|it| it.step == *step)
+        }
+        (
+            Fact::Failed { step, failure: Failure::AnswerLost, .. },
+            Fact::Fault { step: same, .. },
+        ) => step == same,
+        (Fact::Violation(Violation::Unavailable { .. }), Fact::Down { .. } | Fact::Skew) => true,
+        (Fact::Violation(Violation::Fragile { .. }), Fact::Skew) => true,
         _ => false,
     }
 }
@@ -106,6 +111,12 @@ fn clause(fact: &Fact) -> Option<String> {
         Fact::Bug { step, choices } => {
             format!("the injected bug `{}` first acts in step {step}", choices.join(", "))
         }
+        Fact::Acknowledged { write, counted, replicas, .. } if *counted > replicas.len() => {
+            format!(
+                "{write} was acknowledged for {counted} replicas, of which only {} had it",
+                and(replicas)
+            )
+        }
         Fact::Acknowledged { write, replicas, .. } => {
             format!("{write} was acknowledged once {} had it", and(replicas))
         }
@@ -148,7 +159,7 @@ fn clause(fact: &Fact) -> Option<String> {
         }
         Fact::Left { is_permanent: true, leftover, .. } => format!("in the end, {leftover}"),
         Fact::Left { is_permanent: false, leftover, .. } => format!("again and again, {leftover}"),
-        Fact::Off { setting } => format!("{setting} is off"),
+        Fact::Off { setting } => format!("`{setting}` is off"),
         Fact::Violation(_) => return None,
     })
 }
@@ -163,6 +174,9 @@ fn lack(write: &Write, why: Lack, at: &[At]) -> String {
         Lack::Unreached => format!("{write} had not reached {nodes}"),
         Lack::MessageLost => format!("{write} was lost on its way to {nodes}"),
         Lack::DiskFull => format!("{nodes} had no room for {write}"),
+        Lack::OtherLayout => {
+            format!("{nodes} ignored {write}, because its sender had another layout")
+        }
         Lack::Declined => format!("{nodes} got {write}, but did not store it"),
         Lack::DiskLost => {
             format!("{nodes} lost {write} with {its} {}", by_number(at, "disk", "disks"))
@@ -171,7 +185,8 @@ fn lack(write: &Write, why: Lack, at: &[At]) -> String {
             format!("{nodes} crashed, and lost {write} with {its} unflushed writes")
         }
         Lack::Backup => format!("{nodes} went back to a backup without {write}"),
-        Lack::Expired => format!("{write} expired on {nodes}"),
+        Lack::HintExpired => format!("the hint of {write} expired on {nodes}"),
+        Lack::TombstoneExpired => format!("the tombstone of {write} expired on {nodes}"),
         Lack::HandedOff => format!("{nodes} released {its} hint of {write} after a handoff"),
         Lack::Reaped => format!("{nodes} removed the tombstone of {write}"),
         Lack::Moved => format!("{nodes} no longer owned the key, and dropped {write}"),
@@ -203,6 +218,10 @@ fn failure(request: &Request, failure: &Failure) -> String {
             format!("{node} did not serve the session of {request}")
         }
         Failure::Unanswered { node } => format!("{request} got no answer from {node}"),
+        Failure::NotSent { node } => format!("{request} could not be sent to {node}"),
+        Failure::Renewed { node } => format!(
+            "the layout changed, so {node} counted the replicas of {request} again, and got too few"
+        ),
         Failure::AnswerLost => format!("the answer to {request} was lost"),
     }
 }

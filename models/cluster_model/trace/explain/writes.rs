@@ -61,10 +61,16 @@ impl Explainer<'_> {
             return;
         };
         let mut replicas = replicas_of(&replicas);
-        // A node with a bug can count a replica that has stored nothing.
+        let counted = replicas.len();
+        // A replica acknowledges a write that its copy outranks. A node with a bug can miscount.
         replicas.retain(|it| (0..=place + 1).any(|at| self.has(self.run.before(at), it.node, put)));
         if place < end && !replicas.is_empty() {
-            self.add(Fact::Acknowledged { write: self.run.write(put), step: place + 1, replicas });
+            self.add(Fact::Acknowledged {
+                write: self.run.write(put),
+                step: place + 1,
+                counted,
+                replicas,
+            });
         }
     }
 
@@ -82,14 +88,7 @@ impl Explainer<'_> {
     fn add_drop(&mut self, node: NodeId, put: usize, end: usize) -> bool {
         let mut places = (0..end).rev();
         let drop = places.find_map(|it| self.loss(node, put, it).or(self.rejection(node, put, it)));
-        let Some(fact) = drop else { return false };
-        let is_outranked =
-            |it: &Fact| matches!(it, Fact::Outranked { write, .. } if write.put == put);
-        // The same merge happens on each replica.
-        if !(is_outranked(&fact) && self.facts.iter().any(is_outranked)) {
-            self.add(fact);
-        }
-        true
+        drop.map(|fact| self.add(fact)).is_some()
     }
 
     /// How `node` loses `put`, or the write that stands for it, in the step `place`.
@@ -109,7 +108,8 @@ impl Explainer<'_> {
             Action::LoseDisk(_) | Action::Wipe(_) => Lack::DiskLost,
             Action::Crash(_) if old.disk().goes_back() => Lack::Backup,
             Action::Crash(_) => Lack::BufferLost,
-            Action::ExpireHint { .. } | Action::ExpireTombstones(_) => Lack::Expired,
+            Action::ExpireHint { .. } => Lack::HintExpired,
+            Action::ExpireTombstones(_) => Lack::TombstoneExpired,
             Action::Deliver(it) | Action::Duplicate(it)
                 if matches!(it.message, Message::AnyLayout(AnyLayout::HandedOff { .. })) =>
             {
@@ -144,7 +144,14 @@ impl Explainer<'_> {
         if !self.covers(merged, put) && !merged.is_empty() {
             return Some(self.outranked(put, merged, Some(at)));
         }
-        let why = if disk.is_full { Lack::DiskFull } else { Lack::Declined };
+        let view = self.run.before(place).up(node).map(|it| it.view());
+        let why = if envelope.message.is_bound() && view != Some(envelope.view) {
+            Lack::OtherLayout
+        } else if disk.is_full {
+            Lack::DiskFull
+        } else {
+            Lack::Declined
+        };
         Some(Fact::Lacks { write: self.run.write(put), why, at: vec![at] })
     }
 
@@ -202,9 +209,7 @@ impl Explainer<'_> {
         let merged = merged.map_or(Puts::default(), |it| self.puts_in(key, &it));
         if self.covers(merged, put) {
             self.add(Fact::Uncounted { write: run.write(put), nodes: holders });
-        } else if !merged.is_empty()
-            && !self.facts.iter().any(|it| matches!(it, Fact::Outranked { .. }))
-        {
+        } else if !merged.is_empty() {
             self.add(self.outranked(put, merged, None));
         }
     }
