@@ -151,7 +151,7 @@ fn the_cause_is_that_of_the_run() {
             "put k@0,get k@1",
             "",
             "c0.2 = none",
-            "No fault is needed. v1 was acknowledged once n0 had it. The get c0.2 read nothing at n1. \
+            "No fault is needed. v1 was acknowledged once n0 had stored it. The get c0.2 read nothing at n1. \
              v1 was still on its way to n1.",
         ),
         (
@@ -167,14 +167,14 @@ fn the_cause_is_that_of_the_run() {
             "put k@2",
             "faults.down = [0, 1]",
             "c0.1 = failed",
-            "n0 and n1 were down. The put c0.1 needed 2 replicas, and got only n2.",
+            "n0 and n1 were down. The put c0.1 needed 2 replicas, and gave up with only n2.",
         ),
         (
             "nodes = 1, n = 1, r = 1, w = 1, durability = 'buffered'",
             "put k,get k",
             "faults.crashes = 1",
             "c0.1 = stored, c0.2 = none",
-            "v1 was acknowledged once n0 had it. The get c0.2 read nothing at n0. n0 crashed, and lost v1 with its \
+            "v1 was acknowledged once n0 had stored it. The get c0.2 read nothing at n0. n0 crashed, and lost v1 with its \
              unflushed writes.",
         ),
         (
@@ -182,7 +182,7 @@ fn the_cause_is_that_of_the_run() {
             "put k@0,get k@1,get k@0",
             "",
             "c0.2 = none, c0.3 = v1",
-            "No fault is needed. v1 was acknowledged once n0 had it. The get c0.2 read nothing at n1. \
+            "No fault is needed. v1 was acknowledged once n0 had stored it. The get c0.2 read nothing at n1. \
              v1 was still on its way to n1.",
         ),
     ] {

@@ -119,6 +119,13 @@ fn check_prints_each_verdict_with_its_cause_and_caveats() {
     }
 }
 
+#[test]
+fn the_list_of_outcomes_names_its_owners() {
+    let text =
+        out(&dynamo("check", &root().join("tests/verdicts/dead-non-owner.toml"), &["--outcomes"]));
+    assert_says(&text, ["The key was tried only with the owners n0 and n1"]);
+}
+
 /// Checks a copy of `file` beside a scenario without any caveat.
 fn among_several(file: &Path, flags: &[&str]) -> String {
     let folder = tempfile::tempdir().unwrap();

@@ -115,6 +115,11 @@ pub fn has_untried_placements(scenario: &Scenario) -> bool {
     !has_pinned_keys(scenario) && crate::placements::has_default_placement(scenario)
 }
 
+/// Whether `[past]` and `setup` rule out no placement.
+pub fn begins_alike_anywhere(scenario: &Scenario) -> bool {
+    crate::placements::begins_alike_anywhere(scenario)
+}
+
 /// Such as `the owners n0 and n1, and the fallback n2`, for the scenario's first key.
 pub fn owners_in_words(model: &ClusterModel) -> String {
     let list = model.config().ring().preference_list(&model.plan().keys()[0]);

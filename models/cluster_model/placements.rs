@@ -264,9 +264,13 @@ fn stopped_node(step: &SetupStep) -> Option<u8> {
     }
 }
 
+/// Whether the scenario's beginning fits every placement. One that it does not fit is left out.
+pub(crate) fn begins_alike_anywhere(scenario: &Scenario) -> bool {
+    scenario.past.is_empty() && scenario.setup.iter().all(|step| stopped_node(step).is_some())
+}
+
 fn names_all(scenario: &Scenario) -> bool {
-    !scenario.past.is_empty()
-        || scenario.setup.iter().any(|step| stopped_node(step).is_none())
+    !begins_alike_anywhere(scenario)
         || scenario.membership.is_some()
         || scenario.faults.skewed_clocks
         || scenario.refers_to_zones()

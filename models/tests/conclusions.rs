@@ -56,6 +56,14 @@ fn other_owners_lift_the_caveat_only_if_they_agree() {
 }
 
 #[test]
+fn a_past_that_rules_out_other_owners_keeps_the_caveat() {
+    let text = "format = 1\ncluster = { nodes = 3, n = 2, r = 2, w = 2, quorum = 'strict' }\nfaults.down = [2]\n\
+                client = [{ steps = ['put k', 'get k'] }]\npast.writes = ['v1 on 0 1']\noutcomes.'c0.2 = failed' = 'never'";
+    let report = Check::new(&Scenario::parse(text, "t").unwrap()).run().unwrap();
+    assert!(conclusions(&report)[0].placement.is_some(), "{report}");
+}
+
+#[test]
 fn other_owners_that_a_limit_has_cut_short_keep_the_caveat() {
     static STOP: AtomicBool = AtomicBool::new(false);
     let asked = scenario("", "nodes=3 n=2 r=1 w=2", "put k@0", "[expect] no-lost-write='holds'");

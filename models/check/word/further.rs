@@ -2,7 +2,9 @@
 //! change only the words of the verdict.
 
 use crate::check::{Check, Gap, Report, Status};
-use crate::cluster_model::internal::{has_untried_placements, owners_in_words};
+use crate::cluster_model::internal::{
+    begins_alike_anywhere, has_untried_placements, owners_in_words,
+};
 use crate::scenario::internal::{sought_line, try_keys_anywhere, widened};
 use crate::scenario::{ClientOutcome, Property, Scenario, Versioning};
 use crate::search::Limits;
@@ -53,6 +55,10 @@ impl Report {
         asked.retain(|it| self.holds(*it) && self.why_empty(*it).is_none());
         asked.first()?;
         let line = sought_line(&scenario);
+        // The list of all outcomes seeks no line.
+        if line.is_none() && scenario.sought().is_some() {
+            return None;
+        }
         scenario.set_outcomes(line.map(|it| (it.clone(), true)));
         scenario.expect = asked.iter().filter(|_| line.is_none()).map(|it| (*it, None)).collect();
         scenario.reaches.clear();
@@ -64,7 +70,9 @@ impl Report {
                 None => (&whole, whole.finding(property.name())),
             };
             let delays = |report: &Report| report.delays_in(Gap::Heartbeats, property);
-            let covers_as_much = report.placed.missed == 0 && delays(report) >= delays(self);
+            let covers_as_much = report.placed.missed == 0
+                && begins_alike_anywhere(&scenario)
+                && delays(report) >= delays(self);
             match finding.map(|it| (it.status, it.trace)) {
                 Some((_, Some(run))) => Elsewhere::Opposite(owners_in_words(&run.model)),
                 Some((Status::Holds | Status::Unreachable, _)) if covers_as_much => Elsewhere::Same,

@@ -52,7 +52,13 @@ impl Trace {
         let mut level = first.quorum.and_then(Quorum::level).unwrap_or_default().words(is_put);
         level.extend(first.quorum.and_then(Quorum::kind).map(|it| format!(" {it}")));
         let key = self.model.plan().keys()[first.key].to_string();
-        Some(Violation::Unavailable { op: if is_put { "put" } else { "get" }, key, level, down })
+        Some(Violation::Unavailable {
+            op: if is_put { "put" } else { "get" },
+            quorum: first.quorum,
+            key,
+            level,
+            down,
+        })
     }
 
     /// Returns the first step, counted from 1, after which the violation is unavoidable. That means

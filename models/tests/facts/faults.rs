@@ -67,9 +67,22 @@ pub(super) fn down(run: &Run, fact: &Value) -> Checked {
     Ok(())
 }
 
-pub(super) fn skew(run: &Run) -> Checked {
-    let scenario = run.trace.model.scenario();
-    ensure!(run.nodes().any(|it| scenario.skew(it.0) != scenario.skew(0)), "the clocks agree");
+pub(super) fn skew(run: &Run, fact: &Value) -> Checked {
+    let (scenario, ahead) = (run.trace.model.scenario(), run.node_set(&fact["nodes"])?);
+    let behind = Vec::from_iter(run.nodes().filter(|it| !ahead.contains(it)));
+    let leads = |node: &NodeId| behind.iter().all(|it| scenario.skew(it.0) < scenario.skew(node.0));
+    ensure!(!behind.is_empty() && !ahead.is_empty() && ahead.iter().all(leads), "they are not ahead");
+    Ok(())
+}
+
+/// The facts that only repeat a part of the scenario's file.
+pub(super) fn setting(run: &Run, fact: &Value) -> Checked {
+    let line = match word(&fact["fact"]) {
+        "past" => "[past]".into(),
+        "union" => "cart = \"union\"".into(),
+        _ => format!("clock-limit = {}", fact["limit"]),
+    };
+    ensure!(run.trace.model.scenario().to_toml().contains(&line), "the scenario lacks {line}");
     Ok(())
 }
 

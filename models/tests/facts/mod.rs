@@ -71,7 +71,10 @@ fn check_fact(cause: &Cause, fact: &Value) -> Checked {
     match word(&fact["fact"]) {
         "fault" => faults::fault(run, fact),
         "down" => faults::down(run, fact),
-        "skew" => faults::skew(run),
+        "skew" => faults::skew(run, fact),
+        "past" | "clock-limit" | "union" => faults::setting(run, fact),
+        "superseded" => writes::superseded(run, fact),
+        "blind" => writes::blind(run, fact),
         "command" => faults::command(run, fact),
         "bug" => faults::bug(run, fact),
         "acknowledged" => requests::acknowledged(run, fact),

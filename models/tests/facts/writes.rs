@@ -63,6 +63,7 @@ fn lacks_after(run: &Run, write: &Request, why: &str, node: NodeId, step: usize)
         "disk-lost" => had && [Action::LoseDisk(node), Action::Wipe(node)].contains(&it.action),
         "buffer-lost" => had && it.action == Action::Crash(node) && !disk.goes_back(),
         "backup" => had && it.action == Action::Crash(node) && disk.goes_back(),
+        "crashed" => had && it.action == Action::Crash(node),
         "hint-expired" => had && matches!(it.action, Action::ExpireHint { .. }),
         "tombstone-expired" => had && matches!(it.action, Action::ExpireTombstones(_)),
         "handed-off" => {
@@ -129,6 +130,19 @@ pub(super) fn uncounted(run: &Run, fact: &Value) -> Checked {
         let is_owner = node.ring().preference_list(&write.key).contains_primary(node.id());
         ensure!(!is_owner || !node.copy_counts(&write.key), "gets read {}", node.id());
     }
+    Ok(())
+}
+
+pub(super) fn superseded(run: &Run, fact: &Value) -> Checked {
+    let write = run.write(&fact["write"])?;
+    let is_later = run.writes(&fact["by"])?.iter().any(|it| it.overwrote.contains(&write.name));
+    ensure!(run.is_last_writer_wins() && is_later, "it is not overwritten");
+    Ok(())
+}
+
+pub(super) fn blind(run: &Run, fact: &Value) -> Checked {
+    let step = run.step(run.write(&fact["write"])?.sent.ok_or("it is never sent")?)?;
+    ensure!(step.text.contains(" blind"), "it is sent as `{}`", step.text);
     Ok(())
 }
 

@@ -10,8 +10,12 @@ use serde::Serialize;
 #[derive(Clone, PartialEq, Serialize)]
 #[serde(tag = "fact", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
 pub(super) enum Fact {
-    /// The nodes' clocks differ.
-    Skew,
+    /// The nodes' clocks differ, and these are furthest ahead.
+    Skew {
+        nodes: Vec<NodeId>,
+    },
+    /// The run begins with the writes of `[past]`, which may stand for earlier faults.
+    Past,
     /// These nodes are down from the start.
     Down {
         nodes: Vec<NodeId>,
@@ -66,6 +70,21 @@ pub(super) enum Fact {
         at: Option<At>,
         last_writer_wins: bool,
     },
+    /// Under last-writer-wins, the later writes `by` overwrite `write`, whatever their clients have read.
+    Superseded {
+        write: Write,
+        by: Vec<Write>,
+    },
+    /// The client has sent the write without a context.
+    Blind {
+        write: Write,
+    },
+    /// Vector clocks keep at most this many entries.
+    ClockLimit {
+        limit: usize,
+    },
+    /// Clients merge the siblings of a cart by their union.
+    Union,
     /// At the end, only nodes whose copies no get reads hold the write.
     Uncounted {
         write: Write,
@@ -170,6 +189,8 @@ pub(super) enum Lack {
     DiskLost,
     BufferLost,
     Backup,
+    /// A crash may have undone buffered writes, or have restored a backup.
+    Crashed,
     HintExpired,
     TombstoneExpired,
     HandedOff,

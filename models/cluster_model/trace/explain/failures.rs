@@ -6,7 +6,7 @@ use super::requests::{Call, End, open_request};
 use super::writes::replicas_of;
 use crate::{Action, Disk, State};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::level::Count;
+use dynamo_protocol::level::{Count, Demand};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
 use dynamo_protocol::node::{Node, OpenRequest};
 use dynamo_scenario::{Property, Quorum, ReadRepair};
@@ -166,18 +166,41 @@ impl Explainer<'_> {
     }
 
     /// Says why no request for `key` succeeds at the end of the run, with the nodes `down`.
-    pub(super) fn add_shortage(&mut self, property: Property, key: &str, down: &[NodeId]) {
-        let (run, key) = (self.run, Key::from(key));
+    pub(super) fn add_shortage(
+        &mut self,
+        property: Property,
+        (key, quorum): (&str, Option<Quorum>),
+        down: &[NodeId],
+    ) {
+        let (run, key, scenario) = (self.run, Key::from(key), self.run.model.scenario());
         let Some(node) = run.last().nodes.iter().find_map(|it| it.up()) else { return };
         let (settings, list) = (node.settings(), node.ring().preference_list(&key));
-        let need = if property == Property::AvailableWrites { settings.w } else { settings.r };
-        let up = Vec::from_iter(list.primaries().iter().copied().filter(|it| !down.contains(it)));
-        let has_fallbacks =
-            run.model.scenario().asks_sloppily() && list.fallbacks().next().is_some();
-        if up.len() < need.into() && !has_fallbacks && run.model.operators().is_empty() {
-            self.add(Fact::Shortage { need, owners: list.primaries().to_vec() });
+        let level = quorum.and_then(Quorum::level).unwrap_or_default();
+        let mut demands =
+            level.demands(list.primaries(), node.id(), |it| scenario.placement.zone(it.0));
+        if level.replicas.is_none() {
+            let need = if property == Property::AvailableWrites { settings.w } else { settings.r };
+            demands.push(Demand {
+                owners: list.primaries().to_vec(),
+                need,
+                counts_fallbacks: true,
+            });
+        }
+        let has_fallbacks = scenario.asks_sloppily() && list.fallbacks().next().is_some();
+        let is_short = |it: &Demand| {
+            let up = it.owners.iter().filter(|owner| !down.contains(owner)).count();
+            up < it.need.into() && !(it.counts_fallbacks && has_fallbacks)
+        };
+        // A local level depends on the node that is asked, and a change on its stage.
+        let is_fixed = !level.is_local() && run.model.operators().is_empty();
+        if let Some(Demand { owners, need, .. }) =
+            demands.into_iter().find(is_short).filter(|_| is_fixed)
+        {
+            self.add(Fact::Shortage { need, owners });
         } else if property == Property::AvailableReads {
-            up.into_iter().for_each(|it| self.add_refill(it, &key, Some(run.steps.len())));
+            for owner in list.primaries().iter().filter(|it| !down.contains(it)) {
+                self.add_refill(*owner, &key, Some(run.steps.len()));
+            }
         }
     }
 }

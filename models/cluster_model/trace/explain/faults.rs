@@ -65,8 +65,14 @@ pub(super) enum FaultFact {
 impl Explainer<'_> {
     pub(super) fn add_faults(&mut self) {
         let (run, scenario) = (self.run, self.run.model.scenario());
-        if scenario.has_skew() && run.node_ids().any(|it| scenario.skew(it.0) != scenario.skew(0)) {
-            self.add(Fact::Skew);
+        let furthest = run.node_ids().map(|it| scenario.skew(it.0)).max();
+        let nodes =
+            Vec::from_iter(run.node_ids().filter(|it| Some(scenario.skew(it.0)) == furthest));
+        if scenario.has_skew() && nodes.len() < run.nodes() {
+            self.add(Fact::Skew { nodes });
+        }
+        if !scenario.past.is_empty() {
+            self.add(Fact::Past);
         }
         let down = run.model.down().chosen();
         if !down.is_none() {

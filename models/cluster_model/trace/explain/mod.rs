@@ -155,12 +155,15 @@ impl<'a> Explainer<'a> {
         let writes = violation.as_ref().map_or(Puts::default(), Violation::writes);
         match &violation {
             Some(Violation::Invented { .. } | Violation::Deviation { .. }) => {}
-            Some(Violation::Unavailable { key, down, level, .. }) if level.is_empty() => {
-                self.add_shortage(property, key, down);
+            Some(Violation::Unavailable { key, down, quorum, .. }) => {
+                self.add_shortage(property, (key, *quorum), down);
             }
             Some(Violation::Lost { .. } | Violation::Fragile { .. }) => self.add_loss(writes),
-            Some(Violation::Item { was_added: true, .. }) => self.add_loss(writes),
-            Some(Violation::Item { was_added: false, .. }) => self.add_merged_siblings(writes),
+            Some(Violation::Item { was_added, .. }) => self.add_cart(writes, *was_added),
+            Some(Violation::FalseSiblings { .. }) => {
+                let limit = self.run.model.scenario().cluster.versioning.clock_limit();
+                self.facts.extend(limit.map(|it| Fact::ClockLimit { limit: usize::from(it) }));
+            }
             Some(Violation::Revived { .. } | Violation::Resurrected { .. }) => {
                 self.add_return(writes);
             }

@@ -9,7 +9,7 @@ use crate::trace::{Event, Trace};
 use crate::{Action, Host, Puts, State};
 use dynamo_judge::internal::refused;
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
-use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation, Replicas};
 use dynamo_protocol::node::OpenRequest;
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
@@ -208,17 +208,20 @@ impl Explainer<'_> {
         }
     }
 
-    /// Explains the last get before each of the concurrent writes `puts`, if it missed another of them.
+    /// Says why the last of the writes `puts` was sent without having seen the others.
     pub(super) fn add_blind_reads(&mut self, puts: Puts) {
-        for write in self.calls.clone().iter().filter(|it| it.put.is_some_and(|put| puts.has(put)))
+        let mut writes = self.calls.iter().filter(|it| it.put.is_some_and(|put| puts.has(put)));
+        let Some(write) = writes.next_back().cloned() else { return };
+        let sent = self.run.model.request(self.run.before(write.began), write.client, write.index);
+        if let (Operation::Put { context: None, .. }, Some(put)) = (sent.operation, write.put) {
+            return self.add(Fact::Blind { write: self.run.write(put) });
+        }
+        let is_before =
+            |it: &&Call| (it.client, it.key) == (write.client, write.key) && it.index < write.index;
+        if let Some(get) =
+            self.calls.iter().filter(is_before).rfind(|it| self.returned(it).is_some()).cloned()
         {
-            let is_before = |it: &&Call| {
-                (it.client, it.key) == (write.client, write.key) && it.index < write.index
-            };
-            let get = self.calls.iter().filter(is_before).rfind(|it| self.returned(it).is_some());
-            if let Some(get) = get.cloned() {
-                self.add_get(&get, self.missed(&get).shared(puts));
-            }
+            self.add_get(&get, self.missed(&get).shared(puts));
         }
     }
 
@@ -263,13 +266,28 @@ impl Explainer<'_> {
             self.add_acknowledgement(put, call.began);
         }
         let replies = self.add_read(call);
-        let Some(put) = put else { return self.add_siblings(returned) };
-        for reply in replies {
-            if !reply.writes.iter().any(|it| self.covers(Puts::one(it.put), put)) {
-                self.add_absence(reply.replica.node, put, reply.step - 1);
-            } else if !returned.is_empty() {
-                self.add(self.outranked(put, returned, None));
+        let Some(put) = put else {
+            if returned.len() > 1 && !self.ghost.has_order_within(returned) {
+                self.add_siblings(returned);
+                self.add_blind_reads(returned);
             }
+            return;
+        };
+        let has_it =
+            |reply: &Reply| reply.writes.iter().any(|it| self.covers(Puts::one(it.put), put));
+        if replies.iter().any(has_it) && !returned.is_empty() {
+            return self.add(self.outranked(put, returned, None));
+        }
+        for reply in &replies {
+            self.add_absence(reply.replica.node, put, reply.step - 1);
+        }
+        // A replica that lacks the write explains nothing if the write would lose there too.
+        if self
+            .facts
+            .iter()
+            .any(|it| matches!(it, Fact::Outranked { write, .. } if write.put == put))
+        {
+            self.facts.retain(|it| !matches!(it, Fact::Lacks { write, .. } if write.put == put));
         }
     }
 

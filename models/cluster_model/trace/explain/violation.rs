@@ -9,7 +9,7 @@ use crate::{Action, Puts, State};
 use dynamo_judge::internal::refused;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::versions::Written;
-use dynamo_scenario::{Fault, Property};
+use dynamo_scenario::{Fault, Property, Quorum};
 use serde::Serialize;
 
 #[derive(Clone, PartialEq, Serialize)]
@@ -97,6 +97,8 @@ pub(crate) enum Violation {
     /// No such request succeeds while the nodes `down` are down.
     Unavailable {
         op: &'static str,
+        #[serde(skip)]
+        quorum: Option<Quorum>,
         key: String,
         level: String,
         down: Vec<NodeId>,

@@ -12,7 +12,7 @@ pub(super) fn causes(facts: &[Fact]) -> Vec<String> {
     let (mut faults, mut commands, mut others) = (Vec::new(), Vec::new(), Vec::new());
     for fact in facts.iter().filter(|it| !facts.iter().any(|other| replaces(other, it))) {
         let list = match fact {
-            Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } => &mut faults,
+            Fact::Skew { .. } | Fact::Down { .. } | Fact::Fault { .. } => &mut faults,
             Fact::Command { .. } => &mut commands,
             _ => &mut others,
         };
@@ -22,7 +22,9 @@ pub(super) fn causes(facts: &[Fact]) -> Vec<String> {
     }
     let needs_no_fault = !facts.iter().any(is_a_fault);
     let mut all = Vec::new();
-    if needs_no_fault {
+    if needs_no_fault && facts.contains(&Fact::Past) {
+        all.push("after `[past]`, no fault is needed".to_string());
+    } else if needs_no_fault {
         all.push("no fault is needed".to_string());
     } else if !faults.is_empty() {
         all.push(listed(faults, ", and "));
@@ -38,26 +40,37 @@ fn is_a_fault(fact: &Fact) -> bool {
         Fact::Violation(it) => {
             matches!(it, Violation::Unavailable { .. } | Violation::UnavailableSomehow)
         }
-        _ => matches!(fact, Fact::Skew | Fact::Down { .. } | Fact::Fault { .. } | Fact::Bug { .. }),
+        _ => matches!(
+            fact,
+            Fact::Skew { .. } | Fact::Down { .. } | Fact::Fault { .. } | Fact::Bug { .. }
+        ),
     }
 }
 
 /// Whether the sentence of `fact` makes that of `fault` unnecessary.
 fn replaces(fact: &Fact, fault: &Fact) -> bool {
-    use Lack::{Backup, BufferLost, DiskLost, HintExpired, MessageLost, TombstoneExpired};
+    use Lack::{Backup, BufferLost, Crashed, DiskLost, HintExpired, MessageLost, TombstoneExpired};
     match (fact, fault) {
         (Fact::Lacks { why, at, .. }, Fact::Fault { step, .. }) => {
             matches!(
                 why,
-                Backup | BufferLost | DiskLost | HintExpired | MessageLost | TombstoneExpired
+                Backup
+                    | BufferLost
+                    | Crashed
+                    | DiskLost
+                    | HintExpired
+                    | MessageLost
+                    | TombstoneExpired
             ) && at.iter().any(|it| it.step == *step)
         }
         (
             Fact::Failed { step, failure: Failure::AnswerLost, .. },
             Fact::Fault { step: same, .. },
         ) => step == same,
-        (Fact::Violation(Violation::Unavailable { .. }), Fact::Down { .. } | Fact::Skew) => true,
-        (Fact::Violation(Violation::Fragile { .. }), Fact::Skew) => true,
+        (Fact::Violation(Violation::Unavailable { .. }), Fact::Down { .. } | Fact::Skew { .. }) => {
+            true
+        }
+        (Fact::Violation(Violation::Fragile { .. }), Fact::Skew { .. }) => true,
         _ => false,
     }
 }
@@ -101,7 +114,12 @@ fn contents<'a, T: fmt::Display>(all: impl Iterator<Item = (T, &'a [Write])>) ->
 
 fn clause(fact: &Fact) -> Option<String> {
     Some(match fact {
-        Fact::Skew => "the clocks disagreed".into(),
+        Fact::Skew { nodes } => format!(
+            "the {} of {} {} ahead",
+            by_number(nodes, "clock", "clocks"),
+            and(nodes),
+            by_number(nodes, "was", "were")
+        ),
         Fact::Down { nodes } => format!("{} {} down", and(nodes), by_number(nodes, "was", "were")),
         Fact::Fault { fault, .. } => fault.to_string(),
         Fact::Command { command, .. } => format!("`{command}`"),
@@ -113,12 +131,12 @@ fn clause(fact: &Fact) -> Option<String> {
         }
         Fact::Acknowledged { write, counted, replicas, .. } if *counted > replicas.len() => {
             format!(
-                "{write} was acknowledged for {counted} replicas, of which only {} had it",
+                "{write} was acknowledged for {counted} replicas, of which only {} had stored it",
                 and(replicas)
             )
         }
         Fact::Acknowledged { write, replicas, .. } => {
-            format!("{write} was acknowledged once {} had it", and(replicas))
+            format!("{write} was acknowledged once {} had stored it", and(replicas))
         }
         Fact::Read { request, replies, .. } => {
             let replies =
@@ -160,7 +178,17 @@ fn clause(fact: &Fact) -> Option<String> {
         Fact::Left { is_permanent: true, leftover, .. } => format!("in the end, {leftover}"),
         Fact::Left { is_permanent: false, leftover, .. } => format!("again and again, {leftover}"),
         Fact::Off { setting } => format!("`{setting}` is off"),
-        Fact::Violation(_) => return None,
+        Fact::Superseded { write, by } => {
+            format!("last-writer-wins replaced {write} by the later {}", and(by))
+        }
+        Fact::Blind { write } => format!("{write} was sent without the context of a get"),
+        Fact::ClockLimit { limit } => {
+            format!("`clock-limit = {limit}` cuts older entries from vector clocks")
+        }
+        Fact::Union => {
+            "the cart merges siblings by their union, which cannot express a removal".into()
+        }
+        Fact::Past | Fact::Violation(_) => return None,
     })
 }
 
@@ -185,6 +213,7 @@ fn lack(write: &Write, why: Lack, at: &[At]) -> String {
             format!("{nodes} crashed, and lost {write} with {its} unflushed writes")
         }
         Lack::Backup => format!("{nodes} went back to a backup without {write}"),
+        Lack::Crashed => format!("{nodes} lost {write} in a crash"),
         Lack::HintExpired => format!("the hint of {write} expired on {nodes}"),
         Lack::TombstoneExpired => format!("the tombstone of {write} expired on {nodes}"),
         Lack::HandedOff => format!("{nodes} released {its} hint of {write} after a handoff"),
@@ -199,7 +228,10 @@ fn failure(request: &Request, failure: &Failure) -> String {
         Failure::TooFew { need, replicas } => {
             let got =
                 if replicas.is_empty() { "none".into() } else { format!("only {}", and(replicas)) };
-            format!("{request} needed {}, and got {got}", counted((*need).into(), "replica"))
+            format!(
+                "{request} needed {}, and gave up with {got}",
+                counted((*need).into(), "replica")
+            )
         }
         Failure::Missing { missing, zone, level } => {
             let level = if level.is_empty() { String::new() } else { format!(" for {level}") };
@@ -371,7 +403,7 @@ fn of_requests(violation: &Violation) -> Option<String> {
 /// The clause for a violation that only the states after the run show.
 fn of_what_follows(violation: &Violation) -> String {
     match violation {
-        Violation::Unavailable { op, key, level, down } => {
+        Violation::Unavailable { op, key, level, down, .. } => {
             let down = match down.is_empty() {
                 true => "even with every node up".into(),
                 false => format!("with {} down", and(down)),

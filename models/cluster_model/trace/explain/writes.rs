@@ -6,10 +6,12 @@ use super::requests::End;
 use crate::shown::objects;
 use crate::trace::Flight;
 use crate::{Action, Host, Puts, State};
+use dynamo_protocol::cart::Merge;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
+use dynamo_scenario::Durability;
 
 /// What the clients' history says about copies.
 impl Explainer<'_> {
@@ -106,8 +108,13 @@ impl Explainer<'_> {
         let owns = new.up().is_some_and(|it| it.ring().preference_list(key).contains_primary(node));
         let why = match &step.action {
             Action::LoseDisk(_) | Action::Wipe(_) => Lack::DiskLost,
-            Action::Crash(_) if old.disk().goes_back() => Lack::Backup,
-            Action::Crash(_) => Lack::BufferLost,
+            Action::Crash(_) if !old.disk().goes_back() => Lack::BufferLost,
+            Action::Crash(_)
+                if self.run.model.config().settings().durability == Durability::Durable =>
+            {
+                Lack::Backup
+            }
+            Action::Crash(_) => Lack::Crashed,
             Action::ExpireHint { .. } => Lack::HintExpired,
             Action::ExpireTombstones(_) => Lack::TombstoneExpired,
             Action::Deliver(it) | Action::Duplicate(it)
@@ -246,12 +253,22 @@ impl Explainer<'_> {
         }
     }
 
-    /// Says that the merged copies of the key of `puts` have concurrent siblings.
-    pub(super) fn add_merged_siblings(&mut self, puts: Puts) {
+    /// Explains a wrong cart. `adds` has the put that added the item.
+    pub(super) fn add_cart(&mut self, adds: Puts, is_lost: bool) {
         let (model, plan) = (&self.run.model, self.run.model.plan());
-        let Some(put) = puts.iter().next() else { return };
-        let of_key = plan.puts_of(plan.key(plan.step_of(put)));
-        self.add_siblings(model.held(self.run.last()).shared(of_key));
+        let Some(add) = adds.iter().next() else { return };
+        let held = model.held(self.run.last()).shared(plan.puts_of(plan.key(plan.step_of(add))));
+        if !is_lost {
+            self.add_siblings(held);
+            if held.len() > 1 && model.scenario().cart == Merge::Union {
+                self.add(Fact::Union);
+            }
+        } else if !self.covers(held, add) {
+            self.add_loss(adds);
+        } else if model.is_register() && !held.has(add) {
+            self.add_blind_reads(held.with(adds));
+            self.add(Fact::Superseded { write: self.run.write(add), by: self.run.writes(held) });
+        }
     }
 
     pub(super) fn add_siblings(&mut self, puts: Puts) {
