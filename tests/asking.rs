@@ -151,7 +151,7 @@ fn the_cause_is_that_of_the_run() {
             "put k@0,get k@1",
             "",
             "c0.2 = none",
-            "No fault is needed. v1 was acknowledged once n0 had stored it. The get c0.2 read nothing at n1. \
+            "No fault is needed. n0 acknowledged v1. The get c0.2 read nothing at n1. \
              v1 was still on its way to n1.",
         ),
         (
@@ -174,7 +174,7 @@ fn the_cause_is_that_of_the_run() {
             "put k,get k",
             "faults.crashes = 1",
             "c0.1 = stored, c0.2 = none",
-            "v1 was acknowledged once n0 had stored it. The get c0.2 read nothing at n0. n0 crashed, and lost v1 with its \
+            "n0 acknowledged v1. The get c0.2 read nothing at n0. n0 crashed, and lost v1 with its \
              unflushed writes.",
         ),
         (
@@ -182,7 +182,7 @@ fn the_cause_is_that_of_the_run() {
             "put k@0,get k@1,get k@0",
             "",
             "c0.2 = none, c0.3 = v1",
-            "No fault is needed. v1 was acknowledged once n0 had stored it. The get c0.2 read nothing at n1. \
+            "No fault is needed. n0 acknowledged v1. The get c0.2 read nothing at n1. \
              v1 was still on its way to n1.",
         ),
     ] {

@@ -101,9 +101,9 @@ pub fn only_placement(model: &ClusterModel) -> Option<String> {
     if has_pinned_keys(model.scenario()) {
         return Some(format!("This is with pinned keys: {}.", model.owners()));
     }
-    let advice = "`keys = \"anywhere\"` in [search] tries all";
+    let advice = "see `keys = \"anywhere\"`";
     has_untried_placements(model.scenario())
-        .then(|| format!("The key was tried only with {}. {advice}.", owners_in_words(model)))
+        .then(|| format!("The key was tried only with {}; {advice}.", owners_in_words(model)))
 }
 
 fn has_pinned_keys(scenario: &Scenario) -> bool {

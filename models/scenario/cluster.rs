@@ -108,7 +108,9 @@ pub fn brief_line(cluster: &Cluster, nodes: &str) -> String {
     let Settings { n, r, w, quorum, .. } = cluster.settings;
     let mut line = format!("{nodes}, N={n} R={r} W={w}, {quorum} quorum");
     let usual = Settings { quorum, ..Settings::new(n, r, w) };
-    for (setting, value) in cluster.settings.entries() {
+    // The ring only decides the owners, which the answer names if they matter.
+    let ring = ["strategy", "partitions", "tokens", "placement"];
+    for (setting, value) in cluster.settings.entries().filter(|it| !ring.contains(&it.0.key)) {
         if !usual.entries().any(|it| it.0.key == setting.key && it.1 == value) {
             line += &format!(", {} {value}", setting.key);
         }

@@ -35,5 +35,5 @@ fn the_old_copy_of_a_member_counts_and_the_reason_names_its_node() {
     let cluster = "nodes=2 n=1 r=1 w=1 partitions=8 versioning='last-writer-wins'";
     let report = Check::new(&scenario("", cluster, "put k@0,delete k", rest)).run().unwrap();
     let why = report.finding("no-resurrection").and_then(|it| it.trace?.why()).unwrap();
-    assert!(why.starts_with("v1 was overwritten, but is on n0,"), "{why}");
+    assert!(why.starts_with("nothing hides the old v1 on n0 "), "{why}");
 }

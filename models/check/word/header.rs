@@ -70,6 +70,15 @@ pub struct Bounds {
     left_out: &'static str,
     setup: Vec<SetupStep>,
     earlier_writes: usize,
+    is_brief: bool,
+}
+
+impl Bounds {
+    /// Omits the steps of the setup.
+    #[must_use]
+    pub fn brief(self) -> Bounds {
+        Bounds { is_brief: true, ..self }
+    }
 }
 
 impl fmt::Display for Bounds {
@@ -92,7 +101,10 @@ impl fmt::Display for Bounds {
         }
         f.write_str(self.left_out)?;
         if !self.setup.is_empty() {
-            write!(f, ", after a fixed setup ({})", joined(&self.setup, ", "))?;
+            f.write_str(", after a fixed setup")?;
+        }
+        if !self.setup.is_empty() && !self.is_brief {
+            write!(f, " ({})", joined(&self.setup, ", "))?;
         }
         if self.earlier_writes > 0 {
             write!(f, ", after {}", counted(self.earlier_writes, "earlier write"))?;
@@ -131,6 +143,7 @@ impl Report {
             left_out: if has_properties { self.model.leaves_out() } else { "" },
             setup: scenario.setup.clone(),
             earlier_writes: scenario.past.len(),
+            is_brief: false,
         }
     }
 

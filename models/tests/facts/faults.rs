@@ -71,7 +71,10 @@ pub(super) fn skew(run: &Run, fact: &Value) -> Checked {
     let (scenario, ahead) = (run.trace.model.scenario(), run.node_set(&fact["nodes"])?);
     let behind = Vec::from_iter(run.nodes().filter(|it| !ahead.contains(it)));
     let leads = |node: &NodeId| behind.iter().all(|it| scenario.skew(it.0) < scenario.skew(node.0));
-    ensure!(!behind.is_empty() && !ahead.is_empty() && ahead.iter().all(leads), "they are not ahead");
+    ensure!(
+        !behind.is_empty() && !ahead.is_empty() && ahead.iter().all(leads),
+        "they are not ahead"
+    );
     Ok(())
 }
 

@@ -112,7 +112,9 @@ pub(super) fn failed(run: &Run, fact: &Value) -> Checked {
     let is_true = match kind {
         "unanswered" | "not-sent" => {
             let is_unsent = request.sent.is_none() && run.before(step).up(request.node).is_none();
-            request.given_up == Some(step) && fact["node"] == request.node.0 && is_unsent == (kind == "not-sent")
+            request.given_up == Some(step)
+                && fact["node"] == request.node.0
+                && is_unsent == (kind == "not-sent")
         }
         "answer-lost" => request.sent == Some(step) && matches!(action, Action::LoseAnswer { .. }),
         _ => return failed_with_answer(run, fact, request, step),
@@ -162,7 +164,8 @@ fn failed_with_answer(run: &Run, fact: &Value, request: &Request, step: usize) -
         ("unrepaired", Answer::QuorumUnavailable { .. }) => request.op == "get" && is_blocking(run),
         ("renewed", Answer::QuorumUnavailable { .. }) => {
             let steps = request.sent.unwrap_or(1)..=decided + 1;
-            let mut views = Vec::from_iter(steps.filter_map(|it| Some(run.before(it).up(coordinator)?.view())));
+            let mut views =
+                Vec::from_iter(steps.filter_map(|it| Some(run.before(it).up(coordinator)?.view())));
             views.dedup();
             run.node(&fact["node"])? == coordinator && views.len() > 1
         }

@@ -28,7 +28,10 @@ fn collect(field: &str, json: &Value, known: &mut Names) {
     match json {
         Value::Object(fields) => fields.iter().for_each(|(name, it)| collect(name, it, known)),
         Value::Array(items) => items.iter().for_each(|it| collect(field, it, known)),
-        Value::Number(node) if !["step", "need", "counted", "limit", "client", "stem", "cycle"].contains(&field) => {
+        Value::Number(node)
+            if !["step", "need", "counted", "limit", "client", "stem", "cycle"]
+                .contains(&field) =>
+        {
             known.insert(format!("n{node}"));
         }
         Value::String(command) if field == "command" => {

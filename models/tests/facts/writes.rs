@@ -57,7 +57,8 @@ fn lacks_after(run: &Run, write: &Request, why: &str, node: NodeId, step: usize)
         "disk-full" => is_offered && !is_lost && disk.is_full,
         "other-layout" => {
             let view = before.up(node).map(|it| it.view());
-            is_offered && matches!(&it.action, Action::Deliver(it) | Action::Duplicate(it) if Some(it.view) != view)
+            is_offered
+                && matches!(&it.action, Action::Deliver(it) | Action::Duplicate(it) if Some(it.view) != view)
         }
         "declined" => is_offered && !is_lost && !disk.is_full,
         "disk-lost" => had && [Action::LoseDisk(node), Action::Wipe(node)].contains(&it.action),

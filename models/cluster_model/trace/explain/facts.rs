@@ -130,6 +130,9 @@ pub(super) enum Fact {
 pub(crate) struct Write {
     #[serde(skip)]
     pub(super) put: usize,
+    /// Whether it is the scenario's one delete, which needs no number.
+    #[serde(skip)]
+    pub(super) is_only_delete: bool,
     pub(super) request: String,
     /// `None` for a delete.
     pub(super) value: Option<String>,
@@ -293,7 +296,8 @@ impl Trace {
         let plan = self.model.plan();
         let (client, index) = plan.place_of(put).expect("a put of the plan");
         let value = (!plan.is_delete(put)).then(|| plan.put_name(put));
-        Write { put, request: format!("c{client}.{}", index + 1), value }
+        let is_only_delete = (0..plan.puts()).all(|it| plan.is_delete(it) == (it == put));
+        Write { put, is_only_delete, request: format!("c{client}.{}", index + 1), value }
     }
 
     pub(super) fn writes(&self, puts: Puts) -> Vec<Write> {

@@ -19,6 +19,7 @@ mod faults;
 mod leftovers;
 mod requests;
 mod violation;
+mod violation_words;
 mod words;
 mod writes;
 
@@ -158,7 +159,8 @@ impl<'a> Explainer<'a> {
             Some(Violation::Unavailable { key, down, quorum, .. }) => {
                 self.add_shortage(property, (key, *quorum), down);
             }
-            Some(Violation::Lost { .. } | Violation::Fragile { .. }) => self.add_loss(writes),
+            Some(Violation::Lost { .. }) => self.add_loss(writes),
+            Some(Violation::Fragile { .. }) => self.add_drops(writes),
             Some(Violation::Item { was_added, .. }) => self.add_cart(writes, *was_added),
             Some(Violation::FalseSiblings { .. }) => {
                 let limit = self.run.model.scenario().cluster.versioning.clock_limit();

@@ -3,7 +3,7 @@
 use super::facts::{At, Fact, Failure, Holding, Lack, Leftover, Replica, Reply, Request, Write};
 use super::violation::Violation;
 use crate::numbers::counted;
-use crate::trace::Lasso;
+use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::words::listed;
 use std::fmt;
 
@@ -84,16 +84,16 @@ pub(super) fn sentence(clause: impl fmt::Display) -> String {
     text
 }
 
-fn and<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
+pub(super) fn and<T: fmt::Display>(items: impl IntoIterator<Item = T>) -> String {
     listed(items, " and ")
 }
 
 /// The form of a word that fits one item, or several.
-fn by_number<'a, T>(items: &[T], one: &'a str, many: &'a str) -> &'a str {
+pub(super) fn by_number<'a, T>(items: &[T], one: &'a str, many: &'a str) -> &'a str {
     if items.len() == 1 { one } else { many }
 }
 
-fn content(writes: &[Write]) -> String {
+pub(super) fn content(writes: &[Write]) -> String {
     if writes.is_empty() { "nothing".into() } else { listed(writes, " beside ") }
 }
 
@@ -129,14 +129,8 @@ fn clause(fact: &Fact) -> Option<String> {
         Fact::Bug { step, choices } => {
             format!("the injected bug `{}` first acts in step {step}", choices.join(", "))
         }
-        Fact::Acknowledged { write, counted, replicas, .. } if *counted > replicas.len() => {
-            format!(
-                "{write} was acknowledged for {counted} replicas, of which only {} had stored it",
-                and(replicas)
-            )
-        }
-        Fact::Acknowledged { write, replicas, .. } => {
-            format!("{write} was acknowledged once {} had stored it", and(replicas))
+        Fact::Acknowledged { write, counted, replicas, .. } => {
+            acknowledgement(write, *counted, replicas)
         }
         Fact::Read { request, replies, .. } => {
             let replies =
@@ -148,12 +142,8 @@ fn clause(fact: &Fact) -> Option<String> {
             format!("{write} was acknowledged before {later} was sent")
         }
         Fact::Lacks { write, why, at } => lack(write, *why, at),
-        Fact::Outranked { write, by, last_writer_wins: true, .. } => {
-            format!("last-writer-wins kept {} and dropped {write}", and(by))
-        }
-        Fact::Outranked { write, by, at, .. } => {
-            let place = at.map_or("a merge".into(), |it| format!("step {}", it.step));
-            format!("{} replaced {write} in {place} without having read it", and(by))
+        Fact::Outranked { write, by, at, last_writer_wins } => {
+            outranking(write, by, *at, *last_writer_wins)
         }
         Fact::Uncounted { write, nodes } => {
             format!("{write} is left only on {}, where no get looks for it", and(nodes))
@@ -165,19 +155,10 @@ fn clause(fact: &Fact) -> Option<String> {
         Fact::Refilling { node, .. } => {
             format!("{node} was still refilling, so its copy did not count")
         }
-        Fact::Shortage { need, owners } if usize::from(*need) == owners.len() => {
-            format!(
-                "a request needs {} {}",
-                by_number(owners, "the owner", "all of the owners"),
-                and(owners)
-            )
-        }
-        Fact::Shortage { need, owners } => {
-            format!("a request needs {need} of the owners {}", and(owners))
-        }
+        Fact::Shortage { need, owners } => shortage(*need, owners),
         Fact::Left { is_permanent: true, leftover, .. } => format!("in the end, {leftover}"),
         Fact::Left { is_permanent: false, leftover, .. } => format!("again and again, {leftover}"),
-        Fact::Off { setting } => format!("`{setting}` is off"),
+        Fact::Off { setting } => format!("{setting} is off"),
         Fact::Superseded { write, by } => {
             format!("last-writer-wins replaced {write} by the later {}", and(by))
         }
@@ -190,6 +171,50 @@ fn clause(fact: &Fact) -> Option<String> {
         }
         Fact::Past | Fact::Violation(_) => return None,
     })
+}
+
+fn acknowledgement(write: &Write, counted: usize, replicas: &[Replica]) -> String {
+    match counted > replicas.len() {
+        true => format!(
+            "{write} was acknowledged for {counted} replicas, but only {} had stored it",
+            and(replicas)
+        ),
+        false => format!("{} acknowledged {write}", and(replicas)),
+    }
+}
+
+fn outranking(write: &Write, by: &[Write], at: Option<At>, last_writer_wins: bool) -> String {
+    if last_writer_wins {
+        return format!("last-writer-wins kept {} and dropped {write}", and(by));
+    }
+    let place = at.map_or("a merge".into(), |it| format!("step {}", it.step));
+    format!("{} replaced {write} in {place} without having read it", and(by))
+}
+
+fn shortage(need: u8, owners: &[NodeId]) -> String {
+    let which = match usize::from(need) == owners.len() {
+        true => by_number(owners, "the owner", "all of the owners").into(),
+        false => format!("{need} of the owners"),
+    };
+    format!("a request needs {which} {}", and(owners))
+}
+
+fn differing(copies: &[Holding]) -> String {
+    let holders = Vec::from_iter(copies.iter().filter(|it| !it.writes.is_empty()));
+    match holders.first().filter(|first| holders.iter().all(|it| it.writes == first.writes)) {
+        Some(first) if holders.len() < copies.len() => {
+            let (nodes, has) =
+                (and(holders.iter().map(|it| it.node)), by_number(&holders, "has", "have"));
+            format!("of the owners only {nodes} {has} {}", content(&first.writes))
+        }
+        Some(first) => {
+            format!("the owners have {}, but with different versions", content(&first.writes))
+        }
+        None => format!(
+            "the owners have {}",
+            contents(copies.iter().map(|it| (it.node, &it.writes[..])))
+        ),
+    }
 }
 
 fn lack(write: &Write, why: Lack, at: &[At]) -> String {
@@ -215,7 +240,7 @@ fn lack(write: &Write, why: Lack, at: &[At]) -> String {
         Lack::Backup => format!("{nodes} went back to a backup without {write}"),
         Lack::Crashed => format!("{nodes} lost {write} in a crash"),
         Lack::HintExpired => format!("the hint of {write} expired on {nodes}"),
-        Lack::TombstoneExpired => format!("the tombstone of {write} expired on {nodes}"),
+        Lack::TombstoneExpired => format!("{write} expired on {nodes}"),
         Lack::HandedOff => format!("{nodes} released {its} hint of {write} after a handoff"),
         Lack::Reaped => format!("{nodes} removed the tombstone of {write}"),
         Lack::Moved => format!("{nodes} no longer owned the key, and dropped {write}"),
@@ -264,19 +289,7 @@ impl fmt::Display for Leftover {
             Leftover::Hint { node, home, writes } => {
                 write!(f, "{node} still keeps {} as a hint for {home}", content(writes))
             }
-            Leftover::Copies { copies }
-                if copies.iter().all(|it| it.writes == copies[0].writes) =>
-            {
-                write!(
-                    f,
-                    "the owners have {}, but with different versions",
-                    content(&copies[0].writes)
-                )
-            }
-            Leftover::Copies { copies } => {
-                let copies = copies.iter().map(|Holding { node, writes }| (node, &writes[..]));
-                write!(f, "the owners differ: there is {}", contents(copies))
-            }
+            Leftover::Copies { copies } => f.write_str(&differing(copies)),
             Leftover::Stranded { write, nodes } => {
                 write!(f, "{write} is on {}, but on no owner", and(nodes))
             }
@@ -298,146 +311,11 @@ impl fmt::Display for Leftover {
     }
 }
 
-impl fmt::Display for Violation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(
-            &of_copies(self).or_else(|| of_requests(self)).unwrap_or_else(|| of_what_follows(self)),
-        )
-    }
-}
-
-/// The clause for a violation that the nodes' copies show.
-fn of_copies(violation: &Violation) -> Option<String> {
-    let was = |writes: &[Write]| format!("{} {}", and(writes), by_number(writes, "was", "were"));
-    Some(match violation {
-        Violation::Lost { writes, holder: Some(node), .. } => format!(
-            "{} acknowledged, and no owner has it: the copy on {node} does not count any more",
-            was(writes)
-        ),
-        Violation::Lost { writes, left, .. } if left.is_empty() => {
-            format!("{} acknowledged, and no copy of it is left", was(writes))
-        }
-        Violation::Lost { writes, left, .. } => format!(
-            "{} acknowledged, but when the copies are merged only {} is left",
-            was(writes),
-            content(left)
-        ),
-        Violation::Fragile { writes, nodes, has_lost_a_disk } => format!(
-            "now only {} {} {writes}; if {} lost{}, {writes} is gone",
-            and(nodes),
-            by_number(nodes, "holds", "hold"),
-            by_number(nodes, "its disk is", "their disks are"),
-            if *has_lost_a_disk { " too" } else { "" },
-            writes = and(writes),
-        ),
-        Violation::Item { item, was_added, cart, .. } => format!(
-            "the item {item} was {}, but when the copies are merged the cart holds {}",
-            if *was_added { "added" } else { "removed" },
-            if cart.is_empty() { "nothing".into() } else { cart.join(", ") }
-        ),
-        Violation::Resurrected { writes, nodes } => format!(
-            "{} overwritten, but is on {}, and no newer version hides it any more",
-            was(writes),
-            and(nodes)
-        ),
-        Violation::SameId { writes } => format!("{} got the same id", and(writes)),
-        Violation::FalseSiblings { node, writes, siblings } if *siblings > writes.len() => {
-            format!("{node} holds {siblings} siblings of only {}", and(writes))
-        }
-        Violation::FalseSiblings { node, writes, .. } => {
-            format!("{node} holds {}, although one was written over another", content(writes))
-        }
-        Violation::Unmerged => "the last step has taken a version from a copy".into(),
-        Violation::Deviation { deviation } => format!("the last step {deviation}"),
-        _ => return None,
-    })
-}
-
-/// The clause for a violation that the clients' answers show.
-fn of_requests(violation: &Violation) -> Option<String> {
-    let was = |writes: &[Write]| format!("{} {}", and(writes), by_number(writes, "was", "were"));
-    Some(match violation {
-        Violation::Rivals { writes } if writes.len() == 1 => {
-            format!("{} succeeded over a write that its client had not read", and(writes))
-        }
-        Violation::Rivals { writes } => {
-            format!("{} succeeded without seeing each other", and(writes))
-        }
-        Violation::Revived { writes } => format!(
-            "{} deleted, a replica has no tombstone any more, and a get has returned it",
-            was(writes)
-        ),
-        Violation::FalseRefusal { writes, node } => {
-            format!("the client was told that {} is refused, but {node} stores it", and(writes))
-        }
-        Violation::Failure { has_setup: false } => "a request failed before any fault".into(),
-        Violation::Failure { has_setup: true } => {
-            "a request failed before any fault after the setup".into()
-        }
-        Violation::Invented { value } => format!(
-            "the get returned {}, which no client had sent for this key",
-            value.as_ref().map_or("a tombstone".into(), |it| format!("`{it}`"))
-        ),
-        Violation::ReturnsRefused { writes } => {
-            format!("the get returned {}, which was refused", and(writes))
-        }
-        Violation::MissesOwn { client, writes } => {
-            format!("c{client} was told earlier that {} stored", was(writes))
-        }
-        Violation::MissesRead { client, writes } => {
-            format!("c{client} had read {} before", and(writes))
-        }
-        Violation::ReturnsDeleted { client, writes } => {
-            format!("c{client} had seen before that {} deleted", was(writes))
-        }
-        Violation::MissesAcknowledged { writes } => {
-            format!("{} acknowledged before the get began", was(writes))
-        }
-        Violation::ReturnsOverwritten { writes } => {
-            format!("{} had been overwritten before", and(writes))
-        }
-        _ => return None,
-    })
-}
-
-/// The clause for a violation that only the states after the run show.
-fn of_what_follows(violation: &Violation) -> String {
-    match violation {
-        Violation::Unavailable { op, key, level, down, .. } => {
-            let down = match down.is_empty() {
-                true => "even with every node up".into(),
-                false => format!("with {} down", and(down)),
-            };
-            format!("{down}, whatever else happens, no new `{op} {key}{level}` succeeds")
-        }
-        Violation::UnavailableSomehow => {
-            "for some choice of failed nodes, no new request of that kind succeeds".into()
-        }
-        Violation::NeverSettles { lasso: Lasso { cycle: 0, .. }, why } => {
-            format!("nothing has to happen any more, and {}", why.words())
-        }
-        Violation::NeverSettles { lasso, why } => format!(
-            "{} for ever; every message arrives and every timer fires, but again and again {}",
-            lasso.repeats(),
-            why.words()
-        ),
-        Violation::NeverAgrees { states: 0, .. } => {
-            "nothing can happen any more, and the replicas are not equal".into()
-        }
-        Violation::NeverAgrees { states, reaps } => format!(
-            "without further faults only {} can follow, and in none of them, nor here, are all \
-             replicas equal, all hints at home{} and no message on its way",
-            counted(*states, "state"),
-            if *reaps { ", all deleted keys gone" } else { "" }
-        ),
-        _ => "a fair run without further faults follows, and does not end in agreement".into(),
-    }
-}
-
 impl fmt::Display for Write {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
             Some(value) => f.write_str(value),
+            None if self.is_only_delete => f.write_str("the delete"),
             None => write!(f, "the delete {}", self.request),
         }
     }

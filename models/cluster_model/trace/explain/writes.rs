@@ -201,11 +201,8 @@ impl Explainer<'_> {
         let Some(put) = self.newest(puts) else { return };
         let (run, end) = (self.run, self.run.steps.len());
         self.add_acknowledgement(put, end);
-        let (holders, others): (Vec<_>, Vec<_>) =
-            run.node_ids().partition(|it| self.has(run.last(), *it, put));
-        for node in others {
-            self.add_drop(node, put, end);
-        }
+        self.add_drops(puts);
+        let holders = Vec::from_iter(run.node_ids().filter(|it| self.has(run.last(), *it, put)));
         if holders.is_empty() || self.covers(run.model.held(run.last()), put) {
             return;
         }
@@ -218,6 +215,16 @@ impl Explainer<'_> {
             self.add(Fact::Uncounted { write: run.write(put), nodes: holders });
         } else if !merged.is_empty() {
             self.add(self.outranked(put, merged, None));
+        }
+    }
+
+    /// Says how each node that lacks a write of `puts` at the end has lost or declined it.
+    pub(super) fn add_drops(&mut self, puts: Puts) {
+        let Some(put) = self.newest(puts) else { return };
+        for node in self.run.node_ids() {
+            if !self.has(self.run.last(), node, put) {
+                self.add_drop(node, put, self.run.steps.len());
+            }
         }
     }
 

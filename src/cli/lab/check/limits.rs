@@ -17,7 +17,8 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
 
 fn brief(args: &CheckArgs, report: &Report) -> String {
     let scenario = report.model.scenario();
-    let (nodes, rest) = (counted(scenario.cluster.nodes.into(), "node"), bounds_of_runs(report));
+    let (nodes, rest) =
+        (counted(scenario.cluster.nodes.into(), "node"), bounds_of_runs(report).brief());
     let mut text = format!(
         "Checked only: {}{}; {rest}.",
         brief_line(&scenario.cluster, &nodes),
