@@ -161,7 +161,7 @@ impl fmt::Display for FaultFact {
             FaultFact::RepeatedPut { node } => write!(f, "a put reached {node} twice"),
             FaultFact::LostAnswer { client } => write!(f, "an answer to c{client} was lost"),
             FaultFact::TombstonesExpire => f.write_str("the tombstones expired"),
-            FaultFact::HintExpires { home } => write!(f, "a hint for {home} expired"),
+            FaultFact::HintExpires { home } => write!(f, "{home}'s hint expired"),
         }
     }
 }

@@ -205,7 +205,8 @@ fn differing(copies: &[Holding]) -> String {
         Some(first) if holders.len() < copies.len() => {
             let (nodes, has) =
                 (and(holders.iter().map(|it| it.node)), by_number(&holders, "has", "have"));
-            format!("of the owners only {nodes} {has} {}", content(&first.writes))
+            let owners = by_number(&holders, "owner", "owners");
+            format!("only the {owners} {nodes} {has} {}", content(&first.writes))
         }
         Some(first) => {
             format!("the owners have {}, but with different versions", content(&first.writes))
