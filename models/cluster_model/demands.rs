@@ -178,7 +178,7 @@ impl Demand {
     }
 
     /// Says that the demand is never met.
-    pub(crate) fn absence(self, model: &ClusterModel) -> String {
+    pub(crate) fn words_if_absent(self, model: &ClusterModel) -> String {
         match self {
             Demand::Order(operator, index) => {
                 format!(

@@ -89,7 +89,7 @@ impl ClusterModel {
                 true => (is_whole, search.open.remove(&demand)?),
                 false => (true, BTreeSet::new()),
             };
-            let mut absence = demand.absence(self);
+            let mut absence = demand.words_if_absent(self);
             absence.extend(
                 bounded.filter(|_| demand.is_possible(self)).map(|_| " within the bound on delays"),
             );

@@ -62,7 +62,7 @@ impl Question<'_> {
 
     /// The search that has covered all runs of the scenario as it is written.
     pub(crate) fn covering_search(&self, task: &Task, goal: Goal) -> Option<Method> {
-        task.clearing(goal).find_map(|search| match search {
+        task.searches_that_cleared(goal).find_map(|search| match search {
             Search::Full => Some(Method::Exhaustive),
             Search::Abstraction if self.unconfirmed(task, goal).next().is_none() => {
                 Some(Method::Abstraction)
@@ -109,13 +109,15 @@ impl Question<'_> {
 }
 
 impl Task {
-    fn clearing(&self, goal: Goal) -> impl Iterator<Item = Search> {
+    fn searches_that_cleared(&self, goal: Goal) -> impl Iterator<Item = Search> {
         self.records.iter().filter(move |it| it.cleared.contains(&goal)).map(|it| it.plan.search)
     }
 
     /// The most delays with which this kind of search has cleared `goal`.
     pub(crate) fn bound(&self, kind: fn(u8) -> Search, goal: Goal) -> Option<u8> {
-        self.clearing(goal).filter_map(|it| it.delays().filter(|delays| kind(*delays) == it)).max()
+        self.searches_that_cleared(goal)
+            .filter_map(|it| it.delays().filter(|delays| kind(*delays) == it))
+            .max()
     }
 
     /// Whether a limit has stopped a search with heartbeats. No other search makes up for that.
