@@ -328,7 +328,8 @@ impl CheckArgs {
         if named.scenario.tier == Tier::Default && self.question.with.is_empty() {
             check = as_test(check);
         }
-        if scenarios > 1 { in_its_own_placements(check) } else { check }
+        // A shard must give the answer of the whole check, however few scenarios it gets.
+        if scenarios > 1 || self.shard.is_some() { in_its_own_placements(check) } else { check }
     }
 
     fn options(&self) -> Options {
