@@ -78,7 +78,7 @@ fn both_encodings_explain_the_item_that_resurfaces() {
         let why = report.finding("no-returned-item").unwrap().trace.unwrap().why().unwrap();
         assert_eq!(
             why,
-            "the item milk was removed, but when the copies are merged the cart holds eggs, milk"
+            "the item milk was removed, but the merged cart holds eggs, milk"
         );
     }
 }

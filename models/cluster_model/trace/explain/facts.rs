@@ -69,11 +69,38 @@ pub(super) enum Fact {
         by: Vec<Write>,
         at: Option<At>,
         last_writer_wins: bool,
+        /// Whether vector clocks without a bug have ordered them.
+        by_clock: bool,
     },
     /// Under last-writer-wins, the later writes `by` overwrite `write`, whatever their clients have read.
     Superseded {
         write: Write,
         by: Vec<Write>,
+    },
+    /// The client of `write` had not read `other`.
+    Unseen {
+        write: Write,
+        other: Write,
+    },
+    /// `write` was sent before `other`, but `node` first stored it after `other` was stored.
+    StampedLate {
+        write: Write,
+        other: Write,
+        node: NodeId,
+    },
+    /// In this step, a message of the kind `message` brings `node` a write that was overwritten.
+    Brought {
+        write: Write,
+        from: NodeId,
+        node: NodeId,
+        step: usize,
+        message: &'static str,
+    },
+    /// In this step, the node ends its refill without the write.
+    Refilled {
+        write: Write,
+        node: NodeId,
+        step: usize,
     },
     /// The client has sent the write without a context.
     Blind {

@@ -11,8 +11,10 @@
 //! | `requests.rs` | each replica's own answer to a get |
 //! | `failures.rs` | why a request failed |
 //! | `writes.rs` | why a node lacks a write |
+//! | `carts.rs` | why a shopping cart is wrong |
 //! | `leftovers.rs` | what is left when the replicas do not converge |
 
+mod carts;
 mod facts;
 mod failures;
 mod faults;
@@ -27,6 +29,7 @@ pub use faults::unnoticed_crash;
 pub(super) use violation::Violation;
 
 use super::Trace;
+use crate::identify::set_of;
 use crate::internal::model_like;
 use crate::properties::availability::looks_ahead;
 use crate::{Ghost, Puts};
@@ -140,8 +143,12 @@ impl<'a> Explainer<'a> {
             }
             _ => *known == fact,
         };
-        if !self.facts.iter().any(is_known) {
-            self.facts.push(fact);
+        if self.facts.iter().any(is_known) {
+            return;
+        }
+        self.facts.push(fact.clone());
+        if let Fact::Outranked { write, by, last_writer_wins: true, .. } = fact {
+            self.add_late_stamp(write.put, set_of(by.iter().map(|it| it.put)));
         }
     }
 

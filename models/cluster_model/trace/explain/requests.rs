@@ -104,11 +104,7 @@ impl Explainer<'_> {
                 }
                 (_, Some(_)) => {
                     let missed = self.missed(call);
-                    self.add_earlier_read(
-                        &named,
-                        call,
-                        self.newest(missed).filter(|it| !self.precedes(*it, call)),
-                    );
+                    self.add_earlier_read(&named, call, self.newest(missed));
                     self.add_get(call, missed);
                 }
                 (_, None) => self.add_failure(call),
@@ -216,13 +212,26 @@ impl Explainer<'_> {
         if let (Operation::Put { context: None, .. }, Some(put)) = (sent.operation, write.put) {
             return self.add(Fact::Blind { write: self.run.write(put) });
         }
-        let is_before =
-            |it: &&Call| (it.client, it.key) == (write.client, write.key) && it.index < write.index;
-        if let Some(get) =
-            self.calls.iter().filter(is_before).rfind(|it| self.returned(it).is_some()).cloned()
-        {
+        if let Some(get) = self.last_get_before(&write).cloned() {
             self.add_get(&get, self.missed(&get).shared(puts));
         }
+    }
+
+    /// The get from which `write` has its context.
+    fn last_get_before(&self, write: &Call) -> Option<&Call> {
+        let is_before =
+            |it: &&Call| (it.client, it.key) == (write.client, write.key) && it.index < write.index;
+        self.calls.iter().filter(is_before).rfind(|it| self.returned(it).is_some())
+    }
+
+    /// Whether `put` follows a get whose result does not reflect `other`.
+    pub(super) fn has_not_read(&self, put: usize, other: usize) -> bool {
+        let get = self
+            .calls
+            .iter()
+            .find(|it| it.put == Some(put))
+            .and_then(|it| self.last_get_before(it));
+        get.and_then(|it| self.returned(it)).is_some_and(|read| !self.covers(read, other))
     }
 
     pub(super) fn request(&self, call: &Call) -> Request {

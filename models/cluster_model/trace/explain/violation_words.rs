@@ -39,7 +39,7 @@ fn of_copies(violation: &Violation) -> Option<String> {
             writes = and(writes),
         ),
         Violation::Item { item, was_added, cart, .. } => format!(
-            "the item {item} was {}, but when the copies are merged the cart holds {}",
+            "the item {item} was {}, but the merged cart holds {}",
             if *was_added { "added" } else { "removed" },
             if cart.is_empty() { "nothing".into() } else { cart.join(", ") }
         ),

@@ -142,9 +142,10 @@ fn clause(fact: &Fact) -> Option<String> {
             format!("{write} was acknowledged before {later} was sent")
         }
         Fact::Lacks { write, why, at } => lack(write, *why, at),
-        Fact::Outranked { write, by, at, last_writer_wins } => {
-            outranking(write, by, *at, *last_writer_wins)
+        Fact::Outranked { write, by, last_writer_wins: true, .. } => {
+            format!("last-writer-wins kept {} and dropped {write}", and(by))
         }
+        Fact::Outranked { write, by, at, by_clock, .. } => outranking(write, by, *at, *by_clock),
         Fact::Uncounted { write, nodes } => {
             format!("{write} is left only on {}, where no get looks for it", and(nodes))
         }
@@ -156,11 +157,21 @@ fn clause(fact: &Fact) -> Option<String> {
             format!("{node} was still refilling, so its copy did not count")
         }
         Fact::Shortage { need, owners } => shortage(*need, owners),
-        Fact::Left { is_permanent: true, leftover, .. } => format!("in the end, {leftover}"),
+        Fact::Left { is_permanent: true, leftover, .. } => format!("in the end {leftover}"),
         Fact::Left { is_permanent: false, leftover, .. } => format!("again and again, {leftover}"),
         Fact::Off { setting } => format!("{setting} is off"),
         Fact::Superseded { write, by } => {
             format!("last-writer-wins replaced {write} by the later {}", and(by))
+        }
+        Fact::Unseen { write, other } => format!("{write} was built on a read that lacked {other}"),
+        Fact::StampedLate { write, other, node } => {
+            format!("{write} was sent first, but got its timestamp at {node} after {other}")
+        }
+        Fact::Brought { write, from, node, message, .. } => {
+            format!("a `{message}` of {from} then brought {write} to {node}")
+        }
+        Fact::Refilled { write, node, .. } => {
+            format!("{node} then ended its refill without {write}")
         }
         Fact::Blind { write } => format!("{write} was sent without the context of a get"),
         Fact::ClockLimit { limit } => {
@@ -183,12 +194,10 @@ fn acknowledgement(write: &Write, counted: usize, replicas: &[Replica]) -> Strin
     }
 }
 
-fn outranking(write: &Write, by: &[Write], at: Option<At>, last_writer_wins: bool) -> String {
-    if last_writer_wins {
-        return format!("last-writer-wins kept {} and dropped {write}", and(by));
-    }
+fn outranking(write: &Write, by: &[Write], at: Option<At>, by_clock: bool) -> String {
     let place = at.map_or("a merge".into(), |it| format!("step {}", it.step));
-    format!("{} replaced {write} in {place} without having read it", and(by))
+    let why = if by_clock { ", because its vector clock covers the other" } else { "" };
+    format!("{} replaced {write} in {place} without having read it{why}", and(by))
 }
 
 fn shortage(need: u8, owners: &[NodeId]) -> String {

@@ -6,12 +6,12 @@ use super::requests::End;
 use crate::shown::objects;
 use crate::trace::Flight;
 use crate::{Action, Host, Puts, State};
-use dynamo_protocol::cart::Merge;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
-use dynamo_scenario::Durability;
+use dynamo_scenario::{Durability, Versioning};
+use std::ops::Range;
 
 /// What the clients' history says about copies.
 impl Explainer<'_> {
@@ -66,7 +66,9 @@ impl Explainer<'_> {
         let counted = replicas.len();
         // A replica acknowledges a write that its copy outranks. A node with a bug can miscount.
         replicas.retain(|it| (0..=place + 1).any(|at| self.has(self.run.before(at), it.node, put)));
-        if place < end && !replicas.is_empty() {
+        // Under last-writer-wins that is the rule, and `Outranked` says it.
+        let is_outranked = replicas.len() < counted && self.run.model.is_register();
+        if place < end && !replicas.is_empty() && !is_outranked {
             self.add(Fact::Acknowledged {
                 write: self.run.write(put),
                 step: place + 1,
@@ -88,9 +90,56 @@ impl Explainer<'_> {
 
     /// Says how `node` last lost or declined `put` before the step `end`. Returns whether it did.
     fn add_drop(&mut self, node: NodeId, put: usize, end: usize) -> bool {
-        let mut places = (0..end).rev();
-        let drop = places.find_map(|it| self.loss(node, put, it).or(self.rejection(node, put, it)));
-        drop.map(|fact| self.add(fact)).is_some()
+        for place in (0..end).rev() {
+            if let Some(fact) =
+                self.loss(node, put, place).or_else(|| self.rejection(node, put, place))
+            {
+                self.add(fact);
+                self.add_aftermath(node, put, place + 1..end);
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Says what `node` did in the steps `places`, after it had lost `put`.
+    fn add_aftermath(&mut self, node: NodeId, put: usize, places: Range<usize>) {
+        let run = self.run;
+        for place in places {
+            let (old, step) = (run.before(place).host(node), &run.steps[place]);
+            let (new, key) = (step.after.host(node), self.key_of(put));
+            let gained = self.puts_on(new, key).without(self.puts_on(old, key));
+            let flight = step.flight.map(|it| &run.flights[it]);
+            if let Some((older, flight)) =
+                gained.shared(self.ghost.overwrote(put)).iter().next().zip(flight)
+            {
+                let (write, from, message) = (run.write(older), flight.from, flight.kind());
+                self.add(Fact::Brought { write, from, node, step: place + 1, message });
+            }
+            let refills = |host: &Host| host.disk().get(&RecordKey::Refill).is_some();
+            if refills(old) && !refills(new) && new.up().is_some() {
+                self.add(Fact::Refilled { write: run.write(put), node, step: place + 1 });
+            }
+        }
+    }
+
+    /// Says why last-writer-wins has preferred a write of `winners` that was sent before `put`.
+    pub(super) fn add_late_stamp(&mut self, put: usize, winners: Puts) {
+        let run = self.run;
+        let sent = |put| self.calls.iter().position(|it| it.put == Some(put));
+        let stored = |put| {
+            let holds =
+                |state: &State, node| self.puts_on(state.host(node), self.key_of(put)).has(put);
+            (0..=run.steps.len())
+                .find_map(|at| Some((at, run.node_ids().find(|it| holds(run.before(at), *it))?)))
+        };
+        let late = |winner| {
+            let (at, node) = stored(winner)?;
+            (sent(winner)? < sent(put)? && at > stored(put)?.0).then_some((winner, node))
+        };
+        if let Some((winner, node)) = winners.iter().find_map(late) {
+            self.add(Fact::StampedLate { write: run.write(winner), other: run.write(put), node });
+        }
     }
 
     /// How `node` loses `put`, or the write that stands for it, in the step `place`.
@@ -164,7 +213,11 @@ impl Explainer<'_> {
 
     pub(super) fn outranked(&self, put: usize, by: Puts, at: Option<At>) -> Fact {
         let (write, by) = (self.run.write(put), self.run.writes(by));
-        Fact::Outranked { write, by, at, last_writer_wins: self.run.model.is_register() }
+        let (model, cluster) = (&self.run.model, &self.run.model.scenario().cluster);
+        let is_correct =
+            cluster.policy.unsafe_choices().next().is_none() && model.variant().is_shipped();
+        let by_clock = is_correct && matches!(cluster.versioning, Versioning::VectorClock { .. });
+        Fact::Outranked { write, by, at, last_writer_wins: model.is_register(), by_clock }
     }
 
     /// Why `put` has not come to `node` before the step `end`, and the step that shows it.
@@ -257,24 +310,6 @@ impl Explainer<'_> {
                     return self.add(fact);
                 }
             }
-        }
-    }
-
-    /// Explains a wrong cart. `adds` has the put that added the item.
-    pub(super) fn add_cart(&mut self, adds: Puts, is_lost: bool) {
-        let (model, plan) = (&self.run.model, self.run.model.plan());
-        let Some(add) = adds.iter().next() else { return };
-        let held = model.held(self.run.last()).shared(plan.puts_of(plan.key(plan.step_of(add))));
-        if !is_lost {
-            self.add_siblings(held);
-            if held.len() > 1 && model.scenario().cart == Merge::Union {
-                self.add(Fact::Union);
-            }
-        } else if !self.covers(held, add) {
-            self.add_loss(adds);
-        } else if model.is_register() && !held.has(add) {
-            self.add_blind_reads(held.with(adds));
-            self.add(Fact::Superseded { write: self.run.write(add), by: self.run.writes(held) });
         }
     }
 

@@ -1,0 +1,50 @@
+//! Explains a merged cart that lacks an added item, or has a removed one.
+
+use super::Explainer;
+use super::facts::Fact;
+use crate::Puts;
+use dynamo_protocol::cart::Merge;
+use dynamo_scenario::Edit;
+
+impl Explainer<'_> {
+    /// `adds` has the put that added the item.
+    pub(super) fn add_cart(&mut self, adds: Puts, is_lost: bool) {
+        let (model, plan) = (&self.run.model, self.run.model.plan());
+        let Some(add) = adds.iter().next() else { return };
+        let held = model.held(self.run.last()).shared(plan.puts_of(plan.key(plan.step_of(add))));
+        if !is_lost {
+            self.add_returned_item(add, held);
+        } else if !self.covers(held, add) {
+            self.add_loss(adds);
+        } else if model.is_register() && !held.has(add) {
+            self.add_blind_reads(held.with(adds));
+            self.add_winner(add, held);
+        }
+    }
+
+    /// The merged copies have the writes `held`.
+    fn add_returned_item(&mut self, add: usize, held: Puts) {
+        let (model, plan) = (&self.run.model, self.run.model.plan());
+        let item = plan.step_of(add).edit.as_ref().map(Edit::item);
+        let removes = |put: &usize| {
+            let is_of_item = matches!(&plan.step_of(*put).edit, Some(it @ Edit::Remove(_)) if Some(it.item()) == item);
+            (is_of_item || plan.is_delete(*put)) && self.ghost.overwrote(*put).has(add)
+        };
+        let Some(remove) = self.ghost.acknowledged.iter().find(removes) else { return };
+        if let Some(stale) = held.iter().find(|it| *it != remove && self.has_not_read(*it, remove))
+        {
+            self.add(Fact::Unseen { write: self.run.write(stale), other: self.run.write(remove) });
+        }
+        if held.has(remove) {
+            self.facts.extend((model.scenario().cart == Merge::Union).then_some(Fact::Union));
+        } else if !self.covers(held, remove) {
+            self.add_loss(Puts::one(remove));
+        } else if model.is_register() {
+            self.add_winner(remove, held);
+        }
+    }
+
+    fn add_winner(&mut self, put: usize, winners: Puts) {
+        self.add(Fact::Superseded { write: self.run.write(put), by: self.run.writes(winners) });
+    }
+}
