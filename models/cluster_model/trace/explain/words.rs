@@ -143,7 +143,7 @@ fn clause(fact: &Fact) -> Option<String> {
         }
         Fact::Lacks { write, why, at } => lack(write, *why, at),
         Fact::Outranked { write, by, last_writer_wins: true, .. } => {
-            format!("last-writer-wins kept {} and dropped {write}", and(by))
+            format!("last-writer-wins keeps {} and drops {write}", and(by))
         }
         Fact::Outranked { write, by, at, by_clock, .. } => outranking(write, by, *at, *by_clock),
         Fact::Uncounted { write, nodes } => {
@@ -161,7 +161,7 @@ fn clause(fact: &Fact) -> Option<String> {
         Fact::Left { is_permanent: false, leftover, .. } => format!("again and again, {leftover}"),
         Fact::Off { setting } => format!("{setting} is off"),
         Fact::Superseded { write, by } => {
-            format!("last-writer-wins replaced {write} by the later {}", and(by))
+            format!("last-writer-wins prefers the later {} to {write}", and(by))
         }
         Fact::Unseen { write, other } => format!("{write} was built on a read that lacked {other}"),
         Fact::StampedLate { write, other, node } => {
@@ -238,7 +238,7 @@ fn lack(write: &Write, why: Lack, at: &[At]) -> String {
         Lack::MessageLost => format!("{write} was lost on its way to {nodes}"),
         Lack::DiskFull => format!("{nodes} had no room for {write}"),
         Lack::OtherLayout => {
-            format!("{nodes} ignored {write}, because its sender had another layout")
+            format!("{nodes} ignored {write}, because it was sent under another layout")
         }
         Lack::Declined => format!("{nodes} got {write}, but did not store it"),
         Lack::DiskLost => {
