@@ -76,9 +76,6 @@ fn both_encodings_explain_the_item_that_resurfaces() {
     for encoding in [Encoding::Cluster, Encoding::Actor] {
         let report = Check::new(&scenario).encoding(encoding).run().unwrap();
         let why = report.finding("no-returned-item").unwrap().trace.unwrap().why().unwrap();
-        assert_eq!(
-            why,
-            "the item milk was removed, but the merged cart holds eggs, milk"
-        );
+        assert_eq!(why, "the item milk was removed, but the merged cart holds eggs, milk");
     }
 }

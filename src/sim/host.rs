@@ -29,7 +29,7 @@ use dynamo_shell::wire::endpoint::QUEUE_BYTES;
 use dynamo_shell::wire::seal::Role;
 use dynamo_shell::wire::status::{Digests, Status};
 use rand_xoshiro::Xoshiro256PlusPlus;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -45,6 +45,8 @@ pub(super) struct Host {
     pub(super) log: Option<SimulatedLog>,
     /// The number of the node's address.
     pub(super) place: u32,
+    /// The addresses that the node read at its last start. It does not see later edits of its file.
+    pub(super) file: BTreeMap<NodeId, SocketAddr>,
     /// Whether the operator has stopped the node. It then stays down when the faults end.
     pub(super) is_stopped: bool,
     /// Whether the disk is a restored backup that the node has not accepted as such.
@@ -128,6 +130,7 @@ impl World {
         let shell = self.start(node, 0, skew, Disk::default(), start);
         self.residents.push(node);
         self.hosts.push(Host {
+            file: self.addresses_in_files(),
             shell,
             log: self.setup.machines.log.then(SimulatedLog::new),
             place: node,
@@ -159,6 +162,7 @@ impl World {
             true => Start::Amnesia { incarnation, latest },
         };
         let shell = self.start(node, process, skew, disk, start);
+        self.hosts[node as usize].file = self.addresses_in_files();
         let host = &mut self.hosts[node as usize];
         (host.shell, host.woken, host.is_busy, host.is_flushing) = (shell, None, false, false);
         host.old_disks = 0;

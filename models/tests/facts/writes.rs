@@ -144,14 +144,22 @@ pub(super) fn superseded(run: &Run, fact: &Value) -> Checked {
 
 /// Whether `node` holds the write itself before `step`.
 fn holds(run: &Run, step: usize, node: NodeId, write: &Request) -> bool {
-    objects(run.before(step), node, &write.key).values().any(|it| writes_in(Some(it)).contains(&write.name))
+    objects(run.before(step), node, &write.key)
+        .values()
+        .any(|it| writes_in(Some(it)).contains(&write.name))
 }
 
 pub(super) fn stamped_late(run: &Run, fact: &Value) -> Checked {
     let (write, other) = (run.write(&fact["write"])?, run.write(&fact["other"])?);
-    let first = |write| (1..=run.trace.steps.len() + 1).find(|it| run.nodes().any(|node| holds(run, *it, node, write)));
+    let first = |write| {
+        (1..=run.trace.steps.len() + 1)
+            .find(|it| run.nodes().any(|node| holds(run, *it, node, write)))
+    };
     let late = first(write).ok_or("it is never stored")?;
-    ensure!(write.sent < other.sent && first(other).is_some_and(|it| it < late), "the order is another");
+    ensure!(
+        write.sent < other.sent && first(other).is_some_and(|it| it < late),
+        "the order is another"
+    );
     ensure!(holds(run, late, run.node(&fact["node"])?, write), "another node stores it first");
     Ok(())
 }
@@ -159,26 +167,37 @@ pub(super) fn stamped_late(run: &Run, fact: &Value) -> Checked {
 pub(super) fn unseen(run: &Run, fact: &Value) -> Checked {
     let (write, other) = (run.write(&fact["write"])?, run.write(&fact["other"])?);
     let client = |it: &Request| it.name.split('.').next().map(String::from);
-    let is_earlier = |it: &&Request| client(it) == client(write) && it.key == write.key && it.sent < write.sent;
+    let is_earlier =
+        |it: &&Request| client(it) == client(write) && it.key == write.key && it.sent < write.sent;
     let answers = run.requests.values().filter(is_earlier).filter_map(|it| it.answer.as_ref());
     let reads = answers.filter_map(|(step, answer)| Some((step, returned(answer)?)));
     let (_, read) = reads.max().ok_or("no get comes before it")?;
-    let has_it = |name: &String| *name == other.name || run.requests[name].overwrote.contains(&other.name);
+    let has_it =
+        |name: &String| *name == other.name || run.requests[name].overwrote.contains(&other.name);
     ensure!(!read.iter().any(has_it), "its client has read {read:?}");
     Ok(())
 }
 
 pub(super) fn brought(run: &Run, fact: &Value) -> Checked {
-    let (write, node, step) = (run.write(&fact["write"])?, run.node(&fact["node"])?, run.step_in(fact)?);
+    let (write, node, step) =
+        (run.write(&fact["write"])?, run.node(&fact["node"])?, run.step_in(fact)?);
     let flight = &run.trace.flights[run.step(step)?.flight.ok_or("no message arrives")?];
     ensure!((flight.from, flight.to) == (run.node(&fact["from"])?, node), "it is another message");
-    ensure!(flight.message.to_string().starts_with(word(&fact["message"])), "it is `{}`", flight.message);
-    ensure!(!holds(run, step, node, write) && holds(run, step + 1, node, write), "it brings nothing");
+    ensure!(
+        flight.message.to_string().starts_with(word(&fact["message"])),
+        "it is `{}`",
+        flight.message
+    );
+    ensure!(
+        !holds(run, step, node, write) && holds(run, step + 1, node, write),
+        "it brings nothing"
+    );
     Ok(())
 }
 
 pub(super) fn refilled(run: &Run, fact: &Value) -> Checked {
-    let (write, node, step) = (run.write(&fact["write"])?, run.node(&fact["node"])?, run.step_in(fact)?);
+    let (write, node, step) =
+        (run.write(&fact["write"])?, run.node(&fact["node"])?, run.step_in(fact)?);
     let after = &run.step(step)?.after;
     ensure!(is_refilling(run, step, node) && !is_refilling(run, step + 1, node), "no refill ends");
     ensure!(!run.has(after, node, write), "{node} has the write");

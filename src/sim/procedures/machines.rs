@@ -95,8 +95,7 @@ impl World {
             let known = self.hosts[node as usize].node().membership();
             let is_here = |it: &Member| it.id == id(node) && listed(it) == self.address_of(node);
             let is_away = known.is_some_and(|it| it.has(id(node)) && !it.members().any(is_here));
-            let mut file = self.founders_in_files();
-            file.extend(&self.moves.hosts);
+            let file = &self.hosts[node as usize].file;
             let leads_to_member = |known: &Member| {
                 let called =
                     if is_away { file.get(&known.id).copied() } else { Some(listed(known)) };

@@ -45,6 +45,13 @@ impl World {
         self.founding().members().iter().map(|it| (it.id, listed(it))).collect()
     }
 
+    /// The founders and `[hosts]`.
+    pub(crate) fn addresses_in_files(&self) -> BTreeMap<NodeId, SocketAddr> {
+        let mut all = self.founders_in_files();
+        all.extend(&self.moves.hosts);
+        all
+    }
+
     /// If nodes will move, gives the founding layout its addresses, as a real file does.
     pub(crate) fn write_addresses(&mut self) {
         let moves = |it: &Procedure| matches!(it, Procedure::MoveFounder | Procedure::MoveAll);

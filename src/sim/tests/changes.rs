@@ -58,6 +58,12 @@ fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     }
 }
 
+/// A removed node starts, and then the only member in its file moves.
+#[test]
+fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
+    assert_eq!(safe_runs(&read("reaping.toml"), 430..431).counts["stranded"], 1);
+}
+
 #[test]
 fn addresses_change_hands_in_an_encrypted_cluster() {
     let mut simulation = read("procedures.toml");
