@@ -402,3 +402,19 @@ fn the_searches_ahead_find_what_a_naive_search_finds() {
     println!("{answered} states with an answer, {refused} without");
     assert!(answered.min(refused) > crate::enough(100), "{answered} {refused}");
 }
+
+#[test]
+fn a_request_that_needs_a_dead_node_is_refuted_without_its_retries() {
+    for cluster in
+        ["nodes=5, n=3, r=2, w=3, quorum='strict'", "nodes=7, n=3, r=2, w=3, quorum='strict'"]
+    {
+        let all = crate::false_holds::scenario(cluster, "put k", "expect.available-writes = '?'");
+        let limits = Limits { states: Some(5_000), ..Limits::default() };
+        let found = ClusterModel::new(&all).unwrap().search(
+            &[Property::AvailableWrites],
+            limits,
+            &mut |_| true,
+        );
+        assert_eq!(found.trace(Property::AvailableWrites), Some(&[][..]), "{cluster}");
+    }
+}

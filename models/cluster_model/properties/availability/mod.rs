@@ -16,8 +16,9 @@
 //! second case, the search tries all actions from there. If a request then succeeds, the whole path
 //! is cached as available. Otherwise the search tries all actions from the start of the path.
 
-use crate::ClusterModel;
+mod one_try;
 
+use crate::ClusterModel;
 use crate::action::Action;
 use crate::driver::Driver;
 use crate::hashed::{Hashed, fingerprint};
@@ -42,6 +43,9 @@ pub struct Unanswered {
     pub key: usize,
     pub down: Vec<NodeId>,
 }
+
+/// A request that can succeed nearly always does so within this many configurations.
+const SHORT_SEARCH: usize = 200;
 
 /// A bit set of the nodes that are down.
 type Down = u32;
@@ -259,6 +263,9 @@ impl ClusterModel {
             }
             if !known.may_go_on(seen.len()) {
                 return true;
+            }
+            if seen.len() == SHORT_SEARCH && self.every_try_fails(start, question, known) {
+                return false;
             }
             let mut next = Vec::new();
             if self.may_ask(&state) {
