@@ -7,7 +7,7 @@ use super::claims::{Claims, OPEN};
 use super::clocks::{self, Clocks};
 use super::limits::between;
 use super::table::Table;
-use super::{Fault, FaultMode, MAX_BUDGET, Problem, Property, Scenario, ScenarioError};
+use super::{FaultMode, MAX_BUDGET, Problem, Property, Scenario, ScenarioError};
 use dynamo_protocol::named;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -81,12 +81,8 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
     let other_mode =
         (modes & !(1 << FaultMode::Lasting as u32) != 0).then_some("special mode of a fault");
     let down = (!down.is_none()).then_some("`down`");
-    let ending =
-        [Fault::Crash, Fault::DiskLoss, Fault::Partition, Fault::OneWayPartition, Fault::FullDisk];
-    let is_mixed =
-        down.is_some() && lasting.is_none() && ending.iter().any(|it| scenario.faults[*it] > 0);
     Obstacles {
-        to_abstraction: other_mode.or(is_mixed.then_some("`down` beside faults that end")),
+        to_abstraction: other_mode,
         to_symmetry: after.or(other_mode),
         to_plain_actors: after.or(lasting).or(down).or(other_mode),
         to_removing_steps: after,

@@ -172,3 +172,9 @@ fn a_response_to_a_dead_node_is_lost() {
         rest,
     );
 }
+
+#[test]
+fn a_partition_heals_while_a_node_is_down() {
+    let rest = "faults = { down = [2], partitions = 1 }";
+    assert_covered("nodes=3, n=3, r=2, w=2, anti-entropy='off'", "put k@0, get k@1", rest);
+}

@@ -1,4 +1,5 @@
-//! Faults that last while a client has steps left (`lasting = "on"`).
+//! Faults that last while a client has steps left (`lasting = "on"`). Without that setting, only the
+//! nodes of `down` stay away, and each other fault ends as usual.
 //!
 //! **A crash is the real step**, and the node stays down. Even a crash that changes nothing else
 //! matters, because a request to that node then fails.
@@ -14,7 +15,7 @@ use super::{AbstractState, Abstraction};
 use crate::packed::cache::spread;
 use crate::state::{ONE_WAY, is_cut_off};
 use dynamo_protocol::ids::NodeId;
-use dynamo_scenario::Fault;
+use dynamo_scenario::{Fault, FaultMode};
 
 /// A partition that lasts.
 #[derive(Clone, Copy, Debug)]
@@ -54,8 +55,16 @@ impl AbstractState {
 impl Abstraction {
     /// Whether no fault may end yet.
     pub(super) fn faults_last(&self, state: &AbstractState) -> bool {
-        self.model().has_lasting_faults()
-            && self.model().has_steps_left(&self.real.parts.scenes[state.real.scene].run)
+        self.model().faults().has(FaultMode::Lasting) && self.has_steps_left(state)
+    }
+
+    /// Whether a fault that keeps messages from `node` may not end yet.
+    pub(super) fn stays_away(&self, state: &AbstractState, node: u8) -> bool {
+        self.model().stays_down(NodeId(node.into())) && self.has_steps_left(state)
+    }
+
+    fn has_steps_left(&self, state: &AbstractState) -> bool {
+        self.model().has_steps_left(&self.real.parts.scenes[state.real.scene].run)
     }
 
     /// Begins a partition, without spending a fault.

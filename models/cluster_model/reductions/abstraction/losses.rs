@@ -105,8 +105,8 @@ impl Abstraction {
         }
         self.take(&mut state.real, packet);
         if is_free {
-            let is_forced =
-                self.faults_last(&state) && !self.reaches(&state, packet.from(), packet.to());
+            let is_forced = self.stays_away(&state, packet.to())
+                && !self.reaches(&state, packet.from(), packet.to());
             return self.clear(caches, (state, loses || !is_forced), rest, cleared);
         }
         for after in self.explanations(caches, &state, packet, facts.role) {

@@ -141,7 +141,9 @@ impl Abstraction {
                 let Some(state) = self.reserve(state, action) else { return };
                 return self.run(caches, (&state, true), action, meet);
             }
-            Action::Recover(_) | Action::MakeRoom(_) if self.faults_last(state) => return,
+            Action::Recover(_) | Action::MakeRoom(_) if self.stays_away(state, action.node) => {
+                return;
+            }
             Action::Crash(_) if !self.faults_last(state) => {
                 return self.crash(caches, state, action, meet);
             }
