@@ -342,6 +342,7 @@ impl<'a> Check<'a> {
         Question {
             takes_shortcuts: self.options.reductions.is_on(),
             is_quick: self.is_quick,
+            is_test: self.is_test,
             keeps_placement: self.keeps_placement,
             first_states: first_states(self.scenario, self.is_test),
             ..Question::new(self.scenario, deadline)

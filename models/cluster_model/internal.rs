@@ -144,6 +144,11 @@ pub fn placement_of_run(model: &ClusterModel) -> Option<String> {
     })
 }
 
+/// In a change, a number that similar placements share.
+pub fn kind_of_placement(model: &ClusterModel) -> Option<u64> {
+    crate::placements::has_changes(model.scenario()).then(|| crate::placements::kind(model))
+}
+
 pub fn has_placements(scenario: &Scenario) -> bool {
     crate::placements::has_placements(scenario)
 }

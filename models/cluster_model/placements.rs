@@ -331,6 +331,28 @@ fn shape(scenario: &Scenario, list: impl Iterator<Item = NodeId>, has_zones: boo
     owners.iter().map(|&node| (name(node), first_in_zone(node).unwrap_or(0))).collect()
 }
 
+/// A number that two placements in a change share if renaming the nodes that no request or command
+/// names turns one into the other. The order of the nodes can matter to a change, so both are searched.
+pub(crate) fn kind(model: &ClusterModel) -> u64 {
+    let scenario = model.scenario();
+    let mut contacts =
+        BTreeSet::from_iter(scenario.clients.iter().flatten().filter_map(|it| it.contact));
+    contacts.extend(model.operators().iter().flatten().map(|order| order.contact));
+    let column = |node: u8| {
+        let (id, mut roles) = (NodeId(node.into()), Vec::new());
+        for ring in model.rings() {
+            for list in model.plan().keys().iter().map(|key| ring.preference_list(key)) {
+                let has_task = owners(scenario, list)[list.primaries().len()..].contains(&id);
+                roles.push((ring.contains(id), list.contains_primary(id), has_task));
+            }
+        }
+        (contacts.get(&node), model.down().has(id.0), scenario.placement.zone(id.0), roles)
+    };
+    let mut columns = Vec::from_iter((0..scenario.cluster.nodes).map(column));
+    columns.sort();
+    crate::hashed::fingerprint(&(columns, scenario.clocks()))
+}
+
 impl ClusterModel {
     /// Describes which nodes store each key, such as `k~7 on n0 (a) n1 (b) n2 (a), then n3 (b)`.
     /// Zones are in brackets. In a change it gives the old and the new owners, as in

@@ -4,6 +4,8 @@ use super::record::Search::{self, Delays, Heartbeats};
 use crate::cluster_model::placements::has_changes;
 use crate::scenario::Scenario;
 
+/// The opening takes about a tenth of a second in each placement.
+pub(crate) const OPENING_BUDGET: u64 = FIRST_BUDGET / GROWTH;
 /// The first round takes about a second in each placement.
 pub(crate) const FIRST_BUDGET: u64 = 40_000;
 /// Searches start again in each round. With this factor, all earlier tries cost a third of the last.
@@ -26,6 +28,12 @@ pub(crate) const FIRST_STATES: u64 = 250_000;
 pub(crate) const SHORTEST_STATES: u64 = FIRST_BUDGET * GROWTH;
 /// The most that one search spends to make a "holds" stronger. The suite's largest model fits.
 pub(crate) const THOROUGH_STATES: u64 = 640_000;
+
+/// A quick check begins no search after this [`effort`], in all its placements together.
+pub(crate) const QUICK_EFFORT: u64 = 3 * QUICK_BUDGET;
+/// The first states of a placement find the cache of steps empty, and take this many times as long.
+const COLD_STATES: u64 = 20_000;
+const COLD_FACTOR: u64 = 16;
 
 /// A further delay multiplies the states by about this factor.
 const STATES_PER_DELAY: u64 = 12;
@@ -55,4 +63,9 @@ pub(crate) fn estimate(search: Search, states: impl Fn(Search) -> u64) -> u64 {
         Heartbeats(delays) => STATES_PER_DELAY * states(Heartbeats(delays - 1)),
         _ => FULL_PER_ONE_DELAY * states(Delays(1)).max(states(Delays(0))),
     }
+}
+
+/// The cost of this many states in one placement.
+pub(crate) fn effort(states: u64) -> u64 {
+    states + (COLD_FACTOR - 1) * states.min(COLD_STATES)
 }

@@ -1,9 +1,10 @@
 //! The models of a scenario, one for each distinct position of its keys on the ring (*placement*).
 
-use crate::cluster_model::internal::model_like;
+use crate::cluster_model::internal::{kind_of_placement, model_like};
 use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
 use crate::scenario::{Scenario, Sought, Switch};
+use std::collections::BTreeSet;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Placed {
@@ -50,16 +51,20 @@ impl Placed {
         Ok(Placed { models: scenarios.into_iter().map(model).collect::<Result<_, _>>()?, missed })
     }
 
-    /// The order of the search: keys that move come first.
+    /// The order of the search: one placement of each kind comes first, and among those the keys that move.
     pub(crate) fn in_order(&self) -> Vec<&ClusterModel> {
         let mut models = Vec::from_iter(&self.models);
         models.sort_by_cached_key(|model| !model.moves_a_key());
-        models
+        let mut kinds = BTreeSet::new();
+        let (first, similar): (Vec<_>, Vec<_>) = models
+            .into_iter()
+            .partition(|it| kind_of_placement(it).is_none_or(|kind| kinds.insert(kind)));
+        [first, similar].concat()
     }
 
     /// The owners of the keys in each placement.
     pub(crate) fn owners(&self) -> Vec<String> {
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let all = self.models.iter().filter_map(ClusterModel::placement);
         all.filter(|it| seen.insert(it.clone())).collect()
     }

@@ -68,6 +68,8 @@ pub(crate) struct Question<'a> {
     /// The actions after the setup with which all runs begin.
     pub(crate) past: Option<Vec<Action>>,
     pub(crate) first_states: u64,
+    /// Whether the check tests the protocol code. Its scenario is then written to fit the full model.
+    pub(crate) is_test: bool,
     /// Whether the abstraction and parts of the model may be searched before the full model.
     pub(crate) takes_shortcuts: bool,
     pub(crate) is_quick: bool,
@@ -140,6 +142,7 @@ impl<'a> Question<'a> {
             own: OwnProperties::default(),
             past: None,
             first_states: first_states(scenario, false),
+            is_test: false,
             takes_shortcuts: true,
             is_quick: false,
             checks_disks: true,

@@ -189,7 +189,7 @@ pub(crate) fn races(turn: &Turn<'_>) -> Option<Plan> {
 
 impl Turn<'_> {
     /// A search that was too large in one placement is not tried in the others with the same budget.
-    fn plan(&self, search: Search, budget: u64) -> Option<Plan> {
+    pub(super) fn plan(&self, search: Search, budget: u64) -> Option<Plan> {
         let plan = self.task.untried(search, self.goal, budget)?;
         if self.spent(search) >= budget || self.waits(search) {
             return None;

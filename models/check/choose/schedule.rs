@@ -3,12 +3,15 @@
 //! Each mode of a check has a table of rows, and the first row that has a search to do runs next.
 //! Budgets count states, so without a limit on time the choice is the same on every machine.
 
-use super::budgets::{FIRST_BUDGET, GROWTH, LAST_BUDGET, QUICK_BUDGET, UNLIMITED};
-use super::owed;
+use super::budgets::{
+    FIRST_BUDGET, GROWTH, LAST_BUDGET, OPENING_BUDGET, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED,
+    effort,
+};
 use super::question::{Goal, Question, Task};
 use super::record::Plan;
 use super::rows::{self, Turn};
 use super::storage::Storage;
+use super::{opening, owed};
 use Row::{Open, Owed};
 use std::collections::BTreeMap;
 
@@ -19,6 +22,10 @@ enum Row {
     /// For a goal that lacks only the searches with heartbeats.
     Owed(fn(&Task, Goal) -> Option<Plan>),
 }
+
+const OPENING: &[Row] = &[Open(opening::full), Open(opening::no_delay), Open(opening::walks)];
+
+const BOUNDED_OPENING: &[Row] = &[Open(opening::no_delay)];
 
 const USUAL: &[Row] = &[
     Open(rows::first_in_half_the_limit),
@@ -79,7 +86,13 @@ impl Question<'_> {
         let storage = self.storage_of(task);
         // A saved check keeps half of its time for the search that it can resume.
         let is_late = storage.is_saved() && self.deadline.halved().met().is_some();
-        if self.scenario.delays().is_some() {
+        if round == OPENING_BUDGET {
+            match self.scenario.delays() {
+                _ if !self.has_opening(task) => &[],
+                Some(_) => BOUNDED_OPENING,
+                None => OPENING,
+            }
+        } else if self.scenario.delays().is_some() {
             BOUNDED
         } else if storage == Storage::OtherEngine {
             OTHER_ENGINE
@@ -98,7 +111,7 @@ impl Question<'_> {
     pub(crate) fn rounds(&self) -> Vec<u64> {
         let is_brief = self.is_quick || !self.takes_shortcuts || self.storage.is_saved();
         let last = if is_brief { QUICK_BUDGET } else { LAST_BUDGET };
-        let mut rounds = Vec::new();
+        let mut rounds = vec![OPENING_BUDGET];
         let mut budget = FIRST_BUDGET;
         while budget <= last {
             rounds.push(budget);
@@ -108,6 +121,11 @@ impl Question<'_> {
             rounds.push(UNLIMITED);
         }
         rounds
+    }
+
+    pub(crate) fn has_spent_quick_effort(&self) -> bool {
+        let states = |task: &Task| task.records.iter().map(|it| it.states() + it.probes).sum();
+        self.tasks.iter().map(states).map(effort).sum::<u64>() >= QUICK_EFFORT
     }
 
     /// The next search of `task` in the round with this budget, and the goals that want it.

@@ -34,7 +34,7 @@ impl Question<'_> {
     }
 
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
-        let mut caches = Caches::default();
+        let (mut caches, mut is_past_quick) = (Caches::default(), false);
         for round in self.rounds() {
             let mut turns = VecDeque::from_iter(0..self.tasks.len());
             let is_last = round == UNLIMITED || self.storage == Storage::OtherEngine;
@@ -44,6 +44,13 @@ impl Question<'_> {
             }
             while let Some(index) = turns.pop_front() {
                 while let Some(next) = self.next(&self.tasks[index], round) {
+                    if !is_past_quick && (round > QUICK_BUDGET || self.has_spent_quick_effort()) {
+                        if self.is_quick {
+                            return Ok(());
+                        }
+                        is_past_quick = true;
+                        (calls.observe)(self, Event::PastQuick);
+                    }
                     let record = self.search(&self.tasks[index], next, &mut caches, &mut calls)?;
                     let is_enough = self.aim == Aim::FirstRun && !record.runs.is_empty();
                     self.tasks[index].records.push(record);
@@ -53,10 +60,6 @@ impl Question<'_> {
                     self.add_premises(index).for_each(|new| turns.push_front(new));
                     (calls.observe)(self, Event::Searched(&self.tasks[index]));
                 }
-            }
-            let goes_on = round == QUICK_BUDGET && !self.is_quick;
-            if goes_on && self.tasks.iter().any(|it| self.is_paused(it)) {
-                (calls.observe)(self, Event::PastQuick);
             }
         }
         Ok(())
