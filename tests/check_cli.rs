@@ -365,8 +365,7 @@ fn each_verdict_of_a_large_scenario_names_its_search() {
     assert_eq!(of("linearizable")["method"], "narrowed");
     assert_eq!(of("linearizable")["shortest"], false);
 
-    let (_, printed, early) = run(&[file, "--verbose"]);
-    assert!(early.contains("converges holds, in the abstraction"), "{early}");
+    let (_, printed, _) = run(&[file, "--verbose"]);
     assert!(
         printed.contains("converges: holds, in the abstraction")
             && printed.contains("A shorter run may exist")

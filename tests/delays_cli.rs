@@ -27,7 +27,6 @@ fn with_a_bound_the_check_of_a_join_ends() {
     let (code, output, errors) = ask("check", "--delays 1 --verbose");
     assert_eq!(code, 0, "{errors}");
     assert!(output.contains("holds with up to 1 delay"), "{output}");
-    assert!(errors.contains("no violation in any run with up to 1 delay, for k"), "{errors}");
     let (code, _, errors) = ask("trace", "--delays 1");
     assert!(code == 1 && errors.contains("regular: holds with up to 1 delay"), "{errors}");
 }
@@ -43,6 +42,20 @@ fn json_has_the_delays_of_each_placement() {
         assert_eq!(property["delays"], 1, "{property}");
         assert_eq!(property["placements"][2]["delays"].is_null(), code == 2, "{property}");
     }
+}
+
+#[test]
+fn an_open_property_counts_its_placements_in_one_line() {
+    let flags = "--max-states 16000 --quick";
+    let report: Value = serde_json::from_str(&ask("check", &format!("{flags} --json")).1).unwrap();
+    let all = report["properties"][0]["placements"].as_array().unwrap();
+    let most = all.iter().filter_map(|it| it["delays"].as_u64()).max().unwrap();
+    let count = all.iter().filter(|it| it["delays"] == most).count();
+    let (_, output, _) = ask("check", flags);
+    let line = output.lines().find(|it| it.contains("regular is inconclusive")).unwrap();
+    assert!(line.contains(&format!("no violation with up to {most} delay")), "{line}");
+    assert!(line.contains(&format!("in {count} of {} placements", all.len())), "{line}");
+    assert!(!output.contains("for k"), "{output}");
 }
 
 #[test]

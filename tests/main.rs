@@ -52,6 +52,7 @@ mod sessions;
 mod shards;
 mod simulate_cli;
 mod splits;
+mod status_cli;
 mod stories;
 mod support;
 mod theorems_cli;

@@ -3,7 +3,7 @@
 //! array jobs.
 #![cfg(feature = "lab")]
 
-use crate::support::DYNAMO;
+use crate::support::{DYNAMO, out, without_status};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ const PROMISES: &str = "promises --n 5 --every r,w --quorum strict";
 fn run(folder: &Path, arguments: &str) -> (Option<i32>, String) {
     let output =
         Command::new(DYNAMO).args(arguments.split(' ')).current_dir(folder).output().unwrap();
-    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    (output.status.code(), out(&output) + &without_status(&output.stderr))
 }
 
 /// Runs the tasks of an array job as the scheduler Slurm would. Returns the names of their result

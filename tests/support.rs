@@ -27,8 +27,17 @@ pub(crate) fn dynamo_with(arguments: &[&str]) -> Output {
 
 /// The standard output of a run that exits with `code` and prints no errors.
 pub(crate) fn printed(output: &Output, code: i32) -> String {
-    assert!(output.status.code() == Some(code) && output.stderr.is_empty(), "{output:?}");
+    assert!(
+        output.status.code() == Some(code) && without_status(&output.stderr).is_empty(),
+        "{output:?}"
+    );
     out(output)
+}
+
+/// Standard error without the status of a running check, which depends on the machine's speed.
+pub(crate) fn without_status(errors: &[u8]) -> String {
+    let is_status = |line: &str| line.starts_with('[') && line.contains(" s] ");
+    String::from_utf8_lossy(errors).split_inclusive('\n').filter(|it| !is_status(it)).collect()
 }
 
 pub(crate) fn out(output: &Output) -> String {

@@ -5,10 +5,9 @@ use super::choose::placed::Placed;
 use super::choose::question::{Aim, Question};
 use super::choose::storage::Storage;
 use super::finder::Focus;
-use super::internal::Interim;
 use super::run::early::Early;
 use super::run::reach::each_example;
-use super::run::rounds::{Callbacks, Event};
+use super::run::rounds::Callbacks;
 use super::{
     CheckError, Cleared, Deadline, Finding, Judgement, Method, Options, OutcomeVerdict, Report,
     can_judge_depth_first, key,
@@ -269,18 +268,6 @@ impl<'a> Check<'a> {
         let actors = (encoding != Encoding::Cluster).then_some(engine);
         let mut question = Question { storage, actors, ..self.question(deadline) };
         let (placed, lines) = self.ask(&mut question)?;
-        let report = |question: &Question<'_>| {
-            let outcomes =
-                lines.iter().zip(scenario.outcomes()).enumerate().map(|(line, (placed, claim))| {
-                    let (finding, search) = question.outcome(placed, Sought::Line(line))?;
-                    Ok(OutcomeVerdict { claim, finding, search })
-                });
-            outcomes.collect::<Result<_, CheckError>>().map(|outcomes| Report {
-                outcomes,
-                own: question.own_results(),
-                ..question.report(&placed)
-            })
-        };
         question.run(Callbacks {
             progress: &mut self.progress,
             engine: Some(&mut |model, asked, limits, progress| match (&mut self.team, self.disk) {
@@ -290,16 +277,15 @@ impl<'a> Check<'a> {
                 }
                 _ => Ok(search_with(engine, model, asked, limits, progress)),
             }),
-            observe: &mut |question, event| match (event, &mut self.early.interim) {
-                (Event::Searched(task), _) => self.early.announce(question, task),
-                (Event::PastQuick, Some(tell)) => {
-                    report(question).iter().for_each(|it| tell(Interim::Quick(it)))
-                }
-                (Event::PastQuick, None) => {}
-            },
+            observe: &mut |question, event| self.early.observe(question, event),
         })?;
         question.judge_other_runs();
-        report(&question)
+        let mut outcomes = Vec::new();
+        for (line, (placed, claim)) in lines.iter().zip(scenario.outcomes()).enumerate() {
+            let (finding, search) = question.outcome(placed, Sought::Line(line))?;
+            outcomes.push(OutcomeVerdict { claim, finding, search });
+        }
+        Ok(Report { outcomes, own: question.own_results(), ..question.report(&placed) })
     }
 
     /// Adds the goals. Returns the placements of the properties, and of each line of `[outcomes]`.

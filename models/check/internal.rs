@@ -3,17 +3,18 @@
 use super::choose::budgets::UNLIMITED;
 use super::choose::question::{Goal, Question, Task};
 use super::choose::record::{End, Record};
-use super::{Check, Gap, Method, Report};
-use crate::search::Stopped;
+use super::{Check, Gap, Report};
 use std::time::Duration;
 
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
+pub use super::proved::theorems_for;
 pub use super::word::conclusion::{
     Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
 };
 pub use super::word::header::{Bounds, Label};
+pub use super::word::known::{Known, Theorem};
 pub use crate::analyses::promises::scope::without_forwarding;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
@@ -42,10 +43,9 @@ pub fn in_its_own_placements(mut check: Check<'_>) -> Check<'_> {
     check
 }
 
-/// Whether the effort of a quick check has stopped a search, so that a longer check would go on.
-pub fn is_paused(report: &Report) -> bool {
-    let limited = report.passes().find(|pass| pass.hit_limit());
-    report.details.is_paused && limited.is_some_and(|pass| pass.stopped == Some(Stopped::States))
+/// Whether only `can-converge` is open, which may need more delays than the scenario allows.
+pub fn is_stuck_within_bound(report: &Report) -> bool {
+    report.is_stuck_within_bound()
 }
 
 /// The name of `gap` in a list, if a setting can close it.
@@ -60,19 +60,12 @@ pub fn short_name(gap: Gap) -> Option<&'static str> {
     })
 }
 
-/// A result that is known before a check ends.
-pub enum Interim<'a> {
-    Outcome {
-        name: &'static str,
-        is_possible: bool,
-        method: Method,
-    },
-    /// The answer of a quick check. This check goes on.
-    Quick(&'a Report),
-}
-
-pub fn with_interim<'a>(mut check: Check<'a>, tell: impl FnMut(Interim<'_>) + 'a) -> Check<'a> {
-    check.early.interim = Some(Box::new(tell));
+/// Calls `tell` often, also during a search. Its argument computes what is known at that moment.
+pub fn with_status<'a>(
+    mut check: Check<'a>,
+    mut tell: impl FnMut(&dyn Fn() -> Vec<Known>) + 'a,
+) -> Check<'a> {
+    check.early.status = Some(Box::new(move |question| tell(&|| question.known())));
     check
 }
 

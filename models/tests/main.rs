@@ -47,6 +47,7 @@ mod past;
 mod placements;
 mod plain;
 mod promises;
+mod proved;
 mod reductions;
 mod refinement;
 mod released_space;

@@ -2,12 +2,11 @@
 
 use crate::false_holds::scenario;
 use crate::named;
-use dynamo_models::check::internal::{Interim, searches, with_interim};
+use dynamo_models::check::internal::{searches, with_status};
 use dynamo_models::check::{Check, Engine, Method, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};
-use std::cell::RefCell;
 
 fn asking(scenario: Scenario, property: Property) -> Scenario {
     Scenario { expect: vec![(property, None)], reaches: Vec::new(), ..scenario }
@@ -129,10 +128,8 @@ fn a_hard_line_starves_no_other() {
     let split =
         scenario("nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict', reap = 'on'", clients, rest);
     let mut told = Vec::new();
-    let check = with_interim(Check::new(&split).progress(|it| it.unique < 100_000), |it| {
-        if let Interim::Outcome { name, is_possible: true, .. } = it {
-            told.push(name);
-        }
+    let check = with_status(Check::new(&split).progress(|it| it.unique < 100_000), |known| {
+        told = known().iter().filter(|it| it.words == "possible").map(|it| it.name).collect();
     });
     let report = check.run().unwrap();
     assert_eq!(
@@ -152,19 +149,11 @@ fn a_hard_line_starves_no_other() {
 
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
-fn a_long_check_gives_the_quick_answer_and_goes_on() {
+fn a_quick_check_ends_by_itself() {
     let faults = "faults = { drops = 3, duplicates = 3, suspicions = 3 }";
     let large = scenario("nodes = 3, n = 3, r = 2, w = 2, reap = 'on'", "put k@0", faults);
-    let (large, interim) = (asking(large, Property::NoLostWrite), RefCell::new(None));
-    let answer = |it: &Report| (it.limited_by(), it.unique(), it.cleared(Property::NoLostWrite));
-    let check = with_interim(Check::new(&large).progress(|_| interim.borrow().is_none()), |it| {
-        if let Interim::Quick(report) = it {
-            interim.replace(Some(answer(report)));
-        }
-    });
-    assert_eq!(check.run().unwrap().limited_by(), Some("an interruption"));
-    let quick = answer(&Check::new(&large).quick().run().unwrap());
-    assert_eq!((quick.0, interim.take()), (Some("the effort of a quick check"), Some(quick)));
+    let report = Check::new(&asking(large, Property::NoLostWrite)).quick().run().unwrap();
+    assert_eq!(report.limited_by(), Some("the effort of a quick check"));
 }
 
 fn cart(rest: &str) -> Scenario {

@@ -112,8 +112,10 @@ impl Reader {
             printed.extend_from_slice(&buffer[..length]);
         }
         printed.truncate(printed.len() - DONE.len());
-        self.errors.read_to_end(&mut printed).unwrap();
-        String::from_utf8(printed).unwrap().replace('\r', "")
+        let mut errors = Vec::new();
+        self.errors.read_to_end(&mut errors).unwrap();
+        (String::from_utf8(printed).unwrap() + &crate::support::without_status(&errors))
+            .replace('\r', "")
     }
 
     /// Starts a command in the background, and waits until `is_right` accepts its output.

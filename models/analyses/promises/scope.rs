@@ -1,9 +1,10 @@
 //! What a "Yes" does not cover. One list gives the printed words, and decides whether a scenario is
 //! inside the answer, so that `tests/falsifier/` tries what the words allow.
 
+use super::Source;
 use super::words::Answer;
-use super::{Promise, Source};
 use crate::check::Outside;
+use crate::check::proved::needs_strict_requests;
 use crate::scenario::{Fault, Scenario};
 use std::fmt;
 
@@ -50,8 +51,7 @@ impl Answer {
             Outside::UnnoticedBackup if !is_proved => Excluded::Backups,
             _ => Excluded::Outside(feature),
         });
-        let needs_owners =
-            is_proved && matches!(self.promise, Promise::ReadYourWrites | Promise::Regular);
+        let needs_owners = is_proved && needs_strict_requests(self.promise.property());
         features.chain(needs_owners.then_some(Excluded::SloppyRequests)).collect()
     }
 

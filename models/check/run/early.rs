@@ -1,29 +1,38 @@
 //! Announces results while a large scenario is still being searched.
 
+use super::rounds::Event;
 use crate::check::choose::question::{Goal, Question, Task};
 use crate::check::choose::record::End;
-use crate::check::internal::Interim;
-use crate::check::{Cleared, Finding, Judgement, Method, Runs, Verdict};
+use crate::check::{Cleared, Finding, Judgement, Method, Runs};
 use crate::scenario::Property;
 
 type OnVerdict<'a> = dyn FnMut(&Judgement, Method) + 'a;
 type OnBound<'a> = dyn FnMut(&[Property], &Cleared) + 'a;
 type OnFinding<'a> = dyn FnMut(&Finding) + 'a;
-type OnInterim<'a> = dyn FnMut(Interim<'_>) + 'a;
+type OnStatus<'a> = dyn FnMut(&Question<'_>) + 'a;
 
 #[derive(Default)]
 pub(crate) struct Early<'a> {
     pub(crate) verdicts: Option<Box<OnVerdict<'a>>>,
     pub(crate) bounds: Option<Box<OnBound<'a>>>,
-    pub(crate) interim: Option<Box<OnInterim<'a>>>,
+    pub(crate) status: Option<Box<OnStatus<'a>>>,
     pub(crate) findings: Option<Box<OnFinding<'a>>>,
     is_large: bool,
     announced: Vec<Goal>,
 }
 
 impl Early<'_> {
+    pub(crate) fn observe(&mut self, question: &Question<'_>, event: Event<'_>) {
+        if let Event::Searched(task) = event {
+            self.announce(question, task);
+        }
+        if let Some(tell) = &mut self.status {
+            tell(question);
+        }
+    }
+
     /// Announces what the last search of `task` has added.
-    pub(crate) fn announce(&mut self, question: &Question<'_>, task: &Task) {
+    fn announce(&mut self, question: &Question<'_>, task: &Task) {
         let Some(record) = task.records.last() else { return };
         let is_large = !record.plan.is_owed
             && (record.end == End::Budget || record.plan.search.delays().is_some());
@@ -46,7 +55,7 @@ impl Early<'_> {
             }
         }
         for goal in goals {
-            let (verdict, method) = question.verdict(goal);
+            let method = question.verdict(goal).1;
             let is_further =
                 || record.cleared.contains(&goal) && question.cleared(task, goal) != Runs::None;
             if let (Goal::Own { .. }, Some(tell)) = (goal, &mut self.findings)
@@ -57,14 +66,8 @@ impl Early<'_> {
             }
             let Some(method) = method.filter(|_| !self.announced.contains(&goal)) else { continue };
             self.announced.push(goal);
-            match (goal, &mut self.verdicts, &mut self.interim) {
-                (Goal::Violation(_), Some(tell), _) => tell(&question.judgement(goal), method),
-                (Goal::Outcome(_), _, Some(tell)) => {
-                    let (name, is_possible) =
-                        (goal.name(question.scenario), verdict != Verdict::Holds);
-                    tell(Interim::Outcome { name, is_possible, method });
-                }
-                _ => {}
+            if let (Goal::Violation(_), Some(tell)) = (goal, &mut self.verdicts) {
+                tell(&question.judgement(goal), method);
             }
         }
     }

@@ -1,6 +1,7 @@
 //! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is a goal of the
 //! loop, so a "never" has the bounds and gaps of a "holds".
 
+use super::rounds::Callbacks;
 use crate::check::choose::placed::Placed;
 use crate::check::choose::question::{Goal, Question};
 use crate::check::{
@@ -123,7 +124,11 @@ impl Check<'_> {
             listing.set_outcomes(outcomes.iter().map(|it| (it.clone(), true)));
             let (placed, mut question) = (unlisted(&listing)?, self.question(deadline));
             question.ask([&placed], &[]);
-            question.answer(&mut self.progress);
+            question.run(Callbacks {
+                progress: &mut self.progress,
+                engine: None,
+                observe: &mut |question, event| self.early.observe(question, event),
+            })?;
             let (finding, search) = question.outcome(&placed, Sought::Unlisted)?;
             let Some(run) = finding.trace else {
                 let is_complete = finding.status == Status::Unreachable && placed.missed == 0;

@@ -5,6 +5,8 @@
 //! a refused put has no effect; the client library sends such a put again.
 
 use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::record::{Record, Search};
+use crate::check::proved::theorems_for;
 use crate::check::{Method, Report};
 use crate::cluster_model::DEVIATED;
 use crate::cluster_model::internal::{
@@ -62,6 +64,41 @@ impl Report {
 }
 
 impl Question<'_> {
+    /// The steps of the ended searches that compared the shipped code with the proved model. `None`
+    /// if there is none, or if anything shows that the theorems do not apply to this code.
+    pub(crate) fn followed_steps(&self) -> Option<u64> {
+        let mut steps = 0;
+        for task in &self.tasks {
+            if !task.model.variant().is_shipped() || self.contradicts_the_proof(task) {
+                return None;
+            }
+            let compares = |it: &&Record| {
+                let is_asked = it.asked.contains(&Goal::Violation(Property::Refines));
+                task.model.watches_refinement()
+                    || (is_asked && it.plan.search != Search::Abstraction)
+            };
+            let taken = |it: &Record| it.counts.progress.generated;
+            steps += task.counted().filter(compares).map(taken).sum::<u64>();
+        }
+        (steps > 0).then_some(steps)
+    }
+
+    fn contradicts_the_proof(&self, task: &Task) -> bool {
+        let is_forbidden = |goal| match goal {
+            Goal::Violation(Property::Refines | Property::OnlyMerges) => true,
+            Goal::Violation(property) => theorems_for(self.scenario, property).is_some(),
+            _ => false,
+        };
+        let marks = task.marks();
+        matches!(task.pass, Pass::Premise(_))
+            || marks.has(DEVIATED)
+            || marks.has(FALSE_REFUSAL)
+            || task.model.is_broken(marks)
+            || task.records.iter().flat_map(|it| &it.runs).any(|run| is_forbidden(run.goal))
+            // Otherwise `add_premises` has tested the setup.
+            || (!self.reports_premises && task.model.deviates_in_setup())
+    }
+
     /// Adds a task for each premise that the task `index` has seen violated, and returns their indexes.
     pub(crate) fn add_premises(&mut self, index: usize) -> std::ops::Range<usize> {
         let (task, known) = (&self.tasks[index], self.tasks.len());

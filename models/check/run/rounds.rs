@@ -3,7 +3,7 @@
 use super::caches::Caches;
 use super::searches::Searcher;
 use crate::check::CheckError;
-use crate::check::choose::budgets::{QUICK_BUDGET, UNLIMITED};
+use crate::check::choose::budgets::UNLIMITED;
 use crate::check::choose::question::{Aim, Goal, Pass, Question, Task};
 use crate::check::choose::record::{End, Plan, Record, Search};
 use crate::check::choose::storage::{OtherEngine, Storage};
@@ -16,8 +16,8 @@ use std::collections::VecDeque;
 /// A moment at which the caller can report what is known.
 pub(crate) enum Event<'t> {
     Searched(&'t Task),
-    /// A quick check would end here, but this one goes on.
-    PastQuick,
+    /// A search has reported its progress, and has no record yet.
+    Searching,
 }
 
 pub(crate) struct Callbacks<'a> {
@@ -34,7 +34,7 @@ impl Question<'_> {
     }
 
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
-        let (mut caches, mut is_past_quick) = (Caches::default(), false);
+        let mut caches = Caches::default();
         for round in self.rounds() {
             let mut turns = VecDeque::from_iter(0..self.tasks.len());
             let is_last = round == UNLIMITED || self.storage == Storage::OtherEngine;
@@ -44,12 +44,8 @@ impl Question<'_> {
             }
             while let Some(index) = turns.pop_front() {
                 while let Some(next) = self.next(&self.tasks[index], round) {
-                    if !is_past_quick && (round > QUICK_BUDGET || self.has_spent_quick_effort()) {
-                        if self.is_quick {
-                            return Ok(());
-                        }
-                        is_past_quick = true;
-                        (calls.observe)(self, Event::PastQuick);
+                    if self.is_quick && self.has_spent_quick_effort() {
+                        return Ok(());
                     }
                     let record = self.search(&self.tasks[index], next, &mut caches, &mut calls)?;
                     let is_enough = self.aim == Aim::FirstRun && !record.runs.is_empty();
@@ -70,7 +66,7 @@ impl Question<'_> {
         task: &Task,
         (plan, goals): (Plan, Vec<Goal>),
         caches: &mut Caches,
-        Callbacks { progress, engine, .. }: &mut Callbacks<'_>,
+        Callbacks { progress, engine, observe }: &mut Callbacks<'_>,
     ) -> Result<Record, CheckError> {
         let began = Instant::now();
         let records = self.tasks.iter().flat_map(|it| &it.records);
@@ -82,7 +78,10 @@ impl Question<'_> {
             && self.storage_of(task) == Storage::OtherEngine;
         let stop = records.filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
         let spent = (deadline.limits.states == Some(0)).then_some(Stopped::States);
-        let progress = &mut |now: &Progress| progress(&before.and(now));
+        let progress = &mut |now: &Progress| {
+            observe(self, Event::Searching);
+            progress(&before.and(now))
+        };
         // All workers of a team must enter a search, even if one of them is already stopped.
         match stop.or(deadline.met()).or(spent).filter(|_| !is_other) {
             Some(limit) => record.end = End::Limit(limit),

@@ -18,6 +18,8 @@ pub(crate) struct Details {
     /// The delays that were searched with heartbeats in all placements.
     pub(crate) heartbeats: Vec<(Property, u8)>,
     pub(crate) extent: Option<(u32, u64)>,
+    /// See [`Question::followed_steps`].
+    pub(crate) followed_steps: Option<u64>,
     pub(crate) searches: Vec<Searched>,
     /// Whether a longer check would go on.
     pub(crate) is_paused: bool,
@@ -66,6 +68,7 @@ impl Question<'_> {
             has_past: self.past.is_some(),
             keeps_placement: self.keeps_placement,
             extent,
+            followed_steps: self.followed_steps(),
             limits_left,
             ..Details::default()
         };

@@ -1,6 +1,7 @@
 //! The verdict on one goal, with all that limits it. Front ends show this value, and derive none.
 
 use super::further::Elsewhere;
+use super::known::{Theorem, searched};
 use crate::check::choose::question::{Goal, mechanisms};
 use crate::check::{
     Finding, Judgement, Outcome, OutcomeList, OutcomeVerdict, Report, Status, with_delays,
@@ -44,8 +45,10 @@ pub struct Conclusion {
     gaps: Vec<String>,
     /// The limit that has left the verdict inconclusive.
     limit: Option<&'static str>,
-    /// How far an inconclusive search came in each placement.
-    pub cleared: Vec<String>,
+    /// A clause on how far an inconclusive search came, in all placements together.
+    pub searched: Option<String>,
+    /// The theorem that covers an inconclusive property.
+    pub theorem: Option<Theorem>,
     /// The scenario's bound on delays.
     pub delays: Option<u8>,
 }
@@ -130,6 +133,12 @@ impl Conclusion {
         if self.line.is_some() {
             text[..1].make_ascii_uppercase();
         }
+        if let Some(far) = &self.searched {
+            return match self.line {
+                Some(_) => format!("{text}: {} ({far}).", self.words),
+                None => format!("{text}: {far}."),
+            };
+        }
         match (&self.empty, self.line, self.reservation()) {
             (Some(why), None, _) => format!("{text}, but {why}."),
             (Some(why), Some(_), _) => format!("{text}: {}. This is EMPTY: {why}.", self.words),
@@ -171,7 +180,8 @@ impl Conclusion {
     pub fn caveats(&self) -> Vec<String> {
         let mut all = self.remarks.clone();
         all.extend(self.limit.map(|it| format!("The search is inconclusive, {it} came first.")));
-        all.extend(self.cleared.iter().map(|it| format!("{}: {it}.", self.name)));
+        all.extend(self.searched.iter().map(|it| format!("{}: {it}.", self.name)));
+        all.extend(self.theorem.map(|it| format!("{}: {it}", self.name)));
         all.extend(self.about_siblings());
         all.extend(self.placement.clone());
         if !self.gaps.is_empty() {
@@ -280,18 +290,14 @@ impl Report {
             larger: None,
             gaps: Vec::new(),
             limit: None,
-            cleared: Vec::new(),
+            searched: None,
+            theorem: None,
             delays: scenario.delays(),
         };
         if status == Status::Inconclusive {
-            let absence = match goal {
-                Goal::Violation(_) | Goal::Own { is_wanted: false, .. } => "no violation",
-                Goal::Outcome(Sought::Unlisted) => "no other outcome",
-                _ => "not",
-            };
             it.limit = Some(self.limited_by().unwrap_or("a limit"));
-            it.cleared =
-                cleared.iter().filter(|it| !it.is_empty()).map(|it| it.words(absence)).collect();
+            it.searched = searched(goal, &cleared);
+            it.theorem = Theorem::of(scenario, goal, self.details.followed_steps);
         } else if status.has_no_run() {
             self.narrow(&mut it);
         }

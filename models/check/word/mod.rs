@@ -5,4 +5,5 @@ pub(crate) mod empty;
 pub(crate) mod further;
 pub(crate) mod gist;
 pub(crate) mod header;
+pub(crate) mod known;
 pub(crate) mod placements;

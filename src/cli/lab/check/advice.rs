@@ -4,7 +4,7 @@ use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use clap::Args;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::is_paused;
+use dynamo_models::check::internal::is_stuck_within_bound;
 use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
@@ -145,8 +145,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
         return None;
     }
     if report.limited_by().is_some() {
-        let ends =
-            scenario.delays().is_none().then(|| to_an_end(report, args.quick || is_paused(report)));
+        let ends = to_an_end(args, report);
         return ends.into_iter().chain(to_narrow(scenario)).reduce(|a, b| format!("{a}\n{b}"));
     }
     if let Some(text) = to_narrow(scenario).filter(|_| report.unique() > SMALL_STATES) {
@@ -199,14 +198,18 @@ fn to_narrow(scenario: &Scenario) -> Option<String> {
 }
 
 /// `--quick` comes first, because a bound hides runs that its cheap searches find.
-fn to_an_end(report: &Report, was_quick: bool) -> String {
-    let bound = format!("--delays {}", highest_bound(report));
-    let ways = [
-        ("For an answer that ends by itself", "--quick"),
-        ("For a verdict within a bound, which hides all runs with more delays", &bound),
-    ];
-    let ways = ways.map(|(aim, flags)| format!("{aim}:\n  {}", commands::unlimited_and(flags)));
-    ways[usize::from(was_quick)..].join("\n")
+fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
+    let mut ways = Vec::new();
+    if let Some(command) = commands::quick(args).filter(|_| !is_stuck_within_bound(report)) {
+        ways.push(format!("For an answer that ends by itself:\n  {command}"));
+    }
+    if report.model.scenario().delays().is_none() {
+        let command = commands::unlimited_and(&format!("--delays {}", highest_bound(report)));
+        ways.push(format!(
+            "For a verdict within a bound, which hides all runs with more delays:\n  {command}"
+        ));
+    }
+    ways
 }
 
 /// The most delays that the report names for an open property or outcome; at least one.

@@ -24,7 +24,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     lines.extend(all.iter().map(|it| verdict(args, it)));
     lines.extend(unreached(report));
     lines.extend(reservations(report, &all));
-    lines.extend(delays::text(report));
+    lines.extend(delays::legend(&all));
     lines.extend(details::unjudged(args, scenario));
     lines.extend((!report.outcomes().is_empty()).then(|| outcomes::requests(scenario)));
     lines.push(limits::text(args, report));
@@ -80,10 +80,7 @@ pub(super) fn verdict(args: &CheckArgs, one: &Conclusion) -> String {
         text += &format!(" The file expects `{}`.", one.opposite());
     }
     let mut lines = vec![hanging("  ", &text)];
-    // `delays::text` says how far the properties were searched.
-    if one.property().is_none() {
-        lines.extend(one.cleared.iter().map(|it| format!("    {it}")));
-    }
+    lines.extend(one.theorem.map(|it| paragraph("    ", &it.to_string())));
     lines.extend(one.about_siblings().map(|it| paragraph("    ", &it)));
     lines.join("\n")
 }

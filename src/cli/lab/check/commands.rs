@@ -25,6 +25,11 @@ pub(super) fn unlimited_and(options: &str) -> String {
     format!("{} {options}", this_without(&flags))
 }
 
+/// The same check with a fixed effort. `None` if this is that command, or that of another verb.
+pub(super) fn quick(args: &CheckArgs) -> Option<String> {
+    (!args.quick && !args.is_for_another_verb).then(|| unlimited_and("--quick"))
+}
+
 /// Returns this process's command line with `options`, for the default search.
 pub(super) fn by_default_and(options: &str) -> String {
     let flags = [&OTHER_SEARCH[..], &["--reductions", "--max-states"]].concat();

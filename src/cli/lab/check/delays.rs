@@ -1,8 +1,8 @@
 //! The flag `--delays`, and the results of the searches with a bound on delays.
 
-use crate::lab::columns::paragraph;
 use clap::Args;
-use dynamo_models::check::{Cleared, Report, Runs, Verdict};
+use dynamo_models::check::internal::Conclusion;
+use dynamo_models::check::{Cleared, Report, Runs};
 use dynamo_models::scenario::{Property, Scenario};
 use serde_json::{Value, json};
 
@@ -20,27 +20,12 @@ impl DelaysArg {
     }
 }
 
-/// Says how far the inconclusive properties were searched in each placement.
-pub(super) fn text(report: &Report) -> Option<String> {
-    let mut groups: Vec<(Vec<Cleared>, Vec<Property>)> = Vec::new();
-    for one in report.judgements.iter().filter(|it| it.verdict == Verdict::Inconclusive) {
-        let cleared = report.cleared(one.property);
-        match groups.iter_mut().find(|(same, _)| *same == cleared) {
-            Some((_, properties)) => properties.push(one.property),
-            None => groups.push((cleared, vec![one.property])),
-        }
-    }
-    groups.retain(|(cleared, _)| cleared.iter().any(|it| !it.is_empty()));
-    let mut lines = vec![HEADING.to_string()];
-    for (cleared, properties) in &groups {
-        lines.push(paragraph("  ", &names(properties)));
-        lines.extend(cleared.iter().map(|it| paragraph("    ", &it.to_string())));
-    }
-    (!groups.is_empty()).then(|| lines.join("\n"))
+/// Explains the bounds of the inconclusive verdicts. `limits.rs` explains a scenario's own bound.
+pub(super) fn legend(all: &[Conclusion]) -> Option<String> {
+    let text =
+        "A bound counts delays. A delay is a late message, or a background round out of turn.";
+    all.iter().any(|it| it.searched.is_some() && it.delays.is_none()).then(|| text.into())
 }
-
-const HEADING: &str =
-    "Searched in part (a delay is a late message, or a background round out of turn):";
 
 /// Adds `delays` and `placements` to the JSON object of a property that was searched with a bound.
 pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) {
@@ -57,8 +42,4 @@ pub(super) fn add_json(object: &mut Value, report: &Report, property: Property) 
         object["delays"] = report.delays(property).into();
         object["placements"] = cleared.iter().map(placement).collect();
     }
-}
-
-pub(super) fn names(properties: &[Property]) -> String {
-    Vec::from_iter(properties.iter().map(|it| it.name())).join(", ")
 }

@@ -58,7 +58,7 @@ fn methods(args: &CheckArgs, checked @ (_, report): &Checked, elapsed: Duration)
     parts.iter().map(|text| paragraph("", text)).collect()
 }
 
-pub(super) fn place(method: Method) -> &'static str {
+fn place(method: Method) -> &'static str {
     match method {
         Method::Abstraction => "in the abstraction",
         Method::Narrowed => "in a part of the model",

@@ -45,6 +45,9 @@ pub(super) fn add_conclusion(
         object["placement-caveat"] = one.placement.clone().into();
         object["not-covered"] = Gap::of(scenario).map(gap).collect();
     }
+    if let Some(theorem) = one.theorem {
+        object["theorem"] = json!({ "names": theorem.names, "steps": theorem.steps });
+    }
     super::delays::add_json(object, report, judgement.property);
 }
 

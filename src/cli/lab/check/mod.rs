@@ -5,7 +5,6 @@ mod answer;
 pub(super) mod commands;
 mod delays;
 mod details;
-mod early;
 mod engine;
 mod generated;
 mod json;
@@ -18,6 +17,7 @@ mod refinement;
 mod reservations;
 mod searches;
 mod shrink;
+mod status;
 mod storage;
 mod summary;
 mod table;
@@ -117,7 +117,7 @@ pub(crate) struct CheckArgs {
     #[arg(long)]
     json: bool,
     /// End after a fixed effort, with all that is known by then. Exits with 2 if anything is open.
-    /// Without this flag, a large check prints the same answer and goes on, maybe for hours
+    /// Without this flag, a large check may go on for hours, and prints its status on standard error
     #[arg(long)]
     quick: bool,
     /// Stop the search of a scenario after about this many states
@@ -262,14 +262,11 @@ pub(super) fn check_all<'a>(
             return None;
         }
         let meter = meters.start(&named.name);
-        let early = early::Lines::new((args, named), &meters, scenarios.len());
-        let show = |progress: &Progress| {
-            early.print_if_due();
-            meter.show(progress) && !failed.load(Ordering::Relaxed)
-        };
+        let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
         let check = args.for_suite(check, named, scenarios.len());
-        let checked = early.announcing(check).progress(show).run();
+        let which = (&*named.name, scenarios.len());
+        let checked = status::during(check.progress(show), Check::run, args, which, &meters);
         meter.finish();
         let checked = checked.map_err(|it| scenarios::located(it, named)).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {

@@ -1,7 +1,7 @@
 //! Prints the verdicts on `[outcomes]`, and the list of `--outcomes`.
 
 use super::progress::Meters;
-use super::{CheckArgs, advice, json, limits};
+use super::{CheckArgs, advice, json, limits, status};
 use crate::lab::columns::paragraph;
 use crate::lab::{judged, say};
 use dynamo_lab::report::suite::Named;
@@ -25,11 +25,9 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     };
     let meters = Meters::new(1);
     let meter = meters.start(name);
-    let list = args
-        .with_effort(Check::new(scenario))
-        .options(&args.options())
-        .progress(|it| meter.show(it))
-        .outcomes()?;
+    let check = args.with_effort(Check::new(scenario)).options(&args.options());
+    let check = check.progress(|it| meter.show(it));
+    let list = status::during(check, Check::outcomes, args, (name, 1), &meters)?;
     meter.finish();
     drop(meters);
     let (report, all) =
@@ -69,7 +67,7 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         (all.len() > MAX_OUTCOMES)
             .then(|| format!("A file can have {MAX_OUTCOMES} of these lines.")),
     );
-    parts.push(Vec::from_iter(conclusion.cleared.iter().map(|it| format!("    {it}"))).join("\n"));
+    parts.extend(conclusion.searched.iter().map(|it| paragraph("", &format!("So far: {it}."))));
     parts.extend(limits::never_happens(report));
     parts.extend(remarks(scenario));
     let mut endings = list.outcomes.iter().flat_map(|it| it.endings.values());

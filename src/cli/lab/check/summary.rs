@@ -121,13 +121,15 @@ fn asks((named, _): &Checked) -> bool {
     has_questions(&named.scenario)
 }
 
-/// Whether a verdict gets its own lines: it is unexpected, or its scenario asks with `"?"`.
+/// Whether a verdict gets its own lines: it is unexpected or partly known, or its scenario asks with `"?"`.
 fn is_listed(checked: &Checked, one: &Conclusion) -> bool {
     match one.outcome {
         Outcome::Different => true,
         Outcome::AsExpected => asks(checked),
-        // `open` lists the properties.
-        Outcome::Inconclusive => one.property().is_none(),
+        // `open` lists the other properties.
+        Outcome::Inconclusive => {
+            one.property().is_none() || one.searched.is_some() || one.theorem.is_some()
+        }
     }
 }
 
@@ -154,13 +156,7 @@ fn answers(args: &CheckArgs, (named, report): &Checked, listed: &[Conclusion]) -
 fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
     let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
-    let properties = Vec::from_iter(inconclusive.map(|one| {
-        let cleared = report
-            .cleared(one.property)
-            .into_iter()
-            .find(|it| it.runs.delays().or(it.delays_without_heartbeats).is_some());
-        format!("{}{}", one.property, cleared.map_or(String::new(), |it| format!(" ({it})")))
-    }));
+    let properties = Vec::from_iter(inconclusive.map(|one| one.property.name()));
     let mut text = format!("inconclusive, {limit} came first.");
     if !properties.is_empty() {
         text += &format!(" Open: {}", properties.join(", "));
@@ -218,7 +214,9 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
         let one = judgements.find(|one| matches!(one.verdict, Verdict::Refuted(_)))?;
         Some(commands::steps(args, named, one.property))
     };
+    let is_open = reports.iter().any(|(_, report)| report.limited_by().is_some());
     let lines = [
+        (commands::quick(args).filter(|_| is_open), "an answer that ends by itself"),
         (example.or_else(|| reports.iter().find_map(refuted)), "why a property breaks"),
         (Some("dynamo promises --n 3 --r 2 --w 2".into()), "what a configuration guarantees"),
         ((!args.table).then(|| commands::this_and("--table")), "every verdict"),

@@ -5,7 +5,7 @@
 mod team;
 
 use super::progress::Meters;
-use super::{CheckArgs, OnReport, early};
+use super::{CheckArgs, OnReport, status};
 use crate::lab::INCONCLUSIVE;
 use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
@@ -118,18 +118,15 @@ impl Large {
             let mut reports = Vec::new();
             for named in scenarios {
                 let meter = meters.start(&named.name);
-                let early = early::Lines::new((args, named), &meters, scenarios.len());
                 let mut check =
                     Check::new(&named.scenario).options(&args.options()).on_disk(folder);
                 if let Some(team) = &mut team {
                     check = check.team(*team);
                 }
-                let check = early.announcing(args.for_suite(
-                    args.with_effort(check),
-                    named,
-                    scenarios.len(),
-                ));
-                let report = check.progress(|progress| meter.show(progress)).run();
+                let check = args.for_suite(args.with_effort(check), named, scenarios.len());
+                let check = check.progress(|progress| meter.show(progress));
+                let which = (&*named.name, scenarios.len());
+                let report = status::during(check, Check::run, args, which, &meters);
                 let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 tell(named, &report)?;

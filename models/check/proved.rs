@@ -1,0 +1,87 @@
+//! The rules that say which theorems of `models/proofs/` imply a property. `dynamo promises` asks
+//! them about a cluster, and an open check about its scenario. `docs/check.md` has them as a table.
+//!
+//! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
+//! happen any number of times. `tests/falsifier/` and `tests/proved.rs` try to refute the rules.
+
+use super::Outside;
+use crate::scenario::internal::Down;
+use crate::scenario::{Cluster, Fault, Property, Quorum, Scenario, Settings};
+
+/// The theorems from which a guarantee follows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Proved {
+    /// The names of the theorems, as `dynamo prove` prints them.
+    pub theorems: &'static [&'static str],
+    /// The maximum number of disks that may be lost at the same time, if the theorems are to apply.
+    /// `None` means that there is no limit.
+    pub lost_disks: Option<u8>,
+}
+
+/// The theorems that imply `property` in a fixed layout, if a run loses at most `lost` disks.
+/// `durable-f` removes `further` disks after those.
+pub(crate) fn in_cluster(
+    cluster: &Cluster,
+    property: Property,
+    lost: u8,
+    further: u8,
+) -> Option<Proved> {
+    let Settings { n, r, w, quorum, .. } = cluster.settings;
+    if Outside::of(cluster).is_some() || cluster.policy.unsafe_choices().next().is_some() {
+        return None;
+    }
+    let overlaps = quorum == Quorum::Strict && u16::from(r) + u16::from(w) > u16::from(n);
+    let spare = w.checked_sub(1)?;
+    let (theorems, lost_disks): (&[&str], _) = match property {
+        Property::NoLostWrite => (&["no_lost_write"], Some(spare)),
+        Property::DurableF => (&["no_lost_write"], Some(spare.checked_sub(further)?)),
+        Property::UniqueDots => (&["unique_dots"], None),
+        _ if needs_strict_requests(property) && overlaps => (&["regular"], Some(spare)),
+        // `exact_siblings` does not imply `no-false-concurrency` or `bounded-siblings`: the model
+        // allows two coordinators to write one request.
+        _ => return None,
+    };
+    lost_disks.is_none_or(|allowed| lost <= allowed).then_some(Proved { theorems, lost_disks })
+}
+
+/// Whether the theorem for `property` excludes requests with a sloppy quorum.
+pub(crate) fn needs_strict_requests(property: Property) -> bool {
+    matches!(property, Property::ReadYourWrites | Property::Regular)
+}
+
+/// The theorems that imply `property` in all runs of `scenario`, if the code follows the model.
+pub fn theorems_for(scenario: &Scenario, property: Property) -> Option<&'static [&'static str]> {
+    let mut features = Outside::ALL.iter().filter(|it| **it != Outside::LayoutChange);
+    // A `[past]` can put an acknowledged write on fewer than W nodes.
+    if features.any(|it| scenario.has(*it)) || !scenario.past.is_empty() {
+        return None;
+    }
+    if needs_strict_requests(property) && scenario.asks_sloppily() {
+        return None;
+    }
+    let fixed =
+        in_cluster(&scenario.cluster, property, lost_disks(scenario), disks_of_f(scenario))?;
+    let has_orders = scenario.membership.iter().any(|it| !it.operators.is_empty());
+    // The theorems of changes have premises that no search checks. Dots do not depend on the owners.
+    (!has_orders || property == Property::UniqueDots).then_some(fixed.theorems)
+}
+
+/// The most disks that one run loses. The model counts a restored backup as a lost disk.
+fn lost_disks(scenario: &Scenario) -> u8 {
+    let faults = &scenario.faults;
+    let within_total = |count: u8| count.min(faults.total.unwrap_or(u8::MAX));
+    if !faults.restored_disks {
+        return within_total(faults[Fault::DiskLoss]);
+    }
+    // The nodes of `down` restart too, and need no budget.
+    let down = Down::of(faults).nodes().count() as u8;
+    within_total(faults[Fault::DiskLoss].saturating_add(faults[Fault::Crash])).saturating_add(down)
+}
+
+/// The most disks that `durable-f` removes. With zones, `f` counts zones.
+fn disks_of_f(scenario: &Scenario) -> u8 {
+    let sets = 0..1u32 << scenario.cluster.nodes;
+    let removed = sets.filter(|set| scenario.placement.zones_of(*set) <= scenario.f.into());
+    removed.map(u32::count_ones).max().unwrap_or(0) as u8
+}

@@ -1,0 +1,139 @@
+//! What is known of a goal without a verdict: how far it was searched, and the theorem that covers it.
+
+use crate::check::choose::question::{Goal, Question};
+use crate::check::proved::theorems_for;
+use crate::check::{Cleared, Runs, Verdict, with_delays};
+use crate::cluster_model::numbers::grouped;
+use crate::scenario::{Scenario, Sought};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// A proof of a property in the abstract model. It is not a verdict, because the code is not proved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Theorem {
+    /// As `dynamo prove` prints them.
+    pub names: &'static [&'static str],
+    /// The steps of the searches that compared the code with the model. None has deviated.
+    pub steps: u64,
+}
+
+impl Theorem {
+    /// `steps` is [`Question::followed_steps`].
+    pub(super) fn of(scenario: &Scenario, goal: Goal, steps: Option<u64>) -> Option<Theorem> {
+        let Goal::Violation(property) = goal else { return None };
+        Some(Theorem { steps: steps?, names: theorems_for(scenario, property)? })
+    }
+}
+
+impl fmt::Display for Theorem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (names, steps) = (self.names.join(", "), grouped(self.steps));
+        let unit = if self.steps == 1 { "step" } else { "steps" };
+        write!(
+            f,
+            "Proved of the model for any size ({names}); the code followed it in {steps} {unit}."
+        )
+    }
+}
+
+/// The runs that were searched in one placement, from the fewest to the most.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Extent {
+    WithoutHeartbeats(u8),
+    Delays(u8),
+    All,
+}
+
+impl Extent {
+    fn of(cleared: &Cleared) -> Option<Extent> {
+        match cleared.runs {
+            Runs::None => cleared.delays_without_heartbeats.map(Extent::WithoutHeartbeats),
+            Runs::UpTo(delays) => Some(Extent::Delays(delays)),
+            Runs::All => Some(Extent::All),
+        }
+    }
+
+    fn words(self) -> String {
+        match self {
+            Extent::WithoutHeartbeats(delays) => {
+                format!("{} and no missed heartbeat or disk check", with_delays(delays))
+            }
+            Extent::Delays(delays) => with_delays(delays),
+            Extent::All => "in any run".into(),
+        }
+    }
+}
+
+/// Sums up all placements, as in `no violation with up to 1 delay in 15 of 50 placements`.
+/// `None` if there is only one, and no bound was reached.
+pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
+    let absence = match goal {
+        Goal::Violation(_) | Goal::Own { is_wanted: false, .. } => "no violation",
+        Goal::Outcome(Sought::Unlisted) => "no other outcome",
+        _ => "not found",
+    };
+    let all = placements.len();
+    if all <= 1 {
+        return placements.first().filter(|it| !it.is_empty()).map(|it| it.words(absence));
+    }
+    let mut counts = BTreeMap::new();
+    for extent in placements.iter().filter_map(Extent::of) {
+        *counts.entry(extent).or_insert(0) += 1;
+    }
+    let Some((widest, count)) = counts.pop_last() else {
+        return Some(format!("searched to a bound in 0 of {all} placements"));
+    };
+    let mut text = format!("{absence} {} in {count} of {all} placements", widest.words());
+    for (extent, count) in counts.into_iter().rev() {
+        text += &format!(", and {} in {count} more", extent.words());
+    }
+    Some(text)
+}
+
+/// One goal of a running check.
+#[derive(Clone, Debug)]
+pub struct Known {
+    /// The goal as the user writes it.
+    pub name: &'static str,
+    /// The verdict without its caveats, or else how far the goal was searched.
+    pub words: String,
+    /// Whether the goal has no verdict yet.
+    pub is_open: bool,
+    /// Only for an open property.
+    pub theorem: Option<Theorem>,
+}
+
+impl Question<'_> {
+    /// Reads only the records. The caveats of a verdict need searches of their own.
+    pub(crate) fn known(&self) -> Vec<Known> {
+        let mut goals = Vec::new();
+        for goal in self.tasks.iter().flat_map(|it| &it.goals) {
+            if !goals.contains(goal) {
+                goals.push(*goal);
+            }
+        }
+        let steps = self.followed_steps();
+        goals.into_iter().map(|goal| self.known_of(goal, steps)).collect()
+    }
+
+    fn known_of(&self, goal: Goal, steps: Option<u64>) -> Known {
+        let [with_run, without] = match goal {
+            Goal::Violation(_) | Goal::Own { is_wanted: false, .. } => ["refuted", "holds"],
+            Goal::Outcome(_) => ["possible", "never"],
+            _ => ["reached", "unreachable"],
+        };
+        let verdict = self.verdict(goal).0;
+        let is_open = verdict == Verdict::Inconclusive;
+        let words = match (verdict, self.scenario.delays()) {
+            (Verdict::Refuted(_), _) => with_run.into(),
+            (Verdict::Holds, None) => without.into(),
+            (Verdict::Holds, Some(delays)) => format!("{without} {}", with_delays(delays)),
+            (Verdict::Inconclusive, _) => {
+                let far = searched(goal, &Vec::from_iter(self.cleared_in_each(goal)));
+                far.map_or("open".into(), |far| format!("open, {far}"))
+            }
+        };
+        let theorem = Theorem::of(self.scenario, goal, steps).filter(|_| is_open);
+        Known { name: goal.name(self.scenario), words, is_open, theorem }
+    }
+}

@@ -1,0 +1,81 @@
+//! An open check says what it knows: while it runs, at Ctrl-C, and in each front end.
+#![cfg(feature = "lab")]
+
+use crate::support::{DYNAMO, dynamo_with, file, out};
+use dynamo::Limits;
+use dynamo_web::{Query, Work, cluster::Clusters};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+
+/// Its check would take days.
+const LARGE: &str = r#"format = 1
+cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, quorum = "strict" }
+client = [{ steps = ["put k", "get k"] }, { steps = ["put k", "get k"] }]
+faults = { crashes = 3, drops = 3, timeouts = 3, down = 1 }
+search = { delays = 8 }
+expect = { regular = "?", bounded-siblings = "?" }
+outcomes = { "c0.1 = stored, c0.2 = none" = "?" }
+"#;
+
+const PROVED: &str = "Proved of the model for any size (regular); the code followed it in";
+
+/// Sends Ctrl-C after the first status with a theorem. Returns the status lines, and the output.
+fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
+    let mut command = Command::new(DYNAMO);
+    command
+        .arg("check")
+        .arg(file(name, LARGE))
+        .args(["--threads", "1", "--timeout", "3m"])
+        .args(flags);
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut status = String::new();
+    for line in BufReader::new(child.stderr.as_mut().unwrap()).lines().map(Result::unwrap) {
+        status += &format!("{line}\n");
+        if line.contains("Ctrl-C") && status.contains("The code followed") {
+            break;
+        }
+    }
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(2), "{status}");
+    (status, out(&output))
+}
+
+#[test]
+fn a_pipe_and_ctrl_c_get_each_goal_and_a_command_that_ends() {
+    let (status, answer) = interrupted("status.toml", &[]);
+    for name in ["regular", "bounded-siblings", "c0.2 = none"] {
+        let line = status.lines().rfind(|it| it.contains(&format!("{name}: open"))).expect(&status);
+        assert!(line.contains(" placements"), "{line}");
+        assert_eq!(line.contains("proved of the model"), name == "regular", "{line}");
+    }
+    assert!(status.ends_with("--threads 1 --quick\n"), "{status}");
+    assert!(answer.contains("--threads 1 --quick\n"), "{answer}");
+    assert_eq!(answer.matches(PROVED).count(), 1, "{answer}");
+}
+
+#[test]
+fn the_status_leaves_json_alone_which_has_the_theorem() {
+    let (_, json) = interrupted("status-json.toml", &["--json"]);
+    let properties = &serde_json::from_str::<Value>(&json).unwrap()["properties"];
+    let (siblings, regular) = (&properties[0], &properties[1]);
+    assert_eq!(regular["verdict"], "inconclusive");
+    assert_eq!(regular["theorem"]["names"][0], "regular");
+    assert!(regular["theorem"]["steps"].as_u64() > Some(0) && siblings["theorem"].is_null());
+}
+
+#[test]
+fn a_summary_a_trace_and_the_page_name_the_theorem() {
+    let path = file("status-limited.toml", LARGE);
+    let path = path.to_str().unwrap();
+    let summary = out(&dynamo_with(&["check", path, "hint", "--max-states", "200"]));
+    let trace = dynamo_with(&["trace", path, "--property", "regular", "--max-states", "200"]);
+    let limits = Limits { states: Some(200), ..Limits::default() };
+    let work = &mut Work { limits, report: &mut |_| true, clusters: &Clusters::default() };
+    let page = dynamo_web::answer(&Query::new("verdicts").with("text", LARGE).to_string(), work);
+    for text in [summary, String::from_utf8(trace.stderr).unwrap(), page] {
+        assert!(text.contains(PROVED), "{text}");
+    }
+}
