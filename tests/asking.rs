@@ -276,9 +276,10 @@ fn a_smaller_cluster_keeps_the_nodes_of_down_and_n_that_run() {
 
 #[test]
 fn the_cause_of_unavailability_needs_no_long_search() {
-    for (nodes, words) in [(4, "With n0 down,"), (7, "For some choice")] {
-        let cluster = format!("nodes = {nodes}, n = 3, r = 1, w = 3, quorum = 'strict'");
-        let model = ClusterModel::new(&parse(&cluster, "put k", "").unwrap()).unwrap();
+    // With `[membership]`, a probe searches all its retries.
+    for (rest, words) in [("", "With n0 down,"), ("[membership]", "For some choice")] {
+        let cluster = "nodes = 7, n = 3, r = 1, w = 3, quorum = 'strict'";
+        let model = ClusterModel::new(&parse(cluster, "put k", rest).unwrap()).unwrap();
         let said =
             Explanation::of(&Trace::new(&model, Some(Property::AvailableWrites), &[]), None).text();
         assert!(said.contains(words), "{said}");

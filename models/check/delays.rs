@@ -67,7 +67,7 @@ impl Report {
             && open.map(|it| it.property).eq([Property::CanConverge])
     }
 
-    /// How far `property` was searched in each placement, starting with those in which a key moves.
+    /// How far `property` was searched in each placement, in the order of the search.
     /// Empty if the property is refuted, or holds without a bound on delays.
     pub fn cleared(&self, property: Property) -> Vec<Cleared> {
         let mut verdicts = self.judgements.iter().filter(|it| it.property == property);

@@ -139,7 +139,9 @@ impl Report {
     fn named_gaps(&self) -> impl Iterator<Item = (String, String)> {
         let scenario = self.model.scenario();
         let named = move |gap: Gap| {
-            let searched = self.holding().filter(|(_, it)| Class::of(*it) != Class::Availability);
+            let searched = self.holding().filter(|(report, it)| {
+                Class::of(*it) != Class::Availability && report.leaves_open(gap, *it)
+            });
             let own = self.own.holding().map(|it| it.heartbeats.filter(|_| self.searches_gap(gap)));
             let delays = searched.map(|(report, it)| report.delays_in(gap, it)).chain(own);
             let bound = match delays.min().flatten() {
@@ -149,8 +151,19 @@ impl Report {
             };
             Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
         };
-        let claims = self.holding().next().is_some() || self.own.holding().next().is_some();
-        Gap::of(scenario).filter(move |_| claims).filter_map(named)
+        self.open_gaps().filter_map(named)
+    }
+
+    /// The gaps that limit some `holds`.
+    pub(super) fn open_gaps(&self) -> impl Iterator<Item = Gap> {
+        Gap::of(self.model.scenario()).filter(|gap| {
+            self.own.holding().next().is_some()
+                || self.holding().any(|(report, it)| report.leaves_open(*gap, it))
+        })
+    }
+
+    pub(super) fn leaves_open(&self, gap: Gap, property: Property) -> bool {
+        gap != Gap::Heartbeats || !self.details.with_all_heartbeats.contains(&property)
     }
 
     /// No run with this many delays violates `property`, even if nodes do what `gap` names. `None` if

@@ -48,6 +48,16 @@ pub fn is_stuck_within_bound(report: &Report) -> bool {
     report.is_stuck_within_bound()
 }
 
+/// The gaps that limit some `holds` of `report`.
+pub fn open_gaps(report: &Report) -> impl Iterator<Item = Gap> {
+    report.open_gaps()
+}
+
+/// The gaps that limit a `holds` for `property`.
+pub fn gaps_of(report: &Report, property: crate::scenario::Property) -> impl Iterator<Item = Gap> {
+    Gap::of(report.model.scenario()).filter(move |gap| report.leaves_open(*gap, property))
+}
+
 /// The name of `gap` in a list, if a setting can close it.
 pub fn short_name(gap: Gap) -> Option<&'static str> {
     Some(match gap {

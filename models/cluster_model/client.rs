@@ -323,7 +323,7 @@ impl ClusterModel {
     fn prepare(&self, client: usize, script: &mut Client, ends_session: bool) {
         let (next, keeps) = (usize::from(script.done), !(ends_session && self.has_old_clients));
         script.memory.retain(|&key, memory| keeps && !self.forget(client, next, key, memory));
-        if ends_session {
+        if ends_session && !self.keeps_sessions {
             script.session = script.done;
         }
     }

@@ -15,6 +15,7 @@ use std::sync::atomic::Ordering;
 pub use crate::demands::premises_of;
 pub use crate::properties::outcomes::{dropping_hopeless, is_dropped, sample_outcomes};
 pub use crate::properties::refusals::{judging_only_refusals, may_refuse_falsely};
+pub use crate::reductions::abstraction::coarse::{RealPuts, coarse, coarse_form};
 pub use crate::reductions::bounded::asked_within_bound;
 pub use crate::reductions::bounded::external::{
     BEYOND_THE_BOUND, DelayBound, Delayed, WithinBound,
@@ -28,13 +29,22 @@ pub use crate::waits::waits_for_a_change;
 /// what it asks. The two share their rings, which take long to build. Symmetry and history are off.
 pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterModel, ModelError> {
     let like = ClusterModel::configured(scenario, model.variant().clone(), model.config.clone())?;
+    // A cached step includes its comparison with the proved model, which reads the keys.
+    let has_same_steps = like.plan().keys() == model.plan().keys()
+        && uncompared(scenario) == uncompared(model.scenario());
     Ok(ClusterModel {
+        memo: if has_same_steps { &model.memo } else { &like.memo }.clone(),
         rings: model.rings.clone(),
         is_unpruned: model.is_unpruned,
         excuses_failures: model.excuses_failures,
         has_old_clients: model.has_old_clients,
         ..like
     })
+}
+
+/// Whether the two models have one cache of node steps.
+pub fn share_steps(one: &ClusterModel, other: &ClusterModel) -> bool {
+    std::sync::Arc::ptr_eq(&one.memo, &other.memo)
 }
 
 /// The value that `put` has sent in the run that led to `state`; `None` for a delete.

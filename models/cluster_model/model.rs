@@ -56,6 +56,8 @@ pub struct ClusterModel {
     pub(crate) drops_hopeless: bool,
     pub(crate) has_heartbeats: bool,
     pub(crate) has_old_clients: bool,
+    /// Whether a client stays in its session after a failure (`reductions/abstraction/sessions.rs`).
+    pub(crate) keeps_sessions: bool,
     pub(crate) setup: Arc<Vec<Action>>,
     /// Overrides the initial state, see [`ClusterModel::continued`].
     pub(crate) reached: Option<Arc<State>>,
@@ -136,6 +138,7 @@ impl ClusterModel {
             drops_hopeless: false,
             has_heartbeats: false,
             has_old_clients: false,
+            keeps_sessions: false,
             setup: Arc::default(),
             reached: None,
             memo: Arc::new(Memo::of(variant)),

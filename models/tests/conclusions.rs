@@ -210,11 +210,11 @@ fn a_run_names_its_late_message_its_partition_and_a_replacing_write() {
 #[test]
 fn an_abstraction_that_a_limit_has_stopped_clears_nothing() {
     let text = "format = 1\ntitle = 't'\ncluster = { nodes = 4, n = 3, r = 2, w = 2 }\nfaults.crashes = 1\n\
-                client = [{ steps = ['put k', 'put k'] }]\nexpect.no-lost-write = 'holds'";
+                client = [{ steps = ['put k', 'get k', 'put k'] }]\nexpect.no-lost-write = 'holds'";
     let asked = Scenario::parse(text, "t").unwrap();
     let limits = Limits { states: Some(2_000), ..Limits::default() };
     let report = Check::new(&asked).limits(limits).run().unwrap();
     let searches = searches(&report);
-    assert!(searches.iter().any(|it| it.kind == "abstraction"), "{searches:?}");
+    assert!(searches.iter().any(|it| it.kind == "coarse"), "{searches:?}");
     assert_eq!(report.outcome(), dynamo_models::check::Outcome::Inconclusive);
 }

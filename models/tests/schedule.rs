@@ -2,7 +2,7 @@
 
 use crate::false_holds::scenario;
 use crate::named;
-use dynamo_models::check::internal::{searches, with_status};
+use dynamo_models::check::internal::{as_test, searches, with_status};
 use dynamo_models::check::{Check, Engine, Method, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
@@ -84,7 +84,8 @@ fn rival_layouts_race() {
 
 #[test]
 fn probes_spend_the_budget_and_starve_no_other_property() {
-    let rest = "setup = ['call 0']\nfaults.crashes = 2";
+    // With `[membership]`, a probe searches all its retries.
+    let rest = "setup = ['call 0']\nfaults.crashes = 2\n[membership]";
     let mut pinned = scenario("nodes = 5, n = 3, r = 2, w = 2", "put k@0 pw=all, get k@3", rest);
     pinned.expect = vec![(Property::NoLostWrite, None), (Property::AvailableWrites, None)];
     let report = Check::new(&pinned).limits(up_to(50_000)).run().unwrap();
@@ -200,10 +201,55 @@ fn a_bound_without_heartbeats_says_what_it_leaves_out() {
     let reaping = asking(reaping, Property::NoLostWrite);
     let longer = Check::new(&reaping).limits(up_to(80_000)).run().unwrap();
     let before = searches(&longer).iter().take_while(|it| it.kind != "heartbeats");
-    let states: u64 = before.map(|it| it.states).sum();
+    let states: u64 = before.filter(|it| it.kind != "walks").map(|it| it.states).sum();
     let report = Check::new(&reaping).progress(|it| it.unique <= states).run().unwrap();
     let cleared = &report.cleared(Property::NoLostWrite)[0];
     assert_eq!(report.delays(Property::NoLostWrite), None);
     assert!(cleared.delays_without_heartbeats >= Some(1), "{:#?}", searches(&report));
     assert!(cleared.to_string().ends_with("no node misses a heartbeat or checks its disk"));
+}
+
+#[test]
+fn a_long_coarse_search_starves_no_refutation() {
+    let rest = "faults = { crashes = 1, partitions = 1 }";
+    let mut large = scenario("nodes = 6, n = 3, r = 2, w = 2", "put k, get k; get k, put k", rest);
+    large.expect = [Property::NoLostWrite, Property::Regular, Property::Linearizable]
+        .map(|it| (it, None))
+        .into();
+    let report = Check::new(&large).progress(|it| it.unique < 70_000).run().unwrap();
+    assert_eq!(
+        Vec::from_iter(report.findings().map(|it| it.status)),
+        [Status::Inconclusive, Status::Refuted, Status::Refuted]
+    );
+}
+
+#[test]
+fn the_coarse_form_closes_the_gap_of_heartbeats_but_tests_do_not_use_it() {
+    let split = scenario("nodes = 3, n = 3, r = 2, w = 2", "put k; get k", "faults.partitions = 1");
+    let split = asking(split, Property::NoLostWrite);
+    for (check, is_coarse) in [(Check::new(&split), true), (as_test(Check::new(&split)), false)] {
+        let report = check.limits(up_to(40_000)).run().unwrap();
+        assert_eq!(report.finding("no-lost-write").unwrap().status, Status::Holds);
+        assert_eq!(states_of(&report, &["coarse"]) > 0, is_coarse);
+        assert_eq!(report.gaps().iter().any(|it| it.contains("heartbeats")), !is_coarse);
+    }
+}
+
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn a_quick_check_of_a_leave_ends_after_one_placement_of_each_kind() {
+    let rest = "membership.operators = [['leave 4@0']]
+        search.delays = 1
+        outcomes = { 'c0.1 = failed' = 'never', 'c0.2 = failed' = 'never' }";
+    let leave =
+        scenario("nodes = 5, n = 3, r = 2, w = 2, quorum = 'strict'", "put k@0, get k@0", rest);
+    let report = Check::new(&leave).quick().run().unwrap();
+    let opening = searches(&report).iter().take_while(|it| it.delays == Some(0));
+    let bounded = Vec::from_iter(searches(&report).iter().filter(|it| it.delays == Some(1)));
+    assert!(opening.clone().count() > 20 && bounded.len() < 100);
+    for first in opening {
+        assert!(
+            bounded.iter().any(|it| it.placement == first.placement && it.cleared == first.asked)
+        );
+    }
 }

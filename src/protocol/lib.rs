@@ -121,7 +121,9 @@ pub mod internal {
     pub use crate::node::marks::doubted_with;
     pub use crate::node::reap::{Vote, votes};
     pub use crate::node::refill::wants_only_gained;
-    pub use crate::node::requests::origins::{forget_spent_origins, has_spent_origin};
+    pub use crate::node::requests::forget::{
+        forget_request, forget_spent_origins, has_spent_origin,
+    };
 
     /// The last input of a process that stops cleanly. Flush the store first.
     pub const STOP: crate::door::Input = crate::door::STOP;

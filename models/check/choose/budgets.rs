@@ -1,5 +1,6 @@
 //! The budgets of the searches, in states, and the estimates that say whether a search fits.
 
+use super::record::Record;
 use super::record::Search::{self, Delays, Heartbeats};
 use crate::cluster_model::placements::has_changes;
 use crate::scenario::Scenario;
@@ -26,6 +27,8 @@ pub(crate) const SAMPLE_SHARE: u64 = 16;
 pub(crate) const FIRST_STATES: u64 = 250_000;
 /// The second search of the full model, for a shortest counterexample.
 pub(crate) const SHORTEST_STATES: u64 = FIRST_BUDGET * GROWTH;
+/// It goes up to this many steps deeper than the first.
+pub(crate) const SHORTEST_LEVELS: usize = 3;
 /// The most that one search spends to make a "holds" stronger. The suite's largest model fits.
 pub(crate) const THOROUGH_STATES: u64 = 640_000;
 
@@ -34,6 +37,8 @@ pub(crate) const QUICK_EFFORT: u64 = 3 * QUICK_BUDGET;
 /// The first states of a placement find the cache of steps empty, and take this many times as long.
 const COLD_STATES: u64 = 20_000;
 const COLD_FACTOR: u64 = 16;
+/// A state of the abstraction takes at least this many times as long as one of the full model.
+const ABSTRACT_FACTOR: u64 = 4;
 
 /// A further delay multiplies the states by about this factor.
 const STATES_PER_DELAY: u64 = 12;
@@ -68,4 +73,10 @@ pub(crate) fn estimate(search: Search, states: impl Fn(Search) -> u64) -> u64 {
 /// The cost of this many states in one placement.
 pub(crate) fn effort(states: u64) -> u64 {
     states + (COLD_FACTOR - 1) * states.min(COLD_STATES)
+}
+
+/// The work of a search, in states of the full model.
+pub(crate) fn cost(record: &Record) -> u64 {
+    let is_abstract = matches!(record.plan.search, Search::Coarse(_) | Search::Abstraction);
+    record.probes + record.states() * if is_abstract { ABSTRACT_FACTOR } else { 1 }
 }

@@ -1,6 +1,6 @@
 //! The rows of the opening. It gives each goal a short look in each placement, before any search takes long.
 
-use super::budgets::FIRST_STATES;
+use super::budgets::{BOUND_SHARE, FIRST_STATES, cost};
 use super::question::{Aim, Question, Task};
 use super::record::{Plan, Search};
 use super::rows::{self, Turn};
@@ -10,6 +10,8 @@ use crate::cluster_model::internal::kind_of_placement;
 
 /// The placements share the steps of the walks, but each gets about ten runs.
 const LEAST_STEPS: u64 = 500;
+/// Most alarms of the coarse form come within this many states.
+const COARSE_STATES: u64 = 4_000;
 
 impl Question<'_> {
     /// In a change, one placement of each kind is enough.
@@ -26,15 +28,17 @@ impl Question<'_> {
 
 /// The first placement shows whether the scenario is small, and has the shortest counterexamples.
 pub(crate) fn full(turn: &Turn<'_>) -> Option<Plan> {
-    let first = turn.question.tasks_for(turn.goal).next()?;
-    if !std::ptr::eq(first, turn.task) {
+    if !is_first(turn) {
         return None;
     }
     rows::first_in_half_the_limit(turn).or_else(|| rows::rest_of_first(turn))
 }
 
 pub(crate) fn no_delay(turn: &Turn<'_>) -> Option<Plan> {
-    turn.plan(Search::Delays(0), turn.round).filter(|_| !is_small(turn))
+    // Most of a limit on states is kept for the searches that can decide.
+    let share =
+        turn.half_the_limit() / BOUND_SHARE / turn.question.tasks_for(turn.goal).count() as u64;
+    turn.plan(Search::Delays(0), turn.round.min(share)).filter(|_| !is_small(turn))
 }
 
 pub(crate) fn walks(turn: &Turn<'_>) -> Option<Plan> {
@@ -45,10 +49,22 @@ pub(crate) fn walks(turn: &Turn<'_>) -> Option<Plan> {
     turn.task.untried(Search::Walks, turn.goal, (turn.round / placements).max(LEAST_STEPS))
 }
 
-/// Whether the full model should soon end in all placements.
+pub(crate) fn coarse(turn: &Turn<'_>) -> Option<Plan> {
+    rows::coarse_up_to(turn, COARSE_STATES).filter(|_| is_first(turn))
+}
+
+fn is_first(turn: &Turn<'_>) -> bool {
+    turn.question.tasks_for(turn.goal).next().is_some_and(|it| std::ptr::eq(it, turn.task))
+}
+
+/// Whether the search that has decided the first placement should soon decide them all.
 fn is_small(turn: &Turn<'_>) -> bool {
     let mut tasks = turn.question.tasks_for(turn.goal);
     let placements = tasks.clone().count() as u64;
-    let first = tasks.next().and_then(|it| it.complete(Search::Full));
-    first.is_some_and(|it| it.states() * placements <= FIRST_STATES)
+    let mut records = tasks.next().into_iter().flat_map(|it| &it.records);
+    records.any(|it| {
+        matches!(it.plan.search, Search::Full | Search::Coarse(_))
+            && it.cleared.contains(&turn.goal)
+            && cost(it) * placements <= FIRST_STATES
+    })
 }

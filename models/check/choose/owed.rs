@@ -13,6 +13,8 @@ const FALLBACK_STATES: u64 = 20_000;
 const FALLBACK_DELAYS: u8 = 2;
 /// The bound rises further while the next search should fit this many states.
 const CHEAP_STATES: u64 = 20_000;
+/// The budget after the coarse form, which leaves only the check of the disk to this search.
+const DISK_CHECK_STATES: u64 = 5_000;
 
 pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     if !task.needs_heartbeats(goal) {
@@ -23,7 +25,13 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     let search =
         task.next_bound(Search::Heartbeats, goal, scenario.delays().unwrap_or(MAX_BUDGET))?;
     let is_required = search.delays() <= scenario.delays().or(Some(usual));
-    let budget = if is_required { THOROUGH_STATES } else { CHEAP_STATES };
+    let budget = if task.covers_heartbeats(goal) {
+        DISK_CHECK_STATES
+    } else if is_required {
+        THOROUGH_STATES
+    } else {
+        CHEAP_STATES
+    };
     if estimate(search, |smaller| task.states(smaller, goal)) > budget {
         return None;
     }
@@ -31,7 +39,7 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
 }
 
 pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
-    if !task.needs_heartbeats(goal) {
+    if !task.needs_heartbeats(goal) || task.covers_heartbeats(goal) {
         return None;
     }
     let budget = if has_spares(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
@@ -46,6 +54,12 @@ fn has_spares(task: &Task) -> bool {
 impl Task {
     /// Real nodes miss heartbeats after a fault, but the full model has too many states with them.
     pub(crate) fn needs_heartbeats(&self, goal: Goal) -> bool {
+        // The same search adds the check of the disk, which then gets a look in one placement.
+        let checks_disks =
+            Gap::DiskCheck.applies(self.model.scenario()) && !self.is_further_placement;
+        if self.covers_heartbeats(goal) && !checks_disks {
+            return false;
+        }
         // A mechanism must occur in the scenario as it is written.
         !matches!(goal, Goal::Example(_))
             && goal.class() != Class::Availability

@@ -45,6 +45,8 @@ pub(crate) struct Task {
     pub(crate) model: ClusterModel,
     pub(crate) goals: Vec<Goal>,
     pub(crate) records: Vec<Record>,
+    /// Whether an earlier task asks the same properties in another placement.
+    pub(crate) is_further_placement: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -126,7 +128,13 @@ impl Task {
             None if model.has_history() => (Pass::History, violations),
             None => (Pass::Main, violations),
         };
-        Task { pass, model: dropping_hopeless(model), goals, records: Vec::new() }
+        Task {
+            pass,
+            model: dropping_hopeless(model),
+            goals,
+            records: Vec::new(),
+            is_further_placement: false,
+        }
     }
 }
 
@@ -166,7 +174,9 @@ impl<'a> Question<'a> {
             let asked =
                 Vec::from_iter(model.asked().filter(|it| is_outcome || properties.contains(it)));
             if !asked.is_empty() {
-                self.tasks.push(Task::new(model, &asked));
+                let mut task = Task::new(model, &asked);
+                task.is_further_placement = self.tasks_in(task.pass).next().is_some();
+                self.tasks.push(task);
             }
         }
     }

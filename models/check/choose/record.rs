@@ -1,6 +1,7 @@
 //! Each search leaves one [`Record`]. The verdicts read nothing else.
 
 use super::question::Goal;
+use crate::cluster_model::internal::RealPuts;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{FaultCounts, Property};
 use crate::search::{Exploration, Stopped};
@@ -10,6 +11,9 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Search {
     Full,
+    Coarse(RealPuts),
+    /// The runs with the contacts of an alarm of the coarse form.
+    Alarm(Property),
     Abstraction,
     /// The runs with the contacts and faults of a [`Candidate`].
     Candidate(Property, FaultCounts),
@@ -84,6 +88,8 @@ pub(crate) struct Record {
     pub(crate) time: Duration,
     pub(crate) runs: Vec<Run>,
     pub(crate) candidates: Vec<Candidate>,
+    /// The counterexamples of the coarse form.
+    pub(crate) alarms: Vec<Candidate>,
     /// The goals for which this set has nothing beyond `runs` and `candidates`.
     pub(crate) cleared: Vec<Goal>,
     /// Why the abstraction has not decided everything.
@@ -94,8 +100,9 @@ impl Search {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Search::Full => "full",
+            Search::Coarse(_) => "coarse",
             Search::Abstraction => "abstraction",
-            Search::Candidate(..) => "candidate",
+            Search::Alarm(_) | Search::Candidate(..) => "candidate",
             Search::CandidateWalks(_) => "candidate-walks",
             Search::Delays(_) => "delays",
             Search::Heartbeats(_) => "heartbeats",
@@ -123,9 +130,22 @@ impl Search {
 
 impl Record {
     pub(crate) fn new(number: usize, plan: Plan, asked: Vec<Goal>) -> Record {
-        let (probes, time, runs, candidates, cleared, doubt) = Default::default();
+        let (probes, time, runs, candidates, alarms, cleared, doubt) = Default::default();
         let (end, counts) = (End::Refused, Exploration::empty());
-        Record { number, plan, asked, end, counts, probes, time, runs, candidates, cleared, doubt }
+        Record {
+            number,
+            plan,
+            asked,
+            end,
+            counts,
+            probes,
+            time,
+            runs,
+            candidates,
+            alarms,
+            cleared,
+            doubt,
+        }
     }
 
     pub(crate) fn states(&self) -> u64 {
@@ -140,5 +160,6 @@ impl Record {
     pub(crate) fn has_finished(&self, goal: Goal) -> bool {
         matches!(self.end, End::Complete | End::AllFound | End::Refused)
             || self.cleared.contains(&goal)
+            || self.alarms.iter().any(|it| it.goal == goal)
     }
 }

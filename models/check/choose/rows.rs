@@ -1,14 +1,15 @@
 //! The rows of the schedule for an open goal. Each function returns its search if that is due.
 
 use super::budgets::{
-    BOUND_SHARE, FIRST_STATES, LARGE_BOUND_SHARE, LAST_BUDGET, QUICK_BUDGET, SAMPLE_SHARE,
-    SHORTEST_STATES, UNLIMITED, estimate,
+    BOUND_SHARE, FIRST_BUDGET, FIRST_STATES, GROWTH, LARGE_BOUND_SHARE, LAST_BUDGET, QUICK_BUDGET,
+    SAMPLE_SHARE, SHORTEST_LEVELS, SHORTEST_STATES, UNLIMITED, estimate,
 };
 use super::owed;
-use super::question::{Goal, Question, Task};
+use super::question::{Aim, Goal, Question, Task};
 use super::record::Plan;
 use super::record::Search::{self, Delays, Heartbeats};
 use crate::cluster_model::Class::{Availability, Convergence, Safety};
+use crate::cluster_model::internal::coarse_form;
 use crate::scenario::MAX_BUDGET;
 
 /// One open goal of a task, in the round with the budget `round`.
@@ -39,19 +40,57 @@ pub(crate) fn rest_of_first(turn: &Turn<'_>) -> Option<Plan> {
     first(turn)
 }
 
+/// The coarse form decides most goals, so it is one round ahead of the other searches.
+pub(crate) fn coarse(turn: &Turn<'_>) -> Option<Plan> {
+    let budget = turn.round.saturating_mul(GROWTH);
+    // A quick check keeps half of its effort for the bounded searches.
+    let is_capped = turn.question.is_quick && turn.round != UNLIMITED;
+    coarse_up_to(turn, if is_capped { budget.min(QUICK_BUDGET / GROWTH) } else { budget })
+}
+
+pub(super) fn coarse_up_to(turn: &Turn<'_>, budget: u64) -> Option<Plan> {
+    let Turn { question, task, goal, .. } = *turn;
+    let Goal::Violation(property) = goal else { return None };
+    let is_usual =
+        !question.is_test && question.aim != Aim::EveryWay && !question.storage.is_saved();
+    if !is_usual || !task.has_reached_all() {
+        return None;
+    }
+    turn.plan(Search::Coarse(coarse_form(&task.model, property)?), budget)
+}
+
+/// After an alarm a real run is likely.
+pub(crate) fn alarm(turn: &Turn<'_>) -> Option<Plan> {
+    let Turn { task, goal, .. } = *turn;
+    task.alarm(goal)?;
+    let budget =
+        turn.round.clamp(FIRST_BUDGET, FIRST_STATES).min(turn.half_the_limit() / BOUND_SHARE);
+    let walks = task.untried(Search::Walks, goal, budget).filter(|_| goal.class() == Safety);
+    task.untried(Search::Alarm(goal.flag()), goal, budget).or(walks)
+}
+
 pub(crate) fn abstraction(turn: &Turn<'_>) -> Option<Plan> {
     // The abstraction cannot show that a mechanism of `reaches` is unreachable.
-    if !turn.goal.has_flag() || !turn.task.has_reached_all() {
+    if !turn.goal.has_flag() || !turn.task.has_reached_all() || turn.has_more_of(coarse) {
         return None;
     }
     turn.plan(Search::Abstraction, turn.round)
 }
 
-/// A candidate within the depth of the first search promises a real run soon after it.
+/// A run that is little longer than the depth of the first search promises a shortest one soon after it.
 pub(crate) fn shortest(turn: &Turn<'_>) -> Option<Plan> {
-    let depth = turn.task.tries(Search::Full, turn.goal).last()?.counts.progress.depth;
-    let candidate = turn.question.unconfirmed(turn.task, turn.goal).next()?;
-    if turn.goal.class() != Safety || candidate.outline.len() > depth as usize {
+    let Turn { question, task, goal, .. } = *turn;
+    let first = task
+        .tries(Search::Full, goal)
+        .last()
+        .filter(|it| it.runs.iter().all(|run| run.goal != goal))?;
+    let run = task.records.iter().flat_map(|it| &it.runs).find(|it| it.goal == goal)?;
+    let is_near = run.actions.len() <= first.counts.progress.depth as usize + SHORTEST_LEVELS;
+    let is_wanted = goal.has_flag()
+        && goal.class() == Safety
+        && !question.is_test
+        && question.aim != Aim::EveryWay;
+    if !is_near || !is_wanted {
         return None;
     }
     turn.plan(Search::Full, SHORTEST_STATES.min(turn.half_the_limit()))
@@ -124,7 +163,7 @@ pub(crate) fn full(turn: &Turn<'_>) -> Option<Plan> {
 /// that is beyond the budget, the next bound takes its place.
 pub(crate) fn full_or_higher_bound(turn: &Turn<'_>) -> Option<Plan> {
     // The abstraction has fewer states, so it must end first.
-    if abstraction(&Turn { round: UNLIMITED, ..*turn }).is_some() {
+    if turn.has_more_of(coarse) || turn.has_more_of(abstraction) {
         return None;
     }
     let full = full(turn)?;
@@ -197,6 +236,11 @@ impl Turn<'_> {
         Some(plan)
     }
 
+    /// Whether `row` would still have a search with a larger budget.
+    fn has_more_of(&self, row: fn(&Turn<'_>) -> Option<Plan>) -> bool {
+        row(&Turn { round: UNLIMITED, ..*self }).is_some()
+    }
+
     fn plan_if_it_fits(&self, search: Search, budget: u64) -> Option<Plan> {
         if self.fits(search, budget) { self.plan(search, budget) } else { None }
     }
@@ -212,7 +256,8 @@ impl Turn<'_> {
     /// have finished the same search, except in the first try of a search that can decide them all.
     fn waits(&self, search: Search) -> bool {
         let Turn { question, task, goal, .. } = *self;
-        if goal.class() != Availability || search == Search::Abstraction {
+        if goal.class() != Availability || matches!(search, Search::Coarse(_) | Search::Abstraction)
+        {
             return false;
         }
         let can_decide = search == Search::Full || question.scenario.delays().is_some();
@@ -226,7 +271,7 @@ impl Turn<'_> {
         })
     }
 
-    fn half_the_limit(&self) -> u64 {
+    pub(super) fn half_the_limit(&self) -> u64 {
         self.question.deadline.limits.states.unwrap_or(UNLIMITED).div_ceil(2)
     }
 

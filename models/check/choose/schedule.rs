@@ -4,7 +4,7 @@
 //! Budgets count states, so without a limit on time the choice is the same on every machine.
 
 use super::budgets::{
-    FIRST_BUDGET, GROWTH, LAST_BUDGET, OPENING_BUDGET, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED,
+    FIRST_BUDGET, GROWTH, LAST_BUDGET, OPENING_BUDGET, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, cost,
     effort,
 };
 use super::question::{Goal, Question, Task};
@@ -12,26 +12,37 @@ use super::record::Plan;
 use super::rows::{self, Turn};
 use super::storage::Storage;
 use super::{opening, owed};
-use Row::{Open, Owed};
+use Row::{Found, Open, Owed};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy)]
 enum Row {
     /// For a goal whose runs no search has covered yet.
     Open(fn(&Turn<'_>) -> Option<Plan>),
+    /// For a goal that has a run.
+    Found(fn(&Turn<'_>) -> Option<Plan>),
     /// For a goal that lacks only the searches with heartbeats.
     Owed(fn(&Task, Goal) -> Option<Plan>),
 }
 
-const OPENING: &[Row] = &[Open(opening::full), Open(opening::no_delay), Open(opening::walks)];
+const OPENING: &[Row] = &[
+    Found(rows::shortest),
+    Open(opening::full),
+    Open(opening::no_delay),
+    Open(opening::walks),
+    Open(opening::coarse),
+    Open(rows::alarm),
+];
 
 const BOUNDED_OPENING: &[Row] = &[Open(opening::no_delay)];
 
 const USUAL: &[Row] = &[
+    Found(rows::shortest),
     Open(rows::first_in_half_the_limit),
     Open(rows::rest_of_first),
+    Open(rows::alarm),
+    Open(rows::coarse),
     Open(rows::abstraction),
-    Open(rows::shortest),
     Open(rows::candidates),
     Open(rows::delays),
     Open(rows::heartbeats),
@@ -61,6 +72,7 @@ const SAVED: &[Row] = &[
 
 /// The last round of both tables above.
 const WITHOUT_BUDGET: &[Row] = &[
+    Open(rows::coarse),
     Open(rows::abstraction),
     Open(rows::candidates),
     Owed(owed::heartbeats),
@@ -124,20 +136,19 @@ impl Question<'_> {
     }
 
     pub(crate) fn has_spent_quick_effort(&self) -> bool {
-        let states = |task: &Task| task.records.iter().map(|it| it.states() + it.probes).sum();
+        let states = |task: &Task| task.records.iter().map(cost).sum();
         self.tasks.iter().map(states).map(effort).sum::<u64>() >= QUICK_EFFORT
     }
 
     /// The next search of `task` in the round with this budget, and the goals that want it.
     pub(crate) fn next(&self, task: &Task, round: u64) -> Option<(Plan, Vec<Goal>)> {
         let has_ended = self.ended_by(task.pass).is_some();
-        let mut goals = task.goals.clone();
-        goals.retain(|goal| !self.is_found(*goal));
+        let (found, open): (Vec<_>, Vec<_>) = task.goals.iter().partition(|it| self.is_found(**it));
         for &row in self.table(task, round) {
             let mut wanted: BTreeMap<Plan, Vec<Goal>> = BTreeMap::new();
-            for &goal in &goals {
+            for &goal in if let Found(_) = row { &found } else { &open } {
                 let plan = match (row, self.covering_search(task, goal)) {
-                    (Open(row), None) if !has_ended => {
+                    (Open(row) | Found(row), None) if !has_ended => {
                         row(&Turn { question: self, task, goal, round })
                     }
                     (Owed(row), Some(_)) if !task.is_cut_short(goal) => row(task, goal),

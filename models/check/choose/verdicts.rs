@@ -64,6 +64,7 @@ impl Question<'_> {
     pub(crate) fn covering_search(&self, task: &Task, goal: Goal) -> Option<Method> {
         task.searches_that_cleared(goal).find_map(|search| match search {
             Search::Full => Some(Method::Exhaustive),
+            Search::Coarse(_) => Some(Method::Abstraction),
             Search::Abstraction if self.unconfirmed(task, goal).next().is_none() => {
                 Some(Method::Abstraction)
             }
@@ -111,6 +112,15 @@ impl Question<'_> {
 impl Task {
     fn searches_that_cleared(&self, goal: Goal) -> impl Iterator<Item = Search> {
         self.records.iter().filter(move |it| it.cleared.contains(&goal)).map(|it| it.plan.search)
+    }
+
+    pub(crate) fn alarm(&self, goal: Goal) -> Option<&Candidate> {
+        self.records.iter().flat_map(|it| &it.alarms).find(|it| it.goal == goal)
+    }
+
+    /// Whether a search has covered all runs with missed heartbeats too.
+    pub(crate) fn covers_heartbeats(&self, goal: Goal) -> bool {
+        self.searches_that_cleared(goal).any(|it| matches!(it, Search::Coarse(_)))
     }
 
     /// The most delays with which this kind of search has cleared `goal`.

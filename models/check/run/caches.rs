@@ -2,7 +2,8 @@
 
 use super::shorten::states_of;
 use crate::check::choose::question::{Pass, Task};
-use crate::cluster_model::internal::from_the_start;
+use crate::check::choose::record::Search;
+use crate::cluster_model::internal::{from_the_start, share_steps};
 use crate::cluster_model::{Abstraction, Action, ClusterModel, Kind, Packed};
 use std::sync::Arc;
 
@@ -24,12 +25,26 @@ pub(crate) struct Space {
 
 #[derive(Default)]
 pub(crate) struct Caches {
-    pub(crate) model: Option<ClusterModel>,
+    model: Option<ClusterModel>,
     pub(crate) spaces: Vec<((Pass, Extras), Space)>,
-    pub(crate) abstractions: Vec<(Pass, Abstraction)>,
+    pub(crate) abstractions: Vec<((Pass, Search), Abstraction)>,
 }
 
 impl Caches {
+    /// Drops all that `model` cannot use.
+    pub(crate) fn move_to(&mut self, model: &ClusterModel) {
+        let Some(old) = self.model.replace(model.clone()) else { return };
+        if old.scenario() == model.scenario() {
+            return;
+        }
+        self.abstractions.clear();
+        for old in self.spaces.drain(..).map(|(_, space)| space.model).chain([old]) {
+            if !share_steps(&old, model) {
+                old.forget_steps();
+            }
+        }
+    }
+
     pub(crate) fn space(&mut self, task: &Task, past: Option<&[Action]>, extras: Extras) -> Space {
         if let Some((_, known)) = self.spaces.iter().find(|it| it.0 == (task.pass, extras)) {
             return known.clone();

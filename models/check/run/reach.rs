@@ -88,7 +88,13 @@ impl Question<'_> {
     pub(crate) fn ask_example(&mut self, wanted: Marks, placed: &Placed) {
         for model in placed.in_order().into_iter().cloned() {
             let (pass, goals) = (Pass::Example(wanted), vec![Goal::Example(wanted)]);
-            self.tasks.push(Task { pass, model, goals, records: Vec::new() });
+            self.tasks.push(Task {
+                pass,
+                model,
+                goals,
+                records: Vec::new(),
+                is_further_placement: false,
+            });
         }
     }
 }

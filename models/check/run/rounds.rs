@@ -48,9 +48,8 @@ impl Question<'_> {
                         return Ok(());
                     }
                     let record = self.search(&self.tasks[index], next, &mut caches, &mut calls)?;
-                    let is_enough = self.aim == Aim::FirstRun && !record.runs.is_empty();
-                    self.tasks[index].records.push(record);
-                    if is_enough {
+                    self.tasks[index].add(record, self.aim);
+                    if self.aim == Aim::FirstRun && self.has_final_run(&self.tasks[index], round) {
                         return Ok(());
                     }
                     self.add_premises(index).for_each(|new| turns.push_front(new));
@@ -59,6 +58,12 @@ impl Question<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether `task` has a run, and no search for a shorter one is due.
+    fn has_final_run(&self, task: &Task, round: u64) -> bool {
+        task.records.iter().any(|it| !it.runs.is_empty())
+            && !self.next(task, round).is_some_and(|(_, goals)| self.is_found(goals[0]))
     }
 
     fn search(
@@ -134,5 +139,15 @@ impl Question<'_> {
             limits = if self.tasks.iter().any(waits) { limits.halved() } else { limits };
         }
         limits
+    }
+}
+
+impl Task {
+    /// A run of the full model is a shortest one, and replaces the earlier run for its goal.
+    fn add(&mut self, record: Record, aim: Aim) {
+        for earlier in self.records.iter_mut().filter(|_| aim != Aim::EveryWay) {
+            earlier.runs.retain(|old| record.runs.iter().all(|new| new.goal != old.goal));
+        }
+        self.records.push(record);
     }
 }

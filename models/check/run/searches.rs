@@ -7,7 +7,9 @@ use crate::check::choose::question::{Aim, Goal, Pass, Question, Task};
 use crate::check::choose::record::{Candidate, End, Record, Run, Search};
 use crate::check::choose::storage::{OtherEngine, explore};
 use crate::check::{CheckError, Deadline, Gap};
-use crate::cluster_model::internal::{premise_marks, probes, search_each, violated_premises};
+use crate::cluster_model::internal::{
+    coarse, premise_marks, probes, search_each, violated_premises,
+};
 use crate::cluster_model::{
     Abstraction, Action, Bound, Bounded, ClusterModel, Narrowed, Orders, Packed, PremiseError,
 };
@@ -34,11 +36,10 @@ impl<'a> Searcher<'a> {
     pub(crate) fn run(mut self, engine: Option<&mut OtherEngine<'_>>) -> Result<(), CheckError> {
         let model = &self.task.model;
         let search = self.record.plan.search;
-        let moves = self.caches.model.as_ref().is_some_and(|it| it.scenario() != model.scenario());
-        if moves || self.record.plan.budget == UNLIMITED {
+        if self.record.plan.budget == UNLIMITED {
             *self.caches = Caches::default();
         }
-        self.caches.model = Some(model.clone());
+        self.caches.move_to(model);
         if let Pass::Example(wanted) = self.task.pass {
             self.example(wanted);
             return Ok(());
@@ -52,7 +53,7 @@ impl<'a> Searcher<'a> {
                 self.count(&found);
                 self.conclude(model, &found, None);
             }
-            (None, Search::Abstraction) => self.abstraction(),
+            (None, Search::Coarse(_) | Search::Abstraction) => self.abstraction(),
             #[cfg(feature = "stateright")]
             (None, _) if self.question.runs_actors(self.task, search) => self.actors(extras),
             (None, _) => self.concrete(extras)?,
@@ -138,6 +139,11 @@ impl<'a> Searcher<'a> {
                 let calls = candidates.find(|it| it.faults == faults).map(|it| &it.outline[..]);
                 Some(part(calls, faults).in_memory(&flags, false, limits, report))
             }
+            Search::Alarm(_) => {
+                // A guessed request spends no fault, so a real run may need more than the alarm.
+                let calls = task.alarm(self.record.asked[0]).map(|it| &it.outline[..]);
+                Some(part(calls, all).in_memory(&flags, false, limits, report))
+            }
             Search::CandidateWalks(its) => {
                 Some(part(None, its).walk(&flags, steps, limits, report))
             }
@@ -177,7 +183,8 @@ impl<'a> Searcher<'a> {
                 let faults = run.iter().fold(model.initial(), |at, it| model.step(&at, it)).spent;
                 let mut own = self.record.runs.iter().filter(|it| it.goal == goal);
                 let is_known = own.any(|it| !every_way || it.faults.is_within(faults));
-                if !is_known && !self.question.is_covered(goal, faults) {
+                let is_shortest = search == Search::Full && !every_way;
+                if !is_known && (is_shortest || !self.question.is_covered(goal, faults)) {
                     let actions = match search {
                         Search::Full => run.to_vec(),
                         _ => shortened(model, flag, run.into(), &|| self.deadline.met().is_none()),
@@ -198,8 +205,14 @@ impl<'a> Searcher<'a> {
         let task = self.task;
         let flags = self.flags();
         let every_way = self.is_every_way();
-        let kept = self.caches.abstractions.extract_if(.., |it| it.0 == task.pass).next();
-        let mut space = match kept.map_or_else(|| Abstraction::of(&task.model), |it| Ok(it.1)) {
+        let search = self.record.plan.search;
+        let kept = self.caches.abstractions.extract_if(.., |it| it.0 == (task.pass, search)).next();
+        let space = match (kept, search) {
+            (Some((_, kept)), _) => Ok(kept),
+            (None, Search::Coarse(puts)) => coarse(&task.model, puts),
+            (None, _) => Abstraction::of(&task.model),
+        };
+        let mut space = match space {
             Ok(abstraction) => abstraction,
             Err(why) => return self.record.doubt = Some(why.into()),
         };
@@ -215,7 +228,9 @@ impl<'a> Searcher<'a> {
             let stand_in = Abstraction::stand_in(goal.flag());
             for (_, steps) in found.refuted.iter().filter(|it| it.0 == stand_in) {
                 let (outline, faults) = space.outline(steps);
-                self.record.candidates.push(Candidate { goal, outline, faults });
+                let Record { candidates, alarms, .. } = self.record;
+                let list = if search == Search::Abstraction { candidates } else { alarms };
+                list.push(Candidate { goal, outline, faults });
             }
             let is_open = every_way || found.trace(stand_in).is_none();
             if found.stopped.is_none() && is_open {
@@ -224,7 +239,7 @@ impl<'a> Searcher<'a> {
         }
         self.record.doubt = self.broken_premise(|it| space.check_premises(it.0, it.1));
         if self.record.end == End::Budget {
-            self.caches.abstractions.push((task.pass, space));
+            self.caches.abstractions.push(((task.pass, search), space));
         }
     }
 

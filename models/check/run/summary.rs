@@ -17,6 +17,8 @@ pub(crate) struct Details {
     pub(crate) cleared: Vec<(Property, Cleared)>,
     /// The delays that were searched with heartbeats in all placements.
     pub(crate) heartbeats: Vec<(Property, u8)>,
+    /// The properties whose search has covered missed heartbeats without a bound, in all placements.
+    pub(crate) with_all_heartbeats: Vec<Property>,
     pub(crate) extent: Option<(u32, u64)>,
     /// See [`Question::followed_steps`].
     pub(crate) followed_steps: Option<u64>,
@@ -76,6 +78,9 @@ impl Question<'_> {
             let flag = goal.flag();
             details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));
             details.heartbeats.extend(self.heartbeats(goal).map(|it| (flag, it)));
+            if self.tasks_for(goal).all(|it| it.covers_heartbeats(goal)) {
+                details.with_all_heartbeats.push(flag);
+            }
             details.cleared.extend(self.cleared_in_each(goal).map(|it| (flag, it)));
         }
         details

@@ -69,7 +69,12 @@ impl Report {
                 Some(line) => (&line.search.report, Some(line.finding.clone())),
                 None => (&whole, whole.finding(property.name())),
             };
-            let delays = |report: &Report| report.delays_in(Gap::Heartbeats, property);
+            let delays = |report: &Report| {
+                (
+                    !report.leaves_open(Gap::Heartbeats, property),
+                    report.delays_in(Gap::Heartbeats, property),
+                )
+            };
             let covers_as_much = report.placed.missed == 0
                 && begins_alike_anywhere(&scenario)
                 && delays(report) >= delays(self);

@@ -157,11 +157,19 @@ impl Packed {
         network.truncate(kept);
         after.network = network;
         for packet in state.network.iter().take_while(|_| goes_down).filter(|it| is_orphaned(it)) {
-            let ask =
-                || self.pack_envelope(&self.model.memo.orphaned(self.envelope(packet.number)));
-            let orphan = caches.orphans.answer(packet.number.into(), ask);
-            self.send(&mut caches.is_dead, &mut caches.is_before, after, orphan);
+            self.send_as_orphan(caches, after, *packet);
         }
+    }
+
+    pub(crate) fn send_as_orphan(
+        &self,
+        caches: &mut Caches,
+        state: &mut PackedState,
+        packet: Packet,
+    ) {
+        let ask = || self.pack_envelope(&self.model.memo.orphaned(self.envelope(packet.number)));
+        let orphan = caches.orphans.answer(packet.number.into(), ask);
+        self.send(&mut caches.is_dead, &mut caches.is_before, state, orphan);
     }
 
     /// Inserts a message into the sorted network. Skips the message if it is already in flight, or

@@ -17,6 +17,9 @@ use dynamo_scenario::{Fault, FaultCounts, Property};
 #[doc(hidden)]
 pub const MOST_STATES_AHEAD: usize = 20_000;
 
+/// In [`Narrowed::calls`], the contact of a request that may go to any node.
+pub(crate) const ANY_NODE: NodeId = NodeId(u64::MAX);
+
 /// Which interleavings to explore, from the fewest to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
@@ -74,9 +77,9 @@ impl Narrowed<'_> {
             return true;
         }
         match (&parts.actions[action.number], self.calls) {
-            (Action::Call { client, node, .. }, Some(calls)) => {
-                self.next_contact(state, calls, *client) == Some(*node)
-            }
+            (Action::Call { client, node, .. }, Some(calls)) => self
+                .next_contact(state, calls, *client)
+                .is_some_and(|it| it == *node || it == ANY_NODE),
             (read @ Action::FinalRead { .. }, Some(calls)) => calls.contains(read),
             // A flush matters only before a crash.
             (flush @ Action::Flush(_), calls) => {

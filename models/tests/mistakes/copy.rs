@@ -105,14 +105,17 @@ impl Copy {
         run(runner.envs(mistake.property.iter().map(|name| ("DYNAMO_PROPERTY", name))), number)
     }
 
-    /// Checks one scenario with the planted bug `mistake`. Returns whether a property holds.
-    pub(crate) fn says_holds(&self, mistake: usize, scenario: &Path) -> bool {
+    /// Checks one scenario with the planted bug `mistake`. Returns the verdicts of the check, and
+    /// those of the coarse form alone.
+    pub(crate) fn answers(&self, mistake: usize, scenario: &Path) -> (String, String) {
         let mut runner = Command::new(self.0.join("target/release/examples/runner"));
         let output = runner.arg(scenario).env("DYNAMO_MISTAKE", mistake.to_string()).output();
         let said = String::from_utf8(output.expect("it was built").stdout).expect("text");
         let (verdicts, _) = said.split_once("\nbounds: ").expect("the check ends");
-        println!("mistake {mistake}: {verdicts}");
-        verdicts.contains(": holds")
+        let coarse =
+            String::from_iter(said.split_inclusive('\n').filter(|it| it.starts_with("coarse: ")));
+        println!("mistake {mistake}: {verdicts}\n{coarse}");
+        (verdicts.into(), coarse)
     }
 
     /// Enables the planted bug `mistake`, and checks that nodes follow the proved model
@@ -157,7 +160,7 @@ impl Copy {
     /// unreduced searches. Returns the first failure, if any.
     pub(crate) fn reductions(&self, mistake: usize) -> Option<String> {
         // The fastest tests come first.
-        ["stories", "abstraction", "packed", "symmetry", "verdicts", "messages"]
+        ["coarse", "stories", "abstraction", "packed", "symmetry", "verdicts", "messages"]
             .into_iter()
             .find_map(|tests| {
                 let mut cargo = self.cargo();

@@ -125,7 +125,13 @@ fn no_reduction_hides_a_mistake() {
     for file in std::fs::read_dir(workspace.join("models/tests/mistakes/hidden")).unwrap() {
         let file = file.unwrap().path();
         let place = all.iter().position(|it| *it.name == *file.file_stem().unwrap()).unwrap();
-        assert!(copy.says_holds(0, &file) && !copy.says_holds(place + 1, &file), "{file:?}");
+        let (verdicts, coarse) = copy.answers(0, &file);
+        assert!(verdicts.contains(": holds") && !coarse.contains("Broken"), "{file:?}");
+        let (verdicts, coarse) = copy.answers(place + 1, &file);
+        assert!(!verdicts.contains(": holds") && !coarse.contains(": holds"), "{file:?}");
+        if all[place].name == "ack-for-another-put" {
+            assert!(coarse.contains("request"), "only the premise of isolation shows it");
+        }
     }
 }
 

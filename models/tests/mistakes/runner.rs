@@ -10,7 +10,9 @@
 
 use dynamo_models::check::internal::as_test;
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
-use dynamo_models::search::Limits;
+use dynamo_models::cluster_model::internal::{coarse, coarse_form};
+use dynamo_models::cluster_model::{Abstraction, ClusterModel};
+use dynamo_models::search::{Exhaust as _, Limits, Threads};
 use dynamo_models::analyses::families::internal::draws;
 use dynamo_models::scenario::{Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
@@ -87,11 +89,30 @@ fn wrong(report: &Report) -> Vec<String> {
 /// Prints the verdicts, the setup, and the counterexamples of unexpected verdicts.
 fn tell(report: &Report) {
     println!("{report}\nno abstraction: {:?}", report.no_abstraction);
+    tell_coarse(&report.model);
     println!("{}", text(&Trace::new(&report.model, None, &[])));
     for different in report.judgements.iter().filter(|j| j.outcome() == Outcome::Different) {
         if let Verdict::Refuted(actions) = &different.verdict {
             let model = report.model_of(different.property);
             println!("{}", text(&Trace::new(&model, Some(different.property), actions)));
+        }
+    }
+}
+
+/// Prints what the coarse form says alone. In a check, a search of real runs may come first.
+fn tell_coarse(model: &ClusterModel) {
+    for property in model.asked() {
+        let Some(puts) = coarse_form(model, property) else { continue };
+        let mut space = coarse(model, puts).expect("it applies");
+        space.judge_only(&[property]);
+        let limits = Limits { states: Some(1_000_000), ..Limits::default() };
+        let found = space.in_memory(&[Abstraction::stand_in(property)], false, limits, &mut |_| true);
+        if found.stopped.is_some() || !found.refuted.is_empty() {
+            println!("coarse: {property}: open");
+        } else if let Err(error) = space.check_premises(Threads::new(None), &|| true) {
+            println!("coarse: {property}: {error:?}");
+        } else {
+            println!("coarse: {property}: holds");
         }
     }
 }

@@ -34,7 +34,7 @@ fn observe(observed: &mut Observed, state: &State) {
 }
 
 /// All states of a space; `None` if there are more than `most`.
-fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
+pub(super) fn states<S: Space>(space: &S, most: usize) -> Option<Vec<S::State>> {
     let (mut all, mut seen, mut done) = (vec![space.initial()], HashSet::new(), 0);
     while let Some(state) = all.get(done).cloned() {
         space.successors(&state, &mut Marks::default(), &mut |_, after| {

@@ -3,7 +3,7 @@
 use super::world;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::internal::Down;
-use dynamo_models::scenario::{Fault, Scenario};
+use dynamo_models::scenario::{Fault, Property, Scenario};
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_xoshiro::Xoshiro256PlusPlus as Rng;
@@ -188,4 +188,48 @@ fn clients(rng: &mut Rng, nodes: u8, keys: &[&str]) -> String {
         text += &format!("[[client]]\nsteps = {steps:?}\n");
     }
     text
+}
+
+/// A scenario for the coarse form. Most requests have a contact, so that few runs can refute a property.
+pub(super) fn ordinary(seed: u64) -> Option<Scenario> {
+    let rng = &mut Rng::seed_from_u64(seed);
+    let (nodes, n) =
+        *[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3), (5, 3)].choose(rng)?;
+    let mut text = format!(
+        "format = 1\ntitle = 'Seed {seed}'\nschedule = '{}'\n\
+         cluster = {{ nodes={nodes}, n={n}, r={}, w={}, quorum='{}', read-repair='{}', anti-entropy='{}', handoff='{}' }}\n",
+        one_of(rng, &["concurrent", "concurrent", "sequential"]),
+        rng.random_range(1..=n),
+        rng.random_range(1..=n + 1).min(n),
+        one_of(rng, &["sloppy", "sloppy", "strict"]),
+        one_of(rng, &["async", "off"]),
+        one_of(rng, &["on", "on", "off"]),
+        one_of(rng, &["on", "on", "on", "off"]),
+    );
+    let keys: &[&str] = if rng.random_bool(0.1) { &["a", "b"] } else { &["k"] };
+    text += &clients(rng, nodes, keys);
+    if rng.random_bool(0.3) {
+        text +=
+            &format!("[[client]]\nsteps = ['put {}@{}']\n", keys[0], rng.random_range(0..nodes));
+    }
+    if rng.random_bool(0.6) {
+        let instead = one_of(rng, &["", " strict", " sloppy"]);
+        text = [" r=all", " w=all", " pr=1", " pw=1"]
+            .iter()
+            .fold(text, |text, level| text.replace(level, instead));
+    }
+    let usual = ["crashes", "drops", "timeouts", "disk-losses", "partitions"];
+    let faults = [&usual[..], &usual, &["suspicions", "one-way-partitions"]].concat();
+    let mut budgets = BTreeMap::<_, u8>::new();
+    for _ in 0..*[0, 1, 1, 1, 1, 2, 2].choose(rng)? {
+        *budgets.entry(one_of(rng, &faults)).or_default() += 1;
+    }
+    text += "[faults]\n";
+    text.extend(budgets.iter().map(|(fault, times)| format!("{fault} = {times}\n")));
+    if rng.random_bool(0.2) {
+        text += &format!("down = [{}]\n", rng.random_range(0..nodes));
+    }
+    let mut scenario = Scenario::parse(&text, "an ordinary scenario").ok()?;
+    scenario.expect.push((Property::NoSiblings, None));
+    ClusterModel::new(&scenario).is_ok().then_some(scenario)
 }

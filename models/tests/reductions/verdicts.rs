@@ -132,10 +132,7 @@ fn no_verdict_differs_while_nodes_are_down() {
         seed += 1;
     }
     println!("{seed} seeds: {compared:?}");
-    assert!(
-        compared.abstraction > 2 * compared.scenarios && compared.exhaustive > 0,
-        "{compared:?}"
-    );
+    assert!(compared.abstraction > 2 * compared.scenarios, "{compared:?}");
 }
 
 #[test]

@@ -85,7 +85,10 @@ impl Abstraction {
         let action = answer.action(Kind::Deliver);
         let (node, parts) = (usize::from(answer.to()), &self.real.parts);
         let host = state.real.hosts[node];
-        if !self.may_hurry(state, answer) || self.choices(caches, state, action)[..] != [host] {
+        if !self.may_hurry(state, answer)
+            || self.reads_suspects(action)
+            || self.choices(caches, state, action)[..] != [host]
+        {
             return None;
         }
         let after = self.go(caches, state, action);

@@ -12,16 +12,17 @@
 //! outdated, if it could be duplicated, or if a lasting fault could stop its sender.
 //! The response (a page of data) also arrives immediately
 //! if it has no new data and is not the last page, because only the timing of the last page
-//! matters.
+//! matters. The coarse form also asks for such a page at once: a later one could bring only what silent merges bring.
 
 use super::roles::Role;
 use super::steps::{Meet, Packets};
 use super::{AbstractState, Abstraction};
-use crate::Kind;
 use crate::hashed::long_fingerprint;
 use crate::packed::PackedAction;
 use crate::packed::cache::Caches;
 use crate::packed::parts::Packet;
+use crate::{Action, Kind};
+use dynamo_protocol::door::Timer;
 use dynamo_protocol::store::Durability;
 use dynamo_scenario::{Batches, Fault};
 
@@ -116,6 +117,41 @@ impl Abstraction {
         };
         let is_idle = |after: &AbstractState| counts(after) == counts(state);
         self.hurried(caches, state, page, &is_idle)
+    }
+
+    /// `state` after a page of a refill that brings nothing and ends nothing, if one can come now.
+    pub(super) fn after_an_empty_page(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+    ) -> Option<AbstractState> {
+        if self.faults(state)[Fault::DiskLoss] == 0 || state.focus.is_on_a_get() {
+            return None;
+        }
+        let mut found = None;
+        for node in self.nodes() {
+            for action in self.moves(caches, state, node) {
+                let Action::Fire { timer: Timer::Exchange(peer), .. } =
+                    self.real.parts.actions[action.number]
+                else {
+                    continue;
+                };
+                if found.is_some() || !self.reaches(state, node, peer.0 as u8) {
+                    continue;
+                }
+                self.refill(caches, state, action, peer.0 as u8, &mut |_, is_spurious, after| {
+                    let changed =
+                        self.nodes().filter(|it| !self.host(&after, *it).is(self.host(state, *it)));
+                    if !is_spurious
+                        && changed.eq([node])
+                        && after.real.network == state.real.network
+                    {
+                        found = Some(after);
+                    }
+                });
+            }
+        }
+        found
     }
 
     pub(super) fn hand_off(

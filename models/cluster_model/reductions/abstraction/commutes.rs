@@ -47,8 +47,13 @@ impl Abstraction {
         each::<_, ()>(threads, &stragglers, |&(_, host, settled), _| {
             let (with, without) = (begin(host), begin(settled));
             let get = self.straggler(&with.host);
-            let mut others =
-                next(settled).filter(|event| get.is_none() || request_of(event) != get);
+            if get.is_some() && self.is_coarse() {
+                // The run has ended, and `isolation.rs` checks answered gets.
+                return Ok(());
+            }
+            let mut others = next(settled)
+                .filter(|event| get.is_none() || request_of(event) != get)
+                .filter(|event| !self.declines_put(&with.host, event));
             let is_same =
                 others.all(|event| self.then_uncached(&with, event) == self.then(&without, event));
             ensure(is_same, || "an answered request changes other steps of its node".into())
@@ -71,7 +76,9 @@ impl Abstraction {
             let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
                 return Ok(());
             };
+            // Without the records of sessions, a node after a put can look like one before it.
             if one.from == other.from
+                || (self.is_coarse() && self.role(one) == Role::Forward)
                 || !early.said.is_empty()
                 || !self.then(before, event).said.is_empty()
             {

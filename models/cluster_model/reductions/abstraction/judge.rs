@@ -18,6 +18,7 @@
 //!    steps of parts 1 and 2. If the replicas still differed, those steps would change a node. So
 //!    the replicas agree.
 
+use super::focus::Focus;
 use super::steps::Meet;
 use super::{AbstractState, Abstraction, cached};
 use crate::packed::PackedState;
@@ -125,6 +126,15 @@ impl Abstraction {
                 let after = self.with_host(caches, state, node, host);
                 meet(None, true, self.tidied(caches, after));
             }
+        }
+    }
+
+    /// A run that ends in any other state would hide the clients' later requests.
+    pub(super) fn may_end_in(&self, state: &AbstractState) -> bool {
+        match state.focus {
+            Focus::Judged => true,
+            Focus::NextGet { .. } | Focus::Get { .. } => false,
+            _ => self.have_finished(state) || self.real.parts.scenes[state.real.scene].is_hopeless,
         }
     }
 

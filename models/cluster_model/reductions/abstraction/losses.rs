@@ -11,11 +11,14 @@
 //! is treated as two-way, because in this model a lost request also represents a lost response
 //! (`answers.rs`). If faults follow zones, the cuts and lost disks are those of the real model.
 //! A fault that lasts also keeps messages from arriving (`lasting.rs`).
+//!
+//! In the coarse form a partition has no sides: after it, any message may be lost. It then explains all that
+//! another fault would, so it is spent first.
 
 use super::roles::Role;
 use super::{AbstractState, Abstraction, cached};
 use crate::Kind;
-use crate::packed::cache::{Caches, key};
+use crate::packed::cache::{Caches, key, spread};
 use crate::packed::parts::Packet;
 use crate::state::ONE_WAY;
 use dynamo_scenario::Fault;
@@ -28,11 +31,29 @@ pub(super) struct Lossy {
     nodes: u8,
     /// The pairs of nodes that a partition has separated: bit `8 * from + to`.
     links: u64,
+    /// In the coarse form, the suspicions that only a timeout explains: bit `8 * node + peer`.
+    suspects: u64,
 }
 
 impl Lossy {
-    pub(super) fn bits(self) -> u128 {
-        u128::from(self.links) << 8 | u128::from(self.nodes)
+    pub(super) fn hash(self) -> u128 {
+        let pairs = spread(u128::from(self.suspects) << 64 | u128::from(self.links));
+        spread(pairs.wrapping_add(self.nodes.into()))
+    }
+
+    pub(super) fn has_node(self, node: u8) -> bool {
+        self.nodes >> node & 1 == 1
+    }
+
+    /// The peers that `node` may suspect without a further fault.
+    pub(super) fn suspects_of(self, node: u8) -> u8 {
+        self.nodes | ((self.links | self.suspects) >> (8 * node)) as u8
+    }
+
+    #[must_use]
+    pub(super) fn with_suspects(self, node: u8, peers: u8) -> Lossy {
+        let new = u64::from(peers & !self.suspects_of(node));
+        Lossy { suspects: self.suspects | new << (8 * node), ..self }
     }
 
     #[must_use]
@@ -67,10 +88,8 @@ impl Abstraction {
             self.real.pack_scene(&whole)
         };
         let read = key([state.real.scene, fault as u32, 0, 0]);
-        let (mut after, scenes) = (state.clone(), &self.real.parts.scenes);
-        after.real.scene = cached(caches, |answers| &mut answers.scenes, read, ask);
-        let without = after.real.sum.wrapping_sub(scenes[state.real.scene].hash);
-        after.real.sum = without.wrapping_add(scenes[after.real.scene].hash);
+        let mut after = state.clone();
+        self.set_scene(&mut after.real, cached(caches, |answers| &mut answers.scenes, read, ask));
         after
     }
 
@@ -123,6 +142,9 @@ impl Abstraction {
         packet: Packet,
         role: Role,
     ) -> Vec<AbstractState> {
+        if let Some(after) = self.with_any_partition(caches, state) {
+            return vec![after];
+        }
         let left = self.left(state);
         let mut all = Vec::new();
         if left[Fault::Drop] > 0 {
@@ -141,6 +163,21 @@ impl Abstraction {
             }
         }
         all
+    }
+
+    pub(super) fn next_partition(&self, state: &AbstractState) -> Option<Fault> {
+        [Fault::Partition, Fault::OneWayPartition].into_iter().find(|it| self.left(state)[*it] > 0)
+    }
+
+    /// `state` after the partition of the coarse form, if one is left.
+    pub(super) fn with_any_partition(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+    ) -> Option<AbstractState> {
+        let fault = self.next_partition(state).filter(|_| self.is_coarse())?;
+        let lossy = Lossy { links: u64::MAX, suspects: 0, ..state.lossy };
+        Some(AbstractState { lossy, ..self.spend(caches, state, fault) })
     }
 
     /// The partitions that may begin now, each with its far side.

@@ -29,6 +29,8 @@ pub(super) struct Met {
     /// True if the set of mergeable objects, or the set of states that merges lead to, reached its
     /// size limit. The search then cannot give the verdict `holds`.
     pub(super) is_incomplete: bool,
+    /// Whether a state has no further step, although a client has one.
+    pub(super) has_deadlock: bool,
 }
 
 /// The hosts and messages that the search encountered in states with one particular *pool*. A pool
@@ -158,7 +160,7 @@ impl Abstraction {
     }
 
     /// Returns the request, message or timer event that `action` gives to its node, if any.
-    fn event(&self, state: &AbstractState, action: PackedAction) -> Option<Event> {
+    pub(super) fn event(&self, state: &AbstractState, action: PackedAction) -> Option<Event> {
         let mut whole = self.real.unpack_without_network(&state.real);
         let action = self.real.unpack_action(action);
         let (_, event) = self.model().event_of(&mut whole, &action)?;

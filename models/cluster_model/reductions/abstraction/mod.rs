@@ -15,6 +15,7 @@
 //! | `backups.rs` | any node takes backups, or flushes its buffer, at any time | only before a crash of that node |
 //! | `start.rs` | the state after the `setup` | the same, in the form that each step leaves |
 //! | `judge.rs`, `available.rs` | properties are checked in each state | also in each combination of the postponed merges |
+//! | `coarse.rs` | all requests run side by side | in the *coarse* form, one request at a time |
 //!
 //! Each of these files starts with an argument for its soundness. The arguments make assumptions
 //! (*premises*) about the protocol code. `premises.rs` checks them on the node states that the
@@ -25,19 +26,27 @@ mod answers;
 mod available;
 mod backups;
 mod chores;
+pub(crate) mod coarse;
 mod commutes;
+mod focus;
+mod guesses;
+mod hints;
+mod isolation;
 mod judge;
 mod lasting;
 mod losses;
 mod met;
 pub(super) mod premises;
 mod progress;
+mod puts;
 mod reads;
 mod roles;
+mod sessions;
 mod silent;
 mod start;
 mod steps;
 mod stragglers;
+mod suspects;
 
 pub use premises::PremiseError;
 
@@ -50,6 +59,7 @@ use crate::{Action, ClusterModel, State, Violated};
 use dynamo_engine as engine;
 use dynamo_protocol::policy::Policy;
 use dynamo_scenario::{Fault, FaultCounts, FaultMode, Property, ReadRepair, Scenario};
+use focus::Focus;
 use lasting::Cut;
 use losses::Lossy;
 use met::Met;
@@ -72,6 +82,11 @@ pub struct Abstraction {
     has_uneven_levels: bool,
     /// Whether the checker's extra read at the end of a run also happens in runs with faults.
     reads_after_faults: bool,
+    /// The properties of the next search.
+    open: Vec<Property>,
+    first_focus: Focus,
+    /// The cluster before its first step.
+    founded: State,
 }
 
 /// A state of the over-approximating model. It represents all real states that differ from `real`
@@ -87,6 +102,7 @@ pub struct AbstractState {
     lossy: Lossy,
     /// The nodes with a backup that waits for its restore, as a set of bits.
     backed_up: u8,
+    focus: Focus,
     hash: u128,
 }
 
@@ -119,6 +135,13 @@ pub(crate) struct Cached {
     converges: Cache<bool>,
     witnesses: Cache<available::Witness>,
     noted: Cache<()>,
+    coarsened: Cache<u32>,
+    without_hints: Cache<u32>,
+    lone_readers: Cache<u32>,
+    guess_lists: Lists<guesses::Guess>,
+    guesses: Cache<List>,
+    suspects: Cache<List>,
+    suspecting: Cache<u32>,
 }
 
 /// Looks up `key` in the cache that the closure `cache` selects. On a miss, calls `ask` and stores
@@ -151,25 +174,29 @@ impl Abstraction {
         reason.or(dynamo_scenario::internal::obstacles(scenario).to_abstraction)
     }
 
+    fn refusal_of(model: &ClusterModel) -> Option<&'static str> {
+        if let Some(reason) = Abstraction::refusal(model.scenario()) {
+            return Some(reason);
+        }
+        if !model.variant().is_shipped() {
+            return Some("the nodes run a variant of the protocol");
+        }
+        if model.asks(Property::Refines) {
+            return Some("`refines` is about the steps that the abstraction replaces");
+        }
+        model.reached.is_some().then_some("the search continues a run")
+    }
+
     /// Builds the smaller, over-approximating version of `model`.
     ///
     /// # Errors
     /// Returns the reason if the abstraction does not apply, see [`Abstraction::refusal`].
     pub fn of(model: &ClusterModel) -> Result<Abstraction, &'static str> {
         let scenario = model.scenario();
-        if let Some(reason) = Abstraction::refusal(scenario) {
+        if let Some(reason) = Abstraction::refusal_of(model) {
             return Err(reason);
         }
-        if !model.variant().is_shipped() {
-            return Err("the nodes run a variant of the protocol");
-        }
-        if model.asked().any(|property| property == Property::Refines) {
-            return Err("`refines` is about the steps that the abstraction replaces");
-        }
-        if model.reached.is_some() {
-            return Err("the search continues a run");
-        }
-        let has_fallbacks = scenario.cluster.nodes > scenario.cluster.n && scenario.asks_sloppily();
+
         Ok(Abstraction {
             real: model.packed(),
             pools: Pool::default(),
@@ -177,9 +204,12 @@ impl Abstraction {
             // A node that the setup has crashed may return.
             sets_down: model.sets_down(&model.founded()),
             asks_convergence: model.asked().any(Property::is_about_convergence),
-            has_fallbacks,
+            has_fallbacks: has_fallbacks(scenario),
             has_uneven_levels: scenario.levels().any(|it| it.has_zones() || it.owners.is_some()),
             reads_after_faults: true,
+            open: model.asked().collect(),
+            first_focus: Focus::Everything,
+            founded: model.founded(),
         })
     }
 
@@ -198,6 +228,7 @@ impl Abstraction {
     /// bug. Otherwise it only merges, which `reads.rs` checks.
     pub fn judge_only(&mut self, open: &[Property]) {
         let cluster = self.model().scenario().cluster;
+        self.open = open.to_vec();
         self.reads_after_faults = open.contains(&Property::Regular)
             || open.contains(&Property::Linearizable)
             || cluster.policy != Policy::default()
@@ -208,10 +239,16 @@ impl Abstraction {
     /// of each step, and the faults used. These actions are not a complete real run, but they guide
     /// the search for one.
     pub fn outline(&self, candidate: &[AbstractStep]) -> (Vec<Action>, FaultCounts) {
-        let step = |state, step| self.step(&state, step, &mut Marks::default());
-        let last = candidate.iter().fold(self.initial(), step);
-        let leads = candidate.iter().filter_map(|step| step.lead);
-        (leads.map(|action| self.real.unpack_action(action)).collect(), self.faults(&last))
+        let (mut state, mut actions) = (self.initial(), Vec::new());
+        for step in candidate {
+            let after = self.step(&state, step, &mut Marks::default());
+            match step.lead {
+                Some(lead) => actions.push(self.real.unpack_action(lead)),
+                None => actions.extend(self.guessed_call(&state, &after)),
+            }
+            state = after;
+        }
+        (actions, self.faults(&state))
     }
 
     /// Returns the real model, in its compact form. Use it to search for a real counterexample,
@@ -264,10 +301,20 @@ impl Abstraction {
     }
 
     fn rehash(&self, state: &mut AbstractState) {
-        let faults = u128::from(state.backed_up) << 96 | state.lossy.bits() << 16;
-        let rest = self.pools_hash(state).wrapping_add(spread(faults));
+        if state.focus == Focus::Judged {
+            // The run ends here, so only its violations tell it from others.
+            state.hash = spread(u128::from(state.real.violated.0) + 1);
+            return;
+        }
+        let small = u128::from(state.focus.number()) << 8 | u128::from(state.backed_up);
+        let rest =
+            self.pools_hash(state).wrapping_add(spread(state.lossy.hash().wrapping_add(small)));
         state.hash = state.real.fingerprint().wrapping_add(rest);
     }
+}
+
+fn has_fallbacks(scenario: &Scenario) -> bool {
+    scenario.cluster.nodes > scenario.cluster.n && scenario.asks_sloppily()
 }
 
 impl Hash for AbstractState {
@@ -315,15 +362,22 @@ impl Space for Abstraction {
         _: &mut Marks,
         meet: &mut impl FnMut(&AbstractStep, &mut AbstractState),
     ) {
-        let mut place = 0;
+        let (mut place, mut goes_on) = (0, false);
         self.steps(&mut self.real.caches.mine(), state, &mut |lead, may_be_spurious, mut after| {
             self.rehash(&mut after);
+            goes_on |= after.hash != state.hash;
             meet(&AbstractStep { place, lead, may_be_spurious }, &mut after);
             place += 1;
         });
+        if !goes_on && !self.may_end_in(state) {
+            self.met().has_deadlock = true;
+        }
     }
 
     fn violated(&self, state: &AbstractState) -> engine::Violated {
+        if state.focus.is_on_a_get() {
+            return state.real.violated.into();
+        }
         let (of_stores, _) = self.false_of_stores(&mut self.real.caches.mine(), state);
         state.real.violated.with(of_stores).into()
     }
@@ -335,7 +389,7 @@ impl Space for Abstraction {
         _: &mut Known,
     ) -> engine::Violated {
         let (mut violated, caches) = (Violated::default(), &mut *self.real.caches.mine());
-        for property in open.iter().copied().map(name) {
+        for property in open.iter().copied().map(name).filter(|_| !state.focus.is_on_a_get()) {
             if looks_ahead(&property) {
                 violated.judge(property, self.is_available(caches, state, property));
             } else if property == Property::CanConverge {
@@ -362,7 +416,7 @@ impl Space for Abstraction {
     }
 
     fn goal(&self, state: &AbstractState) -> Goal {
-        match self.comes_to_rest(&mut self.real.caches.mine(), state) {
+        match state.focus.is_on_a_get() || self.comes_to_rest(&mut self.real.caches.mine(), state) {
             true => Goal::Met,
             false => Goal::Missed,
         }

@@ -13,6 +13,8 @@
 //! 4. **A restart after a crash does not depend on when it happens.**
 //! 5. **A store only merges, and a node makes progress** (`progress.rs`).
 //! 6. **A late response changes nothing** (`../late.rs`).
+//! 7. In the coarse form, **an open request leaves the steps of another alone** (`isolation.rs`), and the
+//!    copy of a put for a fallback only adds to its hints (`hints.rs`).
 //!
 //! Premise 3 is checked only against a node's next step.
 
@@ -87,6 +89,9 @@ impl Abstraction {
     pub fn check_premises(&self, threads: Threads, goes_on: GoesOn<'_>) -> Checked {
         let (met, threads): (Met, _) = (std::mem::take(&mut self.met()), (threads, goes_on));
         ensure(!met.is_incomplete, || "merges lead to too many different copies".into())?;
+        ensure(!met.has_deadlock, || {
+            "the abstraction has a deadlock, which is a bug of the checker".into()
+        })?;
         let mut pools: Vec<(u32, &InPool)> =
             met.pools.iter().map(|(pool, it)| (*pool, it)).collect();
         pools.sort_by_key(|(pool, _)| (self.pools[*pool].all.len(), self.pools[*pool].hash));
@@ -102,7 +107,11 @@ impl Abstraction {
         self.steps_commute(threads, &met)?;
         // The test of the gets adds nodes that no search has visited, so it comes second.
         self.real.late_answers_are_idle(threads)?;
-        self.gets_end_with_repair(threads, &met)?;
+        if self.is_coarse() {
+            self.requests_are_isolated(threads, &met)?;
+        } else {
+            self.gets_end_with_repair(threads, &met)?;
+        }
         self.nodes_progress(&met)?;
         met.crashed.iter().try_for_each(|&(node, host)| self.starts_alike(node, host))
     }
@@ -197,9 +206,14 @@ impl Abstraction {
             return Ok(());
         }
         let event = Event::Message(packet.clone(), Ambient::default());
-        let Some((after, effects)) = host.after(self.model().config(), &event) else {
+        let Some((mut after, effects)) = host.after(self.model().config(), &event) else {
             return Ok(());
         };
+        if self.is_coarse() {
+            ensure(self.undo_hint(host, packet, &mut after), || {
+                format!("a hint is not kept: {}", **packet)
+            })?;
+        }
         let may_follow = |next: &Envelope| match (&packet.message, &next.message) {
             (
                 Message::SameLayout(SameLayout::Handoff { key, object }),

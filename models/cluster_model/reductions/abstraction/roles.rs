@@ -22,6 +22,8 @@ pub(super) enum Role {
     Question,
     /// A response to a coordinator, or to a node that forwarded a put.
     Answer,
+    /// A put on the way to its coordinator.
+    Forward,
     Other,
 }
 
@@ -46,6 +48,7 @@ impl Abstraction {
                 Role::Question
             }
             message if message.is_answer() => Role::Answer,
+            M::AnyLayout(Any::Forward(_)) => Role::Forward,
             _ => Role::Other,
         }
     }

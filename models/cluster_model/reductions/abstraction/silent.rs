@@ -13,10 +13,12 @@
 
 use super::backups::keep_in_buffer;
 use super::roles::Role;
+use super::sessions::forget_sessions;
+use super::suspects::Peers;
 use super::{AbstractState, Abstraction, cached};
 use crate::hashed::{Hashed, long_fingerprint};
 use crate::memo::Event;
-use crate::packed::cache::{Caches, List, key};
+use crate::packed::cache::{Caches, List, key, spread};
 use crate::packed::{PackedAction, PackedState};
 use crate::search::Marks;
 use crate::shown::objects;
@@ -24,16 +26,20 @@ use crate::{ClusterModel, Host, Kind, Process};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::internal::{forget_spent_origins, has_spent_origin};
+use dynamo_protocol::message::Answer;
 use dynamo_protocol::store::Durability;
 use dynamo_protocol::versions::Object;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 
 /// A *pool*: the objects that owners may merge in the background. The objects are sorted, and each
 /// has its hash. The merge of any two objects of one key is also in the pool.
 pub(super) struct Objects {
     pub(super) hash: u128,
     pub(super) all: Vec<(Key, Object, u128)>,
+    /// See `guesses.rs`.
+    pub(super) answers: OnceLock<Vec<Vec<Answer>>>,
 }
 
 impl Objects {
@@ -68,6 +74,13 @@ impl Abstraction {
         *old = host;
     }
 
+    pub(super) fn set_scene(&self, state: &mut PackedState, scene: u32) {
+        let scenes = &self.real.parts.scenes;
+        state.sum =
+            state.sum.wrapping_sub(scenes[state.scene].hash).wrapping_add(scenes[scene].hash);
+        state.scene = scene;
+    }
+
     /// Builds a *pool*, a set of objects that owners may merge in the background, and returns its
     /// interned number. The pool contains `known`, the objects on the disks of `hosts`, and all
     /// merges of these objects.
@@ -87,7 +100,11 @@ impl Abstraction {
         }
         let hash = long_fingerprint(&all);
         let hashed = |it: (Key, Object)| (it.0.clone(), it.1.clone(), long_fingerprint(&it));
-        self.pools.number(hash, || Objects { hash, all: all.into_iter().map(hashed).collect() })
+        self.pools.number(hash, || Objects {
+            hash,
+            all: all.into_iter().map(hashed).collect(),
+            answers: OnceLock::new(),
+        })
     }
 
     /// Applies `event` to `host`, and returns the interned number of the new host. The event must
@@ -162,7 +179,11 @@ impl Abstraction {
     }
 
     pub(super) fn closure_at(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Hosts {
-        self.closure(caches, node, state.real.hosts[usize::from(node)], state.pool_at(node))
+        let host = state.real.hosts[usize::from(node)];
+        if self.coordinates_the_get(state, node) {
+            return Hosts::from_slice(&[host]);
+        }
+        self.closure(caches, node, host, state.pool_at(node))
     }
 
     /// Finds a get at this host that has already answered its client. Such a get still waits for
@@ -180,9 +201,11 @@ impl Abstraction {
 
     /// Ends each get that has answered its client and only waits for late responses, by firing its
     /// timeout. Also forgets who has forwarded an answered put. Returns the new state of the node, with
-    /// the disk unchanged, or `None` if there is nothing to do. The get `kept` stays open.
+    /// its copies unchanged, or `None` if there is nothing to do. The get `kept` stays open.
     pub(super) fn normalised(&self, host: &Host, kept: Option<RequestId>) -> Option<Host> {
-        let mut settled = host.up().filter(|node| has_spent_origin(node)).map(|_| host.clone());
+        let has_sessions = self.has_needless_sessions(host);
+        let mut settled =
+            host.up().filter(|node| has_sessions || has_spent_origin(node)).map(|_| host.clone());
         for id in self.stragglers(host).filter(|id| Some(*id) != kept) {
             let before = settled.as_ref().unwrap_or(host);
             settled =
@@ -191,6 +214,9 @@ impl Abstraction {
         if let Process::Up(node) = &mut settled.as_mut()?.process {
             *node.store_mut() = host.disk().clone();
             forget_spent_origins(node);
+            if has_sessions {
+                forget_sessions(node.store_mut());
+            }
         }
         settled
     }
@@ -213,6 +239,12 @@ impl Abstraction {
         }
         let has_ended_a_get = self.settle(caches, &mut after, action.node);
         let node = usize::from(action.node);
+        let hosts = (state.real.hosts[node], after.real.hosts[node]);
+        self.set_host(
+            &mut after.real,
+            action.node,
+            self.without_new_hints(caches, state, action, hosts),
+        );
         self.note_change(caches, action.kind, state.real.hosts[node], after.real.hosts[node]);
         self.set_repair_aside(caches, &mut after, has_ended_a_get);
         after
@@ -221,7 +253,11 @@ impl Abstraction {
     /// Applies [`Self::settled`] to `node` and its pools. Returns whether that has changed the node.
     pub(super) fn settle(&self, caches: &mut Caches, state: &mut AbstractState, node: u8) -> bool {
         let host = state.real.hosts[usize::from(node)];
-        let (settled, pool) = self.settled(caches, node, host, state.pool_at(node));
+        let coarse = self.coarsened(caches, state.focus, node, host);
+        if coarse != host {
+            self.remember_suspects(state, node);
+        }
+        let (settled, pool) = self.settled(caches, node, coarse, state.pool_at(node));
         self.set_host(&mut state.real, node, settled);
         state.set_side_pool(node, pool);
         state.pool =
@@ -241,9 +277,10 @@ impl Abstraction {
             let may_die = prunes && packet.watches.0 != 0;
             let role = self.facts(caches, packet).role;
             let is_dead = may_die && self.real.is_dead(&mut caches.is_dead, &state.real, packet);
-            if is_dead && role == Role::Answer {
+            let leaves = is_dead || self.is_silent(caches, state.focus, packet);
+            if leaves && role == Role::Answer {
                 self.take(&mut state.real, packet);
-            } else if is_dead || role == Role::Repair {
+            } else if leaves {
                 self.set_aside(caches, state, packet);
             }
         }
@@ -286,12 +323,28 @@ impl Abstraction {
         state: &AbstractState,
         action: PackedAction,
     ) -> Hosts {
+        self.choices_with(caches, state, action, 0)
+    }
+
+    /// Like [`Self::choices`], if the node begins to suspect these peers after its merges.
+    pub(super) fn choices_with(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        action: PackedAction,
+        suspects: Peers,
+    ) -> Hosts {
         let PackedAction { kind, node, number } = action;
         let ask = |caches: &mut Caches| -> List {
             let mut kept: Vec<(u32, u128, u32, Hosts)> = Vec::new();
             for host in self.closure_at(caches, state, node) {
                 self.note_event(caches, state, host, action);
-                let (rest, after, pool) = self.outcome(caches, state, host, action);
+                let suspecting = self.suspecting(caches, node, host, suspects);
+                let (rest, after, pool) = self.outcome(caches, state, suspecting, action);
+                self.note_change(caches, kind, host, after);
+                if self.coordinates_the_get(state, node) {
+                    return caches.abstraction.hosts.add([host]);
+                }
                 let covers = |it: &(_, u128, _, Hosts)| it.1 == rest && it.3.contains(&after);
                 if !kept.iter().any(covers) {
                     let closure = self.closure(caches, node, after, pool);
@@ -303,6 +356,7 @@ impl Abstraction {
         };
         let host = state.real.hosts[usize::from(node)];
         let read = key([host, state.pool_at(node), state.real.scene, number << 5 | kind as u32]);
+        let read = read ^ spread(u128::from(state.focus.number()) << 8 | u128::from(suspects));
         let list = cached(caches, |answers| &mut answers.choices, read, ask);
         Hosts::from_slice(caches.abstraction.hosts.get(list))
     }
@@ -319,13 +373,21 @@ impl Abstraction {
         let mut before = state.clone();
         self.set_host(&mut before.real, action.node, host);
         let (sent, scene, wrong, after) = self.real.effect(caches, &before.real, action);
+        let after = self.coarsened(caches, state.focus, action.node, after);
         let (after, pool) = self.settled(caches, action.node, after, state.pool_at(action.node));
-        self.note_change(caches, action.kind, host, after);
+        let after = self.without_new_hints(caches, state, action, (host, after));
         let mut rest = Vec::new();
         for packet in sent {
-            match self.facts(caches, packet).role {
-                Role::Repair => self.note_packet(caches, pool, packet),
-                _ => rest.push(packet.number),
+            let facts = self.facts(caches, packet);
+            let is_silent = self.is_silent(caches, state.focus, packet);
+            // In other runs this put is guessed, and its hints are left out.
+            let is_hint =
+                self.is_coarse() && facts.role == Role::Question && self.is_of_put(facts.request);
+            if (is_silent || is_hint) && facts.role != Role::Answer {
+                self.note_packet(caches, pool, packet);
+            }
+            if !is_silent {
+                rest.push(packet.number);
             }
         }
         (long_fingerprint(&(rest, scene, wrong.0, pool)), after, pool)

@@ -19,6 +19,7 @@ impl Abstraction {
             cut: None,
             lossy: Lossy::default(),
             backed_up: 0,
+            focus: self.first_focus,
             hash: 0,
         };
         if far_side != 0 {
@@ -27,6 +28,11 @@ impl Abstraction {
         for (node, host) in (0..).zip(&whole.nodes) {
             if host.up().is_none() || host.disk().is_full {
                 state.lossy = state.lossy.with_node(node);
+            }
+        }
+        for node in self.nodes() {
+            if self.suspects_freely() {
+                state.lossy = state.lossy.with_suspects(node, u8::MAX);
             }
             self.settle(caches, &mut state, node);
         }

@@ -31,6 +31,12 @@ impl Abstraction {
         if self.real.parts.scenes[state.real.scene].is_hopeless {
             return;
         }
+        let mut state = state.clone();
+        state.real.violated = Violated::default();
+        let state = &state;
+        if self.is_coarse() {
+            return self.coarse_steps(caches, state, meet);
+        }
         let is_wanted = |after: &AbstractState| {
             let scene = &self.real.parts.scenes[after.real.scene];
             let reader = &scene.run.clients[self.model().plan().clients()];
@@ -43,9 +49,6 @@ impl Abstraction {
                 meet(lead, may_be_spurious, after);
             }
         };
-        let mut state = state.clone();
-        state.real.violated = Violated::default();
-        let state = &state;
         for action in self.client_actions(caches, state) {
             match action.kind {
                 Kind::FinalRead if self.reads_after_faults || self.faults(state).is_none() => {
@@ -55,6 +58,32 @@ impl Abstraction {
                 _ => self.run(caches, (state, false), action, meet),
             }
         }
+        self.cluster_steps(caches, state, meet);
+    }
+
+    /// The steps that no client takes.
+    pub(super) fn cluster_steps(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        meet: &mut Meet<'_>,
+    ) {
+        self.deliveries(caches, state, meet);
+        for node in self.nodes() {
+            for action in self.moves(caches, state, node) {
+                self.node_step(caches, state, action, meet);
+            }
+        }
+        self.visible_merges(caches, state, meet);
+        self.rests_by_faults(caches, state, meet);
+    }
+
+    pub(super) fn deliveries(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        meet: &mut Meet<'_>,
+    ) {
         for &packet in &state.real.network {
             let facts = self.facts(caches, packet);
             if self.reaches(state, packet.from(), packet.to())
@@ -66,17 +95,14 @@ impl Abstraction {
                 }
             }
         }
-        for node in self.nodes() {
-            for action in self.moves(caches, state, node) {
-                self.node_step(caches, state, action, meet);
-            }
-        }
-        self.visible_merges(caches, state, meet);
-        self.rests_by_faults(caches, state, meet);
     }
 
     /// Returns the actions that clients could take in `state` if no message were in flight.
-    fn client_actions(&self, caches: &mut Caches, state: &AbstractState) -> Vec<PackedAction> {
+    pub(super) fn client_actions(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+    ) -> Vec<PackedAction> {
         let (scene, mut actions) = (&self.real.parts.scenes[state.real.scene], Vec::new());
         let up = self.real.up(&state.real);
         self.real.client_actions(caches, &state.real.without_network(), scene, up, &mut actions);
@@ -86,7 +112,7 @@ impl Abstraction {
     /// Returns the timer and fault actions that are possible at `node`, ignoring the network. Omits
     /// the retry timers that end suspicions, because this model fires them implicitly
     /// (`silent.rs`).
-    fn moves(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Actions {
+    pub(super) fn moves(&self, caches: &mut Caches, state: &AbstractState, node: u8) -> Actions {
         self.closure_at(caches, state, node);
         let ask = |caches: &mut Caches| -> List {
             let (host, id) = (self.host(state, node), NodeId(node.into()));
@@ -128,7 +154,7 @@ impl Abstraction {
         caches.abstraction.actions.get(list).iter().copied().filter(is_left).collect()
     }
 
-    fn node_step(
+    pub(super) fn node_step(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -224,6 +250,9 @@ impl Abstraction {
         action: PackedAction,
         each: &mut dyn FnMut(&mut Caches, &AbstractState, AbstractState, bool),
     ) {
+        if self.reads_suspects(action) {
+            return self.with_any_suspects(caches, state, action, each);
+        }
         for host in self.choices(caches, state, action) {
             if host == state.real.hosts[usize::from(action.node)] {
                 let after = self.go(caches, state, action);

@@ -4,7 +4,7 @@ use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
 use clap::Args;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::is_stuck_within_bound;
+use dynamo_models::check::internal::{is_stuck_within_bound, open_gaps};
 use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
@@ -170,7 +170,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
             .map(|fault| commands::this_and(&format!("--faults {fault}")))
             .into(),
         (true, false) => Vec::from_iter(wider(Extra::Fault(Fault::Crash))),
-        (false, _) => Gap::of(scenario).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
+        (false, _) => open_gaps(report).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
     };
     let print = (is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml"));
     lines.truncate(if args.verbose { MAX_NEXT - print.iter().len() } else { 1 });

@@ -3,8 +3,8 @@
 use super::CheckArgs;
 use crate::lab::columns::{hanging, paragraph};
 use dynamo_lab::report::suite::names;
-use dynamo_models::check::internal::{Label, bounds_of_runs, header_rows, short_name};
-use dynamo_models::check::{Gap, Report, Verdict};
+use dynamo_models::check::internal::{Label, bounds_of_runs, header_rows, open_gaps, short_name};
+use dynamo_models::check::{Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::internal::{brief_line, has_lasting_faults};
@@ -33,7 +33,7 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     if !report.gaps().is_empty() {
         text += &format!(
             " Not fully checked: {}.",
-            Vec::from_iter(Gap::of(scenario).filter_map(short_name)).join(", ")
+            Vec::from_iter(open_gaps(report).filter_map(short_name)).join(", ")
         );
     }
     let mut lines = vec![hanging("", &text)];

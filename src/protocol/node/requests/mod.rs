@@ -1,8 +1,8 @@
 //! The requests that this node coordinates or forwards, until each has its answer (paper §4.5).
 
+pub(crate) mod forget;
 mod forward;
 mod get;
-pub(crate) mod origins;
 mod put;
 pub(crate) mod sessions;
 mod version;

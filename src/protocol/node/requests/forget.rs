@@ -1,7 +1,7 @@
-//! An answered put never reads its origin again, so the checker's abstraction forgets it. A real node
-//! keeps it, because it is a part of the digests in released traces and journals.
+//! Lets the checker's abstraction forget parts of the open requests. No real node calls this.
 
 use super::{Origin, Pending};
+use crate::ids::RequestId;
 use crate::node::Node;
 
 /// Whether [`forget_spent_origins`] would change `node`.
@@ -12,7 +12,8 @@ pub fn has_spent_origin(node: &Node) -> bool {
     )
 }
 
-/// Makes each answered put look as if its client had sent it to this node.
+/// Makes each answered put look as if its client had sent it to this node. Such a put never reads its
+/// origin again. A real node keeps it, because it is a part of the digests in released traces and journals.
 pub fn forget_spent_origins(node: &mut Node) {
     for pending in node.requests.open.values_mut() {
         if let Pending::Put(put) = pending
@@ -21,4 +22,9 @@ pub fn forget_spent_origins(node: &mut Node) {
             put.origin = Origin::Client;
         }
     }
+}
+
+/// Drops an open request without any effect.
+pub fn forget_request(node: &mut Node, id: RequestId) {
+    node.requests.take(id);
 }
