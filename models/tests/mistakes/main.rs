@@ -130,7 +130,7 @@ fn no_reduction_hides_a_mistake() {
         let (verdicts, coarse) = copy.answers(place + 1, &file);
         assert!(!verdicts.contains(": holds") && !coarse.contains(": holds"), "{file:?}");
         if all[place].name == "ack-for-another-put" {
-            assert!(coarse.contains("request"), "only the premise of isolation shows it");
+            assert!(coarse.contains("an open request"), "only the premise of isolation shows it");
         }
     }
 }

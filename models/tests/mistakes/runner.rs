@@ -11,7 +11,7 @@
 use dynamo_models::check::internal::as_test;
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::internal::{coarse, coarse_form};
-use dynamo_models::cluster_model::{Abstraction, ClusterModel};
+use dynamo_models::cluster_model::Abstraction;
 use dynamo_models::search::{Exhaust as _, Limits, Threads};
 use dynamo_models::analyses::families::internal::draws;
 use dynamo_models::scenario::{Scenario, Tier};
@@ -89,7 +89,7 @@ fn wrong(report: &Report) -> Vec<String> {
 /// Prints the verdicts, the setup, and the counterexamples of unexpected verdicts.
 fn tell(report: &Report) {
     println!("{report}\nno abstraction: {:?}", report.no_abstraction);
-    tell_coarse(&report.model);
+    tell_coarse(report);
     println!("{}", text(&Trace::new(&report.model, None, &[])));
     for different in report.judgements.iter().filter(|j| j.outcome() == Outcome::Different) {
         if let Verdict::Refuted(actions) = &different.verdict {
@@ -100,8 +100,9 @@ fn tell(report: &Report) {
 }
 
 /// Prints what the coarse form says alone. In a check, a search of real runs may come first.
-fn tell_coarse(model: &ClusterModel) {
-    for property in model.asked() {
+fn tell_coarse(report: &Report) {
+    for property in report.model.asked() {
+        let model = &report.model_of(property);
         let Some(puts) = coarse_form(model, property) else { continue };
         let mut space = coarse(model, puts).expect("it applies");
         space.judge_only(&[property]);

@@ -7,13 +7,15 @@ use crate::shown::objects;
 use crate::{Envelope, Event, Handled, Host, Process, network};
 use dynamo_protocol::door::{Ambient, Timer};
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::message::{Message, SameLayout};
+use dynamo_protocol::merkle::Hash;
+use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
 
 impl Abstraction {
-    /// If `packet` is the copy of a put for a fallback, takes its hint from `after` again. Returns false
-    /// unless the fallback has merged the copy into that hint, will hand it off, and gives all its hints to a get.
+    /// If `packet` is the copy of a put for a fallback, hands its hint off, and gives `after` the old hint again.
+    /// Returns false unless the fallback has merged the copy into that hint, has set its timer, and gives
+    /// all its hints to a get. The caller checks that nothing else has changed.
     pub(super) fn undo_hint(&self, before: &Host, packet: &Envelope, after: &mut Host) -> bool {
         let Message::SameLayout(SameLayout::Replicate {
             id, key, object, home: Some(home), ..
@@ -28,6 +30,7 @@ impl Abstraction {
         };
         let hands_off = after.timers.contains(&Timer::Handoff(*home))
             || !self.model().scenario().cluster.handoff;
+        let hash = Hash::of_object(key, &merged);
         let is_kept = hands_off && after.disk().get(&name) == Some(Record::Object(merged));
         let message = SameLayout::Read { id: *id, key: key.clone(), home: Some(*home) }.into();
         let read =
@@ -35,8 +38,12 @@ impl Abstraction {
         let effects = after.take(self.model().variant(), &read).unwrap_or_default();
         let is_read = network::sent(&effects, packet.to)
             .any(|it| it.message.objects().map(|it| it.1).eq(&all_of(after, key)));
+        let message = AnyLayout::HandedOff { key: key.clone(), hash }.into();
+        let confirmation = Hashed::new(Envelope { from: *home, message, ..packet.clone() });
+        after.take(self.model().variant(), &Event::Message(confirmation, Ambient::default()));
+        let is_released = after.disk().get(&name).is_none();
         restore_hint(after, before, name);
-        is_kept && is_read
+        is_kept && is_read && is_released
     }
 }
 
@@ -65,7 +72,6 @@ pub(super) fn restore_hint(new: &mut Host, old: &Host, name: RecordKey) {
         Some(hint) => node.store_mut().put(name, hint, Durability::Durable),
         None => node.store_mut().remove(&name, Durability::Durable),
     }
-    if !old.timers.contains(&Timer::Handoff(home)) {
-        new.timers.remove(&Timer::Handoff(home));
-    }
+    new.timers.remove(&Timer::Handoff(home));
+    new.timers.extend(old.timers.get(&Timer::Handoff(home)));
 }

@@ -3,14 +3,14 @@
 //! Each node state of the search gets a *busy twin*. The twin has two more requests of each kind in the
 //! scenario: one waits for its quorum, and one has its answer and waits for the other replicas.
 //!
-//! - Each step of the search has the same result at the twin. If the search has chosen no suspects
+//! - Each step of the search and of repair has the same result at the twin. If the search has chosen no suspects
 //!   for the step, the twin also suspects all its peers.
 //! - The twin's own requests end by responses or by timeouts, and leave only a silent merge.
 
 use super::Abstraction;
 use super::hints::keeps_its_put;
 use super::met::Met;
-use super::premises::{Checked, GoesOn, each, ensure};
+use super::premises::{Checked, GoesOn, Packets, each, ensure};
 use super::roles::Role;
 use super::sessions::records_only_its_put;
 use crate::hashed::Hashed;
@@ -32,35 +32,43 @@ struct Extra {
 }
 
 impl Abstraction {
+    /// `silent` has each pool, the largest last, with the messages that its silent merges stand for.
     pub(super) fn requests_are_isolated(
         &self,
         threads: (Threads, GoesOn<'_>),
         met: &Met,
+        silent: &[(u32, Packets)],
     ) -> Checked {
-        let mut pools = Vec::from_iter(met.pools.keys().copied());
-        pools.sort_by_key(|pool| (self.pools[*pool].all.len(), self.pools[*pool].hash));
+        let Some(largest) = silent.last() else { return Ok(()) };
         // Each node state is checked with the largest pool that it has met.
-        let mut hosts = BTreeMap::from_iter(met.events.keys().map(|host| (*host, None)));
-        for pool in &pools {
-            hosts.extend(met.pools[pool].hosts.iter().map(|(_, host)| (*host, Some(*pool))));
+        let mut hosts = BTreeMap::from_iter(met.events.keys().map(|host| (*host, largest)));
+        for entry in silent {
+            hosts.extend(met.pools[&entry.0].hosts.iter().map(|(_, host)| (*host, entry)));
         }
-        let Some(&largest) = pools.last() else { return Ok(()) };
-        let checked = each::<_, ()>(threads, &Vec::from_iter(hosts), |&(number, own_pool), _| {
-            let (host, pool) = (&self.real.parts.hosts[number].host, own_pool.unwrap_or(largest));
-            let Some(up) = host.up() else { return Ok(()) };
-            let (node, objects) = (up.id().0 as u8, &self.pools[pool].all);
-            // The copy that the replicas return matters to the repair, so an idle node tries each.
-            let is_idle = up.pending().next().is_none();
-            for copy in 0..if is_idle { objects.len().max(1) } else { 1 } {
-                let extras = self.extras(pool, copy);
-                let twin = self.busy_twin(node, host, &extras);
-                self.extras_end_silently((node, host), &twin, &extras)?;
-                let merge = objects.get(copy).map(|it| Event::Import(it.0.clone(), it.1.clone()));
-                let steps = met.events.get(&number).filter(|_| copy == 0).into_iter().flatten();
-                self.twin_steps_alike((node, host), &twin, steps.chain(&merge))?;
-            }
-            Ok(())
-        });
+        let checked =
+            each::<_, ()>(threads, &Vec::from_iter(hosts), |&(number, &(pool, ref packets)), _| {
+                let host = &self.real.parts.hosts[number].host;
+                let Some(up) = host.up() else { return Ok(()) };
+                let (node, objects) = (up.id().0 as u8, &self.pools[pool].all);
+                let mut steps =
+                    Vec::from_iter(met.events.get(&number).into_iter().flatten().cloned());
+                // An idle node also takes each step of repair, and its gets receive each copy.
+                let is_idle = up.pending().next().is_none();
+                if is_idle {
+                    let arriving = packets.iter().filter(|it| it.to == up.id());
+                    steps.extend(arriving.map(|it| Event::Message(it.clone(), Ambient::default())));
+                    steps.extend(host.timers.iter().copied().map(Event::Timer));
+                }
+                for copy in 0..if is_idle { objects.len().max(1) } else { 1 } {
+                    let extras = self.extras(pool, copy);
+                    let twin = self.busy_twin(node, host, &extras);
+                    self.extras_end_silently((node, host), &twin, &extras)?;
+                    if copy == 0 {
+                        self.twin_steps_alike((node, host), &twin, &steps)?;
+                    }
+                }
+                Ok(())
+            });
         checked.map(drop)
     }
 
@@ -132,11 +140,11 @@ impl Abstraction {
         })
     }
 
-    fn twin_steps_alike<'a>(
+    fn twin_steps_alike(
         &self,
         (node, host): (u8, &Hashed<Host>),
         twin: &Host,
-        events: impl Iterator<Item = &'a Event>,
+        events: &[Event],
     ) -> Checked {
         let mut suspecting = twin.clone();
         self.suspect(&mut suspecting, self.peers_of(node));

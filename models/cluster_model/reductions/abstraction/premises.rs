@@ -51,7 +51,7 @@ pub(crate) type Checked<T = ()> = Result<T, PremiseError>;
 /// check stops if the callback returns false.
 pub(crate) type GoesOn<'a> = &'a (dyn Fn() -> bool + Sync);
 
-type Packets = BTreeSet<Hashed<Envelope>>;
+pub(super) type Packets = BTreeSet<Hashed<Envelope>>;
 
 /// The number of items that a thread takes from the work list at a time.
 const PIECE: usize = 64;
@@ -104,12 +104,13 @@ impl Abstraction {
             let earlier = earlier.flat_map(|(_, packets)| packets).cloned().collect();
             checked.push((pool, self.only_merges(threads, pool, in_pool, earlier)?));
         }
+        if self.is_coarse() {
+            self.requests_are_isolated(threads, &met, &checked)?;
+        }
         self.steps_commute(threads, &met)?;
         // The test of the gets adds nodes that no search has visited, so it comes second.
         self.real.late_answers_are_idle(threads)?;
-        if self.is_coarse() {
-            self.requests_are_isolated(threads, &met)?;
-        } else {
+        if !self.is_coarse() {
             self.gets_end_with_repair(threads, &met)?;
         }
         self.nodes_progress(&met)?;
