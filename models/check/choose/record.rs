@@ -14,6 +14,7 @@ pub(crate) enum Search {
     Coarse(RealPuts),
     /// The runs with the contacts of an alarm of the coarse form.
     Alarm(Property),
+    AlarmWalks(Property),
     Abstraction,
     /// The runs with the contacts and faults of a [`Candidate`].
     Candidate(Property, FaultCounts),
@@ -103,7 +104,7 @@ impl Search {
             Search::Coarse(_) => "coarse",
             Search::Abstraction => "abstraction",
             Search::Alarm(_) | Search::Candidate(..) => "candidate",
-            Search::CandidateWalks(_) => "candidate-walks",
+            Search::AlarmWalks(_) | Search::CandidateWalks(_) => "candidate-walks",
             Search::Delays(_) => "delays",
             Search::Heartbeats(_) => "heartbeats",
             Search::Selected => "selected",
@@ -120,7 +121,7 @@ impl Search {
     }
 
     pub(crate) fn is_random(self) -> bool {
-        matches!(self, Search::CandidateWalks(_) | Search::Walks)
+        matches!(self, Search::AlarmWalks(_) | Search::CandidateWalks(_) | Search::Walks)
     }
 
     pub(crate) fn adds_heartbeats(self) -> bool {

@@ -66,7 +66,8 @@ pub(crate) fn alarm(turn: &Turn<'_>) -> Option<Plan> {
     let budget =
         turn.round.clamp(FIRST_BUDGET, FIRST_STATES).min(turn.half_the_limit() / BOUND_SHARE);
     let walks = task.untried(Search::Walks, goal, budget).filter(|_| goal.class() == Safety);
-    task.untried(Search::Alarm(goal.flag()), goal, budget).or(walks)
+    let guided = [Search::Alarm(goal.flag()), Search::AlarmWalks(goal.flag())];
+    guided.into_iter().find_map(|search| task.untried(search, goal, budget)).or(walks)
 }
 
 pub(crate) fn abstraction(turn: &Turn<'_>) -> Option<Plan> {
@@ -241,7 +242,7 @@ impl Turn<'_> {
         row(&Turn { round: UNLIMITED, ..*self }).is_some()
     }
 
-    fn plan_if_it_fits(&self, search: Search, budget: u64) -> Option<Plan> {
+    pub(super) fn plan_if_it_fits(&self, search: Search, budget: u64) -> Option<Plan> {
         if self.fits(search, budget) { self.plan(search, budget) } else { None }
     }
 

@@ -32,6 +32,7 @@ const OPENING: &[Row] = &[
     Open(opening::walks),
     Open(opening::coarse),
     Open(rows::alarm),
+    Open(opening::stale_get),
 ];
 
 const BOUNDED_OPENING: &[Row] = &[Open(opening::no_delay)];

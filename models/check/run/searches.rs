@@ -130,6 +130,8 @@ impl<'a> Searcher<'a> {
         let mut all = task.model.scenario().faults.budgets;
         all[Fault::Suspicion] = u8::MAX;
         let part = |calls, faults| Narrowed { whole, orders: Orders::Prompt, calls, faults };
+        // A guessed request spends no fault, so only the contacts of an alarm guide the search.
+        let alarm = task.alarm(self.record.asked[0]).map(|it| &it.outline[..]);
         let steps = plan.budget;
         let packed = match plan.search {
             Search::Full if is_saved => Some(storage.resume(whole, model, limits, report)?),
@@ -139,11 +141,8 @@ impl<'a> Searcher<'a> {
                 let calls = candidates.find(|it| it.faults == faults).map(|it| &it.outline[..]);
                 Some(part(calls, faults).in_memory(&flags, false, limits, report))
             }
-            Search::Alarm(_) => {
-                // A guessed request spends no fault, so a real run may need more than the alarm.
-                let calls = task.alarm(self.record.asked[0]).map(|it| &it.outline[..]);
-                Some(part(calls, all).in_memory(&flags, false, limits, report))
-            }
+            Search::Alarm(_) => Some(part(alarm, all).in_memory(&flags, false, limits, report)),
+            Search::AlarmWalks(_) => Some(part(alarm, all).walk(&flags, steps, limits, report)),
             Search::CandidateWalks(its) => {
                 Some(part(None, its).walk(&flags, steps, limits, report))
             }

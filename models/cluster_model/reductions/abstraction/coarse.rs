@@ -129,6 +129,13 @@ impl Abstraction {
         }
         self.cluster_steps(caches, state, add);
         for (lead, is_spurious, mut after) in steps {
+            // Without sessions, the time of a restart with a new disk does not matter either.
+            if let Some(PackedAction { kind: Kind::LoseDisk, node, .. }) = lead
+                && !self.stays_away(&after, node)
+            {
+                let recover = self.recovery(caches, node);
+                after = self.go(caches, &after, recover);
+            }
             for _ in self.nodes() {
                 let Some(further) = self.after_an_empty_page(caches, &after) else { break };
                 after = further;

@@ -86,7 +86,6 @@ impl Abstraction {
             || model.scenario().schedule == Schedule::Sequential
             || model.has_waits()
             || !model.down().is_none()
-            || model.faults()[Fault::DiskLoss] > 0
     }
 
     /// `new` without the hints that a guessed put has added to `old` in `action`. A hint that it has

@@ -306,7 +306,7 @@ impl Abstraction {
         }
     }
 
-    fn recovery(&self, caches: &mut Caches, node: u8) -> PackedAction {
+    pub(super) fn recovery(&self, caches: &mut Caches, node: u8) -> PackedAction {
         let ask = |caches: &mut Caches| {
             let action = self.real.pack_action(Action::Recover(NodeId(node.into())));
             caches.abstraction.actions.add([action])
