@@ -58,7 +58,7 @@ pub(crate) fn coarse(turn: &Turn<'_>) -> Option<Plan> {
         .filter(|_| is_first(turn))
 }
 
-/// Without a theorem for `regular`, a stale get is likely. It lies deep in the coarse form, but needs few delays.
+/// With spare nodes and no theorem for `regular`, a stale get is likely. It lies deep in the coarse form, but needs few delays.
 pub(crate) fn stale_get(turn: &Turn<'_>) -> Option<Plan> {
     use Property::{Linearizable, ReadYourWrites, Regular};
     let is_of_gets = matches!(turn.goal, Goal::Violation(Linearizable | ReadYourWrites | Regular));
@@ -71,7 +71,8 @@ pub(crate) fn stale_get(turn: &Turn<'_>) -> Option<Plan> {
     {
         return None;
     }
-    rows::coarse(turn)?;
+    let cluster = &turn.question.scenario.cluster;
+    rows::coarse(turn).filter(|_| cluster.nodes > cluster.n)?;
     let budget = FIRST_BUDGET.min(turn.half_the_limit() / BOUND_SHARE);
     turn.plan_if_it_fits(turn.task.next_bound(Search::Delays, turn.goal, 1)?, budget)
 }

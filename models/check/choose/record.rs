@@ -125,7 +125,10 @@ impl Search {
     }
 
     pub(crate) fn adds_heartbeats(self) -> bool {
-        matches!(self, Search::Heartbeats(_) | Search::Selected | Search::Walks)
+        matches!(
+            self,
+            Search::AlarmWalks(_) | Search::Heartbeats(_) | Search::Selected | Search::Walks
+        )
     }
 }
 

@@ -65,9 +65,18 @@ pub(crate) fn alarm(turn: &Turn<'_>) -> Option<Plan> {
     task.alarm(goal)?;
     let budget =
         turn.round.clamp(FIRST_BUDGET, FIRST_STATES).min(turn.half_the_limit() / BOUND_SHARE);
-    let walks = task.untried(Search::Walks, goal, budget).filter(|_| goal.class() == Safety);
-    let guided = [Search::Alarm(goal.flag()), Search::AlarmWalks(goal.flag())];
-    guided.into_iter().find_map(|search| task.untried(search, goal, budget)).or(walks)
+    let mut searches = vec![Search::Alarm(goal.flag())];
+    if goal.class() != Availability {
+        searches.push(Search::AlarmWalks(goal.flag()));
+    }
+    if goal.class() == Safety {
+        searches.extend(
+            task.next_bound(Heartbeats, goal, 1)
+                .filter(|it| task.needs_heartbeats(goal) && turn.fits(*it, budget)),
+        );
+        searches.push(Search::Walks);
+    }
+    searches.into_iter().find_map(|search| task.untried(search, goal, budget))
 }
 
 pub(crate) fn abstraction(turn: &Turn<'_>) -> Option<Plan> {

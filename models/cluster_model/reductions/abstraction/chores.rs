@@ -13,6 +13,7 @@
 //! The response (a page of data) also arrives immediately
 //! if it has no new data and is not the last page, because only the timing of the last page
 //! matters. The coarse form also asks for such a page at once: a later one could bring only what silent merges bring.
+//! For the same reason its donor takes no silent merge first. `premises.rs` checks that a page has all of its copies.
 
 use super::roles::Role;
 use super::steps::{Meet, Packets};
@@ -87,6 +88,9 @@ impl Abstraction {
                         Kind::Deliver,
                         &mut |_, is_spurious, after| served.push((is_spurious, after)),
                     );
+                    if self.is_coarse() {
+                        served.truncate(1);
+                    }
                     for (is_spurious, after) in served {
                         let taken = self.with_idle_page(caches, &after, question);
                         meet(Some(action), is_moved || is_spurious, taken.unwrap_or(after));

@@ -223,7 +223,7 @@ impl Abstraction {
             (
                 Message::SameLayout(SameLayout::RefillAsk { .. }),
                 Message::SameLayout(SameLayout::RefillPage { .. }),
-            ) => true,
+            ) => !self.is_coarse() || self.has_all_copies(host, next),
             (question, answer) if answer.is_answer() => answer.request() == question.request(),
             (before, after) => steps_left(after)
                 .zip(steps_left(before))
@@ -231,6 +231,18 @@ impl Abstraction {
         };
         let is_silent = site.closure.contains(&&after) && site.sends(&effects, may_follow, sent);
         ensure(is_silent, || format!("repair does more than merge: {}", **packet))
+    }
+
+    /// Whether `page` has each copy of `donor` that its receiver owns.
+    fn has_all_copies(&self, donor: &Host, page: &Envelope) -> bool {
+        let is_wanted =
+            |key| self.model().config().ring().preference_list(key).contains_primary(page.to);
+        donor.disk().records().all(|record| match record {
+            (RecordKey::Object(key), Record::Object(copy)) if is_wanted(key) => {
+                page.message.objects().any(|it| it == (Some(key), copy))
+            }
+            _ => true,
+        })
     }
 
     /// Checks that a get which has answered its client does nothing more than read repair. Gives
