@@ -4,7 +4,7 @@ use crate::false_holds::scenario;
 use crate::named;
 use dynamo_models::check::internal::{as_test, searches, with_status};
 use dynamo_models::check::{Check, Engine, Method, Report, Status};
-use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::scenario::{Batches, Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};
 
@@ -34,8 +34,9 @@ fn states_of(report: &Report, kinds: &[&str]) -> u64 {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_proof_gets_more_states_than_the_other_searches() {
-    let report =
-        Check::new(&asking(ordinary("replaced-disk"), Property::NoLostWrite)).run().unwrap();
+    // Small batches keep the coarse form from deciding it at once.
+    let large = Scenario { batches: Batches::Small, ..ordinary("replaced-disk") };
+    let report = Check::new(&asking(large, Property::NoLostWrite)).run().unwrap();
     assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
     // The searches after the proof are owed, and do not compete with it.
     let mut rivals = searches(&report).to_vec();
