@@ -212,7 +212,7 @@ fn an_abstraction_that_a_limit_has_stopped_clears_nothing() {
     let text = "format = 1\ntitle = 't'\ncluster = { nodes = 4, n = 3, r = 2, w = 2 }\nfaults.crashes = 1\n\
                 client = [{ steps = ['put k', 'get k', 'put k'] }]\nexpect.no-lost-write = 'holds'";
     let asked = Scenario::parse(text, "t").unwrap();
-    let limits = Limits { states: Some(2_000), ..Limits::default() };
+    let limits = Limits { states: Some(3_000), ..Limits::default() };
     let report = Check::new(&asked).limits(limits).run().unwrap();
     let searches = searches(&report);
     assert!(searches.iter().any(|it| it.kind == "coarse"), "{searches:?}");
