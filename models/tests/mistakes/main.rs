@@ -29,6 +29,12 @@ use weave::find;
 const RUNNER: [&str; 7] =
     ["build", "--release", "-p", "dynamo-models", "--no-default-features", "--example", "runner"];
 
+/// The mistakes of `hidden/` that no search of the coarse form meets, each with words of its premise.
+const ONLY_BY_PREMISE: [(&str, &str); 2] = [
+    ("ack-for-another-put", "an open request"),
+    ("a-new-disk-refuses-every-session", "a new client"),
+];
+
 /// The check that detected a planted bug, with its message. `None` if no check detected the bug.
 type Found = Option<(Catcher, String)>;
 
@@ -126,11 +132,12 @@ fn no_reduction_hides_a_mistake() {
         let file = file.unwrap().path();
         let place = all.iter().position(|it| *it.name == *file.file_stem().unwrap()).unwrap();
         let (verdicts, coarse) = copy.answers(0, &file);
+        assert!(!coarse.is_empty(), "the coarse form does not apply to {file:?}");
         assert!(verdicts.contains(": holds") && !coarse.contains("Broken"), "{file:?}");
         let (verdicts, coarse) = copy.answers(place + 1, &file);
         assert!(!verdicts.contains(": holds") && !coarse.contains(": holds"), "{file:?}");
-        if all[place].name == "ack-for-another-put" {
-            assert!(coarse.contains("an open request"), "only the premise of isolation shows it");
+        for (_, premise) in ONLY_BY_PREMISE.iter().filter(|it| it.0 == all[place].name) {
+            assert!(coarse.contains(premise), "only this premise shows it: {premise}");
         }
     }
 }

@@ -10,13 +10,13 @@
 //! A missing witness does not prove a violation, because the request may still succeed after other
 //! work has finished. The violation must be confirmed on the real model.
 
-use super::{AbstractState, Abstraction, cached};
+use super::{AbstractState, Abstraction, cached, looks_ahead};
 use crate::hashed::Hashed;
 use crate::memo::Event;
 use crate::packed::cache::{Caches, key, spread};
 use crate::properties::availability::{FRESH_SESSION, Question, is_good};
 use crate::{Envelope, Host, request_id};
-use dynamo_protocol::door::{Effect, Timer};
+use dynamo_protocol::door::{Ambient, Effect, Timer};
 use dynamo_protocol::ids::RequestId;
 use dynamo_scenario::{MAX_NODES, Property};
 use smallvec::SmallVec;
@@ -69,6 +69,18 @@ impl Abstraction {
         })
     }
 
+    /// The first event of each witness that the scenario can need.
+    pub(super) fn probe_requests(&self) -> Vec<Event> {
+        let model = self.model();
+        let questions = model.asked().filter(looks_ahead).flat_map(|it| model.probes(it));
+        let requests = questions.map(|it| model.fresh_request(self.probe_id(), it));
+        requests.map(|it| Event::Request(it, Ambient::default())).collect()
+    }
+
+    fn probe_id(&self) -> RequestId {
+        request_id(self.model().plan().clients(), FRESH_SESSION, 0)
+    }
+
     /// Whether a new request to `coordinator` succeeds while the nodes in `down` are down. The
     /// result depends on few nodes, so the cache is a decision tree. Each entry holds either the
     /// result, or the next node whose state must be added to the cache key.
@@ -80,7 +92,7 @@ impl Abstraction {
         coordinator: u8,
         down: u32,
     ) -> bool {
-        let id = request_id(self.model().plan().clients(), FRESH_SESSION, 0);
+        let id = self.probe_id();
         let mut attempt = Attempt { state, id, coordinator, down, seen: 0 };
         let ambients = &self.real.parts.scenes[state.real.scene].ambients;
         let asked = [question.property as u32, number, state.pool, coordinator.into()];

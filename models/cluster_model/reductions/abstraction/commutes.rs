@@ -42,6 +42,7 @@ impl Abstraction {
                 next(*after).map(|event| self.answer_commutes((&before, &early), answer, event));
             errors.filter_map(Result::err).min().map_or(Ok(()), Err)
         })?;
+        let probes = self.probe_requests();
         let stragglers = met.pools.values().flat_map(|pool| &pool.stragglers);
         let stragglers = Vec::from_iter(stragglers.copied().collect::<BTreeSet<_>>());
         each::<_, ()>(threads, &stragglers, |&(_, host, settled), _| {
@@ -54,9 +55,13 @@ impl Abstraction {
             let mut others = next(settled)
                 .filter(|event| get.is_none() || request_of(event) != get)
                 .filter(|event| !self.declines_put(&with.host, event));
-            let is_same =
-                others.all(|event| self.then_uncached(&with, event) == self.then(&without, event));
-            ensure(is_same, || "an answered request changes other steps of its node".into())
+            let is_same = |event| self.then_uncached(&with, event) == self.then(&without, event);
+            ensure(others.all(is_same), || {
+                "an answered request changes other steps of its node".into()
+            })?;
+            ensure(!self.has_needless_sessions(&with.host) || probes.iter().all(is_same), || {
+                "the records of sessions change the request of a new client".into()
+            })
         })?;
         Ok(())
     }

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 /// A request of the twin.
 struct Extra {
     request: Request,
-    /// What each replica says to it.
+    /// The response of each replica.
     response: AnyLayout,
     is_answered: bool,
 }
@@ -52,12 +52,13 @@ impl Abstraction {
                 let (node, objects) = (up.id().0 as u8, &self.pools[pool].all);
                 let mut steps =
                     Vec::from_iter(met.events.get(&number).into_iter().flatten().cloned());
-                // An idle node also takes each step of repair, and its gets receive each copy.
+                // An idle node also takes each step of repair and each probe, and its gets receive each copy.
                 let is_idle = up.pending().next().is_none();
                 if is_idle {
                     let arriving = packets.iter().filter(|it| it.to == up.id());
                     steps.extend(arriving.map(|it| Event::Message(it.clone(), Ambient::default())));
                     steps.extend(host.timers.iter().copied().map(Event::Timer));
+                    steps.extend(self.probe_requests());
                 }
                 for copy in 0..if is_idle { objects.len().max(1) } else { 1 } {
                     let extras = self.extras(pool, copy);

@@ -197,19 +197,20 @@ impl Abstraction {
             return Err(reason);
         }
 
+        let founded = model.founded();
         Ok(Abstraction {
             real: model.packed(),
             pools: Pool::default(),
             met: Mutex::default(),
             // A node that the setup has crashed may return.
-            sets_down: model.sets_down(&model.founded()),
+            sets_down: model.sets_down(&founded),
             asks_convergence: model.asked().any(Property::is_about_convergence),
             has_fallbacks: has_fallbacks(scenario),
             has_uneven_levels: scenario.levels().any(|it| it.has_zones() || it.owners.is_some()),
             reads_after_faults: true,
             open: model.asked().collect(),
             first_focus: Focus::Everything,
-            founded: model.founded(),
+            founded,
         })
     }
 

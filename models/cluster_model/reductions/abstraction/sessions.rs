@@ -4,7 +4,7 @@
 //! session is then only a name, with one exception: a node with a new disk refuses the sessions that have
 //! begun. Here that node takes every put, and any put may fail without an effect instead (`puts.rs`).
 //!
-//! `commutes.rs` checks that the records change no step in another way.
+//! `commutes.rs` checks that the records change no step in another way, and never the probe of a new client.
 
 use super::Abstraction;
 use crate::{Disk, Event, Host};
