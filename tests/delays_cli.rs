@@ -78,23 +78,39 @@ fn an_inconclusive_check_shows_its_searches_and_advises_quick_first() {
     assert_eq!((code, &last["end"]), (2, &report["limited-by"]));
 }
 
-/// The caches of all placements together would need more memory.
-#[test]
-#[ignore = "takes two minutes; `.ci/thorough scenarios` runs it"]
-fn a_quick_check_of_the_default_join_has_one_delay_everywhere() {
+/// Checks a join with the default settings. The caches of all placements together would need more memory.
+fn default_join(flags: &str) -> (Option<i32>, Value) {
     let join = r#"format = 1
         title = "A fourth node joins"
         cluster = { nodes = 4, n = 3, r = 2, w = 2 }
         membership = { founders = 3, operators = [["join 3@0"]] }
         client = [{ steps = ["put k", "get k"] }]"#;
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("check").arg(file("default-join.toml", join));
-    let done =
-        command.args("--quick --json --threads 2 --max-memory 600MiB".split(' ')).output().unwrap();
-    let report: Value = serde_json::from_slice(&done.stdout).unwrap();
-    assert_eq!(done.status.code(), Some(2));
-    assert_eq!(report["limited-by"], "the effort of a quick check");
-    let properties = report["properties"].as_array().unwrap().iter();
-    let placements = properties.flat_map(|it| it["placements"].as_array().unwrap());
-    assert_eq!(placements.filter(|it| it["delays"].as_u64() >= Some(1)).count(), 12 * 18);
+    command.arg("check").arg(file(&format!("default-join{flags}.toml"), join)).arg(flags);
+    let done = command.args("--json --threads 2 --max-memory 600MiB".split(' ')).output().unwrap();
+    (done.status.code(), serde_json::from_slice(&done.stdout).unwrap())
+}
+
+/// For each property, the number of placements that are cleared with one delay.
+fn with_one_delay(report: &Value) -> Vec<usize> {
+    let count = |property: &Value| {
+        let placements = property["placements"].as_array().unwrap().iter();
+        placements.filter(|it| it["delays"].as_u64() >= Some(1)).count()
+    };
+    report["properties"].as_array().unwrap().iter().map(count).collect()
+}
+
+#[test]
+#[ignore = "takes two minutes; `.ci/thorough scenarios` runs it"]
+fn the_default_join_has_one_delay_everywhere() {
+    let (code, report) = default_join("--delays=1");
+    assert_eq!((code, with_one_delay(&report)), (Some(0), vec![18; 12]));
+}
+
+#[test]
+#[ignore = "takes a minute; `.ci/thorough scenarios` runs it"]
+fn a_quick_check_of_the_default_join_has_one_delay_for_each_property() {
+    let (code, report) = default_join("--quick");
+    assert_eq!((code, &report["limited-by"]), (Some(2), &"the effort of a quick check".into()));
+    assert_eq!(with_one_delay(&report).iter().filter(|it| **it >= 3).count(), 12);
 }

@@ -11,7 +11,7 @@ pub(crate) const OPENING_BUDGET: u64 = FIRST_BUDGET / GROWTH;
 pub(crate) const FIRST_BUDGET: u64 = 40_000;
 /// Searches start again in each round. With this factor, all earlier tries cost a third of the last.
 pub(crate) const GROWTH: u64 = 4;
-/// The last round of a quick check. It fits a join with the default settings and one delay.
+/// The last round of a quick check. It fits one placement of a default join with one delay.
 pub(crate) const QUICK_BUDGET: u64 = FIRST_BUDGET * GROWTH.pow(3);
 /// The last round with a budget. Its bounded searches fill several gigabytes.
 pub(crate) const LAST_BUDGET: u64 = FIRST_BUDGET * GROWTH.pow(5);
@@ -27,14 +27,14 @@ pub(crate) const SAMPLE_SHARE: u64 = 16;
 pub(crate) const FIRST_STATES: u64 = 250_000;
 /// The second search of the full model, for a shortest counterexample.
 pub(crate) const SHORTEST_STATES: u64 = FIRST_BUDGET * GROWTH;
-/// It goes up to this many steps deeper than the first.
+/// The second search goes up to this many steps deeper than the first.
 pub(crate) const SHORTEST_LEVELS: usize = 3;
 /// The most that one search spends to make a "holds" stronger. The suite's largest model fits.
 pub(crate) const THOROUGH_STATES: u64 = 640_000;
 
 /// A quick check begins no search after this [`effort`], in all its placements together.
 pub(crate) const QUICK_EFFORT: u64 = 3 * QUICK_BUDGET;
-/// The first states of a placement find the cache of steps empty, and take this many times as long.
+/// The first states of a task find its caches empty, and take this many times as long.
 const COLD_STATES: u64 = 20_000;
 const COLD_FACTOR: u64 = 16;
 /// A state of the abstraction takes at least this many times as long as one of the full model.
@@ -70,13 +70,13 @@ pub(crate) fn estimate(search: Search, states: impl Fn(Search) -> u64) -> u64 {
     }
 }
 
-/// The cost of this many states in one placement.
+/// The cost of this many states in one task.
 pub(crate) fn effort(states: u64) -> u64 {
     states + (COLD_FACTOR - 1) * states.min(COLD_STATES)
 }
 
 /// The work of a search, in states of the full model.
 pub(crate) fn cost(record: &Record) -> u64 {
-    let is_abstract = matches!(record.plan.search, Search::Coarse(_) | Search::Abstraction);
-    record.probes + record.states() * if is_abstract { ABSTRACT_FACTOR } else { 1 }
+    record.probes
+        + record.states() * if record.plan.search.is_abstract() { ABSTRACT_FACTOR } else { 1 }
 }

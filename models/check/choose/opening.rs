@@ -1,14 +1,12 @@
 //! The rows of the opening. It gives each goal a short look in each placement, before any search takes long.
 
 use super::budgets::{BOUND_SHARE, FIRST_BUDGET, FIRST_STATES, cost};
-use super::question::{Aim, Goal, Question, Task};
+use super::question::{Question, Task};
 use super::record::{Plan, Search};
 use super::rows::{self, Turn};
 use super::storage::Storage;
-use crate::check::proved::theorems_for;
 use crate::cluster_model::Class;
 use crate::cluster_model::internal::kind_of_placement;
-use crate::scenario::Property;
 
 /// The placements share the steps of the walks, but each gets about ten runs.
 const LEAST_STEPS: u64 = 500;
@@ -19,7 +17,7 @@ impl Question<'_> {
     /// In a change, one placement of each kind is enough.
     pub(crate) fn has_opening(&self, task: &Task) -> bool {
         let is_usual = self.takes_shortcuts && matches!(self.storage, Storage::Memory(_));
-        if !is_usual || self.is_test || self.aim == Aim::EveryWay {
+        if !is_usual || !self.wants_early_verdicts() {
             return false;
         }
         let Some(kind) = kind_of_placement(&task.model) else { return true };
@@ -51,30 +49,23 @@ pub(crate) fn walks(turn: &Turn<'_>) -> Option<Plan> {
     turn.task.untried(Search::Walks, turn.goal, (turn.round / placements).max(LEAST_STEPS))
 }
 
-/// The first placement gets the share of all, because one alarm is enough.
 pub(crate) fn coarse(turn: &Turn<'_>) -> Option<Plan> {
+    rows::coarse_up_to(turn, COARSE_STATES).filter(|_| is_first(turn))
+}
+
+/// A run with few delays can lie deep in the coarse form. Without that form, the first round soon has one delay.
+pub(crate) fn one_delay(turn: &Turn<'_>) -> Option<Plan> {
+    rows::coarse(turn).filter(|_| turn.goal.class() == Class::Safety && is_first(turn))?;
+    let budget = FIRST_BUDGET.min(turn.half_the_limit() / BOUND_SHARE);
+    turn.plan_if_it_fits(turn.task.next_bound(Search::Delays, turn.goal, 1)?, budget)
+        .filter(|it| it.search == Search::Delays(1))
+}
+
+/// The first placement gets the share of all, because one alarm is enough.
+pub(crate) fn coarse_for_all(turn: &Turn<'_>) -> Option<Plan> {
     let placements = turn.question.tasks_for(turn.goal).count() as u64;
     rows::coarse_up_to(turn, FIRST_BUDGET.min(COARSE_STATES * placements))
         .filter(|_| is_first(turn))
-}
-
-/// With spare nodes and no theorem for `regular`, a stale get is likely. It lies deep in the coarse form, but needs few delays.
-pub(crate) fn stale_get(turn: &Turn<'_>) -> Option<Plan> {
-    use Property::{Linearizable, ReadYourWrites, Regular};
-    let is_of_gets = matches!(turn.goal, Goal::Violation(Linearizable | ReadYourWrites | Regular));
-    let is_settled = turn.goal == Goal::Violation(ReadYourWrites)
-        && turn.question.is_found(Goal::Violation(Regular));
-    if !is_of_gets
-        || is_settled
-        || !is_first(turn)
-        || theorems_for(turn.question.scenario, Regular).is_some()
-    {
-        return None;
-    }
-    let cluster = &turn.question.scenario.cluster;
-    rows::coarse(turn).filter(|_| cluster.nodes > cluster.n)?;
-    let budget = FIRST_BUDGET.min(turn.half_the_limit() / BOUND_SHARE);
-    turn.plan_if_it_fits(turn.task.next_bound(Search::Delays, turn.goal, 1)?, budget)
 }
 
 fn is_first(turn: &Turn<'_>) -> bool {

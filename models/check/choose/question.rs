@@ -181,6 +181,11 @@ impl<'a> Question<'a> {
         }
     }
 
+    /// A test keeps to the full model, and a search for every way cannot end at its first run.
+    pub(crate) fn wants_early_verdicts(&self) -> bool {
+        !self.is_test && self.aim != Aim::EveryWay
+    }
+
     /// Lets all runs begin with `past`.
     pub(crate) fn continue_after(&mut self, past: Vec<Action>) {
         for Task { model, .. } in &mut self.tasks {

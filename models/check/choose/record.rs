@@ -120,6 +120,10 @@ impl Search {
         Some(delays)
     }
 
+    pub(crate) fn is_abstract(self) -> bool {
+        matches!(self, Search::Coarse(_) | Search::Abstraction)
+    }
+
     pub(crate) fn is_random(self) -> bool {
         matches!(self, Search::AlarmWalks(_) | Search::CandidateWalks(_) | Search::Walks)
     }

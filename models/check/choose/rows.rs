@@ -5,7 +5,7 @@ use super::budgets::{
     SAMPLE_SHARE, SHORTEST_LEVELS, SHORTEST_STATES, UNLIMITED, estimate,
 };
 use super::owed;
-use super::question::{Aim, Goal, Question, Task};
+use super::question::{Goal, Question, Task};
 use super::record::Plan;
 use super::record::Search::{self, Delays, Heartbeats};
 use crate::cluster_model::Class::{Availability, Convergence, Safety};
@@ -51,8 +51,7 @@ pub(crate) fn coarse(turn: &Turn<'_>) -> Option<Plan> {
 pub(super) fn coarse_up_to(turn: &Turn<'_>, budget: u64) -> Option<Plan> {
     let Turn { question, task, goal, .. } = *turn;
     let Goal::Violation(property) = goal else { return None };
-    let is_usual =
-        !question.is_test && question.aim != Aim::EveryWay && !question.storage.is_saved();
+    let is_usual = question.wants_early_verdicts() && !question.storage.is_saved();
     if !is_usual || !task.has_reached_all() {
         return None;
     }
@@ -96,10 +95,7 @@ pub(crate) fn shortest(turn: &Turn<'_>) -> Option<Plan> {
         .filter(|it| it.runs.iter().all(|run| run.goal != goal))?;
     let run = task.records.iter().flat_map(|it| &it.runs).find(|it| it.goal == goal)?;
     let is_near = run.actions.len() <= first.counts.progress.depth as usize + SHORTEST_LEVELS;
-    let is_wanted = goal.has_flag()
-        && goal.class() == Safety
-        && !question.is_test
-        && question.aim != Aim::EveryWay;
+    let is_wanted = goal.has_flag() && goal.class() == Safety && question.wants_early_verdicts();
     if !is_near || !is_wanted {
         return None;
     }
@@ -266,8 +262,7 @@ impl Turn<'_> {
     /// have finished the same search, except in the first try of a search that can decide them all.
     fn waits(&self, search: Search) -> bool {
         let Turn { question, task, goal, .. } = *self;
-        if goal.class() != Availability || matches!(search, Search::Coarse(_) | Search::Abstraction)
-        {
+        if goal.class() != Availability || search.is_abstract() {
             return false;
         }
         let can_decide = search == Search::Full || question.scenario.delays().is_some();

@@ -32,7 +32,8 @@ const OPENING: &[Row] = &[
     Open(opening::walks),
     Open(opening::coarse),
     Open(rows::alarm),
-    Open(opening::stale_get),
+    Open(opening::one_delay),
+    Open(opening::coarse_for_all),
 ];
 
 const BOUNDED_OPENING: &[Row] = &[Open(opening::no_delay)];

@@ -5,7 +5,7 @@
 //! a refused put has no effect; the client library sends such a put again.
 
 use crate::check::choose::question::{Goal, Pass, Question, Task};
-use crate::check::choose::record::{Record, Search};
+use crate::check::choose::record::Record;
 use crate::check::proved::theorems_for;
 use crate::check::{Method, Report};
 use crate::cluster_model::DEVIATED;
@@ -74,8 +74,8 @@ impl Question<'_> {
             }
             let compares = |it: &&Record| {
                 let is_asked = it.asked.contains(&Goal::Violation(Property::Refines));
-                task.model.watches_refinement()
-                    || (is_asked && it.plan.search != Search::Abstraction)
+                // Many steps of the abstraction run no protocol code.
+                !it.plan.search.is_abstract() && (is_asked || task.model.watches_refinement())
             };
             let taken = |it: &Record| it.counts.progress.generated;
             steps += task.counted().filter(compares).map(taken).sum::<u64>();

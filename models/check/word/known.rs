@@ -1,4 +1,4 @@
-//! What is known of a goal without a verdict: how far it was searched, and the theorem that covers it.
+//! The status of a goal without a verdict: how far it was searched, and the theorem that covers it.
 
 use crate::check::choose::question::{Goal, Question};
 use crate::check::proved::theorems_for;
