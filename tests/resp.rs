@@ -69,7 +69,11 @@ fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
         ("SET a 1", "OK"),
         ("set a 2", "OK"),
         ("SET b 3", "OK"),
-        ("SET a 4 NX", "ERR this store has only SET key value"),
+        ("SET a 4 NX", "ERR this store cannot read and write a key atomically…"),
+        ("SET a 4 ex 300", "ERR keys cannot expire here…"),
+        ("SET a 4 NX PX 300", "ERR keys cannot expire here, and this store cannot…"),
+        ("SETEX a 300 4", "ERR unknown command 'setex': keys cannot expire here…"),
+        ("SET ex nx 4", "ERR this store has only SET key value"),
         ("MULTI", "OK"),
         ("SET a 5", "QUEUED"),
         ("EXEC", "EXECABORT …"),
@@ -89,6 +93,8 @@ fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
         ("SCAN 0 MATCH [b-z]", "0 b"),
         ("DEL b c b", "1"),
         ("SCAN 0", "0 a"),
+        ("SCAN 0 TYPE String", "0 a"),
+        ("SCAN 0 TYPE hash", "0 "),
         ("SCAN 5", "ERR invalid cursor…"),
         ("DYNAMO.SET a wrong 6", "ERR …"),
         ("CLIENT SETNAME me", "OK"),
@@ -114,6 +120,41 @@ fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
             .exits(64, "resp --listen 0.0.0.0:0 --password-file password")
             .contains("--tls-cert")
     );
+}
+
+#[test]
+fn a_client_that_ignores_a_refusal_does_no_harm() {
+    let cluster = Cluster::start_plan(&patient(3));
+    let (_gateway, address) = gateway(&cluster, "");
+    let mut line = Line::to(address);
+    assert_eq!(line.ask("SET k zero"), "OK");
+    for (away, back) in [("SELECT 1", "SELECT 0"), ("MULTI,SELECT 2,EXEC", "RESET")] {
+        away.split(',').for_each(|command| _ = line.ask(command));
+        for command in ["SET k 1", "GET k", "DEL k l", "MGET k", "SCAN 0", "DYNAMO.SET k '' 1"] {
+            assert!(line.ask(command).contains("only database 0"), "{away}: {command}");
+        }
+        line.ask(back);
+        assert_eq!(line.ask("GET k"), "zero");
+    }
+    for command in ["MULTI", "SELECT 1", "DISCARD", "MULTI", "EXEC"] {
+        line.ask(command);
+    }
+    assert_eq!(line.ask("GET k"), "zero");
+    assert!(line.ask("CLIENT REPLY SKIP").contains("answers every command"));
+    assert_eq!(line.ask("GET k"), "closed");
+}
+
+#[test]
+fn a_value_over_the_limit_gets_an_error_and_the_connection_goes_on() {
+    let cluster = Cluster::start_plan(&patient(3));
+    let (_gateway, address) = gateway(&cluster, "--patience-ms 60000");
+    let mut line = Line::to(address);
+    for bytes in [(1 << 20) + 1, 20 << 20] {
+        let said =
+            line.ask(&format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${bytes}\r\n{}", "v".repeat(bytes)));
+        assert!(said.starts_with("ERR") && said.contains("value"), "{said}");
+        assert_eq!(line.ask("GET k"), "nil");
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use crate::Gateway;
 use crate::line::Line;
+use crate::refusals::{ONE_DATABASE, refusal};
 use crate::scan::{self, Scanner};
 use crate::store::{Access, Action, Store};
 use crate::width::Width;
@@ -23,7 +24,7 @@ const COMMANDS: [(&str, &str, &str); 21] = [
     ("set", "key value", "Replace what this connection has read, or else what is there."),
     ("del", "key [key ...]", "Delete keys."),
     ("unlink", "key [key ...]", "The same as DEL."),
-    ("scan", "cursor [MATCH pattern] [COUNT count]", "List keys in their order."),
+    ("scan", "cursor [MATCH pattern] [COUNT count] [TYPE type]", "List keys in their order."),
     ("dynamo.get", "key", "The context of a key, then all siblings."),
     ("dynamo.set", "key context value", "Replace the siblings that the context covers."),
     ("dynamo.del", "key context", "Delete the siblings that the context covers."),
@@ -50,6 +51,11 @@ pub(crate) struct Connection<'a> {
     /// Whether the client has sent `MULTI` to start a transaction. If so, the gateway must not
     /// execute its commands, because it cannot execute them atomically.
     is_after_multi: bool,
+    /// Whether the last `SELECT` of the open transaction names another database than 0.
+    has_queued_other_database: bool,
+    /// Whether the client has asked for another database than 0. Many clients ignore the refusal,
+    /// and their writes would then replace the keys of database 0.
+    wants_other_database: bool,
     line: Line,
     store: Option<Store<'a>>,
     scanner: Scanner,
@@ -65,6 +71,8 @@ impl<'a> Connection<'a> {
             is_logged_in: gateway.settings.password.is_none(),
             has_quit: false,
             is_after_multi: false,
+            has_queued_other_database: false,
+            wants_other_database: false,
             line,
             store: None,
             scanner: Scanner::default(),
@@ -111,23 +119,28 @@ impl<'a> Connection<'a> {
             ("auth", [user, password]) => self.log_in(user, password),
             ("hello", _) => self.hello(arguments),
             _ if !self.is_logged_in => Err(NO_AUTH.into()),
-            _ if self.is_after_multi => self.after_multi(name),
+            _ if self.is_after_multi => self.after_multi(name, arguments),
             ("multi", []) => {
-                self.is_after_multi = true;
+                (self.is_after_multi, self.has_queued_other_database) = (true, false);
                 Ok(Reply::OK)
             }
             ("exec" | "discard", _) => Err(format!("ERR {} without MULTI", name.to_uppercase())),
             ("mget", [_, ..]) => self.store()?.each(arguments, Action::Get).map(Reply::List),
             ("exists", [_, ..]) => self.store()?.count(arguments, Action::Exists),
             ("del" | "unlink", [_, ..]) => self.store()?.count(arguments, Action::Delete),
-            ("scan", [cursor, options @ ..]) => self.scanner.scan(self.gateway, cursor, options),
+            ("scan", [cursor, options @ ..]) => {
+                self.check_database()?;
+                self.scanner.scan(self.gateway, cursor, options)
+            }
             ("dynamo.get", [key]) => self.store()?.siblings(key),
             ("dynamo.set", [key, context, value]) => self.store()?.put(key, context, Some(value)),
             ("dynamo.del", [key, context]) => self.store()?.put(key, context, None),
-            ("keys", _) => Err(usage("scan")),
             ("ping", []) => Ok(Reply::Status("PONG")),
             ("ping" | "echo", [text]) => Ok(Reply::Bytes(text.to_vec())),
-            ("select", [b"0"]) => Ok(Reply::OK),
+            ("select", [database]) => {
+                self.wants_other_database = *database != b"0";
+                self.check_database().map(|()| Reply::OK)
+            }
             ("info", _) => Ok(self.info()),
             ("client", [what, name]) if is(what, "setname") => self.rename(name),
             ("client", [what]) if is(what, "getname") => {
@@ -135,17 +148,25 @@ impl<'a> Connection<'a> {
             }
             ("client", [what]) if is(what, "id") => Ok(Reply::Number(self.id)),
             ("client", [what, _, _]) if is(what, "setinfo") => Ok(Reply::OK),
+            ("client", [what, mode]) if is(what, "reply") && is(mode, "on") => Ok(Reply::OK),
+            ("client", [what, _]) if is(what, "reply") => {
+                // The client reads no reply now, so it would take each later reply for that of another command.
+                self.has_quit = true;
+                Err("ERR this store answers every command; the connection is closed".into())
+            }
             ("command", []) => Ok(Reply::List(Vec::new())),
             ("command", [what]) if is(what, "count") => Ok(Reply::Number(COMMANDS.len())),
             ("command", [what, names @ ..]) if is(what, "docs") => Ok(documents(names)),
             ("config", [what, patterns @ ..]) if is(what, "get") => Ok(config(patterns)),
-            _ => Err(usage(name)),
+            _ => Err(refusal(name, arguments)),
         }
     }
 
-    /// Ends a transaction, logs out, and forgets the name, the protocol version and the contexts.
+    /// Ends a transaction, logs out, and forgets the name, the protocol version, the database and
+    /// the contexts.
     fn reset(&mut self) -> Reply {
         (self.name, self.version, self.is_after_multi) = (None, 2, false);
+        self.wants_other_database = false;
         self.is_logged_in = self.gateway.settings.password.is_none();
         self.store.iter_mut().for_each(Store::forget_contexts);
         Reply::Status("RESET")
@@ -156,7 +177,12 @@ impl<'a> Connection<'a> {
     ///
     /// Do not return the error earlier. Many clients would then never send `EXEC`, and the
     /// connection would stay in the transaction.
-    fn after_multi(&mut self, name: &str) -> Outcome {
+    fn after_multi(&mut self, name: &str, arguments: &[&[u8]]) -> Outcome {
+        match (name, arguments) {
+            ("select", [database]) => self.has_queued_other_database = *database != b"0",
+            ("exec", _) => self.wants_other_database |= self.has_queued_other_database,
+            _ => {}
+        }
         self.is_after_multi = !matches!(name, "exec" | "discard");
         match name {
             "exec" => Err("EXECABORT Transaction discarded: this store has no transactions, and nothing is applied".into()),
@@ -166,9 +192,19 @@ impl<'a> Connection<'a> {
         }
     }
 
+    fn check_database(&self) -> Outcome<()> {
+        match self.wants_other_database {
+            true => Err(format!(
+                "ERR {ONE_DATABASE}, but this connection has asked for another; use SELECT 0"
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Returns the Dynamo client that serves this connection. It is created on first use, so that
     /// an unauthenticated connection needs no extra socket.
     fn store(&mut self) -> Outcome<&mut Store<'a>> {
+        self.check_database()?;
         match &mut self.store {
             Some(store) => Ok(store),
             none => Ok(none.insert(Store::new(self.gateway, self.id, self.line.clone())?)),

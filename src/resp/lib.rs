@@ -12,6 +12,7 @@
 //! | `pauses` | notices a pause of the process |
 //! | `wire` | reads commands, writes replies |
 //! | `commands` | lists all commands, and implements those that concern the connection |
+//! | `refusals` | says why a command is refused |
 //! | `pipeline`, `width` | decide which commands run concurrently |
 //! | `store` | gets and puts, contexts and siblings |
 //! | `order` | decides which sibling `GET` shows |
@@ -27,6 +28,7 @@ mod lookups;
 mod order;
 mod pauses;
 mod pipeline;
+mod refusals;
 mod scan;
 mod store;
 #[cfg(feature = "tls")]
@@ -189,7 +191,7 @@ impl Gateway {
                 Some(_) => Encoding::Tls,
                 None => Encoding::Plain(connection.version),
             });
-            let most = if is_known { wire::MAX_BYTES } else { wire::MAX_BYTES_OF_STRANGER };
+            let most = if is_known { wire::MAX_SKIPPED_BYTES } else { wire::MAX_BYTES_OF_STRANGER };
             let (replies, ending) = match wire::read(&mut stream, most) {
                 Ok(words) if words.is_empty() => continue,
                 Ok(words) if connection.can_overlap(&words) => {
@@ -197,6 +199,9 @@ impl Gateway {
                     (connection.obey_together(&commands), Ok(()))
                 }
                 Ok(words) => (vec![connection.obey(&words)], Ok(())),
+                Err(error) if error.kind() == wire::SKIPPED => {
+                    (vec![Reply::Error(format!("ERR {error}"))], Ok(()))
+                }
                 Err(error) if error.kind() == ErrorKind::InvalidData => {
                     (vec![Reply::Error(format!("ERR Protocol error: {error}"))], Err(error))
                 }

@@ -32,14 +32,19 @@ impl Scanner {
     pub(crate) fn scan(&mut self, gateway: &Gateway, cursor: &[u8], options: &[&[u8]]) -> Outcome {
         let (mut span, mut pattern) =
             (Span { values: false, ..Span::of(Key::default()) }, &b"*"[..]);
+        let mut wants_strings = true;
         for option in options.chunks(2) {
             match option {
                 [what, given] if is(what, "match") && given.len() <= MAX_KEY_BYTES => {
                     pattern = given
                 }
                 [what, given] if is(what, "count") => span.count = number(given)?,
+                [what, given] if is(what, "type") => wants_strings = is(given, "string"),
                 _ => return Err(usage("scan")),
             }
+        }
+        if !wants_strings {
+            return Ok(Reply::List(vec![Reply::text("0"), Reply::List(Vec::new())]));
         }
         span.prefix.0.extend(pattern.iter().take_while(|byte| !b"*?[\\".contains(byte)));
         let cursors = || gateway.cursors.lock().unwrap_or_else(PoisonError::into_inner);

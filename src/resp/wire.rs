@@ -2,13 +2,21 @@
 //! used for commands, because its decoder recurses without a limit: nested arrays from an
 //! unauthenticated client could overflow the stack.
 
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use redis_protocol::resp2::types::{OwnedFrame as Two, Resp2Frame as _};
 use redis_protocol::resp3::types::{OwnedFrame as Three, Resp3Frame as _};
 use redis_protocol::{resp2, resp3};
-use std::io::{BufRead, Error, ErrorKind, Read as _, Result};
+use std::io::{self, BufRead, Error, ErrorKind, Read as _, Result};
 
 /// The maximum size of a command. A key, value and context of maximum size fit.
 pub(crate) const MAX_BYTES: u64 = 2 << 20;
+
+/// A command that is too large is still read to its end, up to this size. Clients read no reply
+/// while they send, so they would report a reset in place of the error.
+pub(crate) const MAX_SKIPPED_BYTES: u64 = 1 << 30;
+
+/// The error for a command that was read and dropped. The connection can go on.
+pub(crate) const SKIPPED: ErrorKind = ErrorKind::FileTooLarge;
 
 /// The maximum size of a command before the client has logged in.
 pub(crate) const MAX_BYTES_OF_STRANGER: u64 = 4096;
@@ -17,7 +25,7 @@ pub(crate) const MAX_BYTES_OF_STRANGER: u64 = 4096;
 pub(crate) type Command = Vec<Vec<u8>>;
 
 /// Reads the next command, of at most `most` bytes, and returns its words. Accepts a RESP array of
-/// strings, or a plain line as typed in a terminal.
+/// strings, or a plain line as typed in a terminal. Keeps at most [`MAX_BYTES`] in memory.
 pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Command> {
     let from = &mut from.take(most);
     let first = line(from)?;
@@ -26,12 +34,26 @@ pub(crate) fn read(from: &mut dyn BufRead, most: u64) -> Result<Command> {
         demand(!first.ends_with(b" HTTP/1.1"), "this is no web server")?;
         return inline_words(&first);
     }
-    let word = |_| {
+    let mut words = Vec::new();
+    for _ in 0..length(&first, "*", most)? {
         let (length, mut word) = (length(&line(from)?, "$", from.limit())?, Vec::new());
-        from.take(length).read_to_end(&mut word)?;
-        demand(line(from)?.is_empty(), "a string is longer than it says").map(|()| word)
-    };
-    (0..length(&first, "*", most)?).map(word).collect()
+        if most - from.limit() + length <= MAX_BYTES {
+            from.take(length).read_to_end(&mut word)?;
+            words.push(word);
+        } else {
+            io::copy(&mut from.take(length), &mut io::sink())?;
+        }
+        demand(line(from)?.is_empty(), "a string is longer than it says")?;
+    }
+    match most - from.limit() {
+        ..=MAX_BYTES => Ok(words),
+        bytes => Err(Error::new(
+            SKIPPED,
+            format!(
+                "the command is too large: it has {bytes} bytes; the limit is {MAX_VALUE_BYTES} for a value, and {MAX_BYTES} for a command"
+            ),
+        )),
+    }
 }
 
 /// Splits an inline command into words, with the quoting rules of Redis.
@@ -87,7 +109,7 @@ const TOO_LONG: &str = "the command is too long";
 
 fn line(from: &mut dyn BufRead) -> Result<Vec<u8>> {
     let mut line = Vec::new();
-    from.read_until(b'\n', &mut line)?;
+    from.take(MAX_BYTES).read_until(b'\n', &mut line)?;
     demand(line.pop() == Some(b'\n'), "the command is too long, or ends early")?;
     line.pop_if(|last| *last == b'\r');
     Ok(line)
@@ -212,6 +234,18 @@ mod tests {
         assert_eq!(words, ["a\\n", "b c", "", "d'\"Axg\n", "'\\n\""].map(str::as_bytes));
         for bad in ["\"a", "it's", "'a'b", "\"a\\", "\"a\\\""] {
             assert!(inline_words(bad.as_bytes()).is_err(), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_command_past_the_limit_is_skipped() {
+        for (bytes, expected) in [(MAX_BYTES, Ok(1)), (MAX_BYTES + 1, Err(SKIPPED))] {
+            let word = "v".repeat(bytes as usize - 16);
+            let text = format!("*1\r\n${}\r\n{word}\r\nPING\r\n", word.len());
+            let mut rest = text.as_bytes();
+            let words = read(&mut rest, MAX_SKIPPED_BYTES);
+            assert_eq!(words.map(|it| it.len()).map_err(|it| it.kind()), expected);
+            assert_eq!(rest, b"PING\r\n");
         }
     }
 
