@@ -2,6 +2,7 @@
 //! configuration file. Otherwise a node could run with settings other than the checked ones.
 #![cfg(feature = "lab")]
 
+use crate::support::{dynamo, dynamo_in, printed, refusal};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
 use dynamo_node::config::NodeConfig;
@@ -100,4 +101,44 @@ fn what_runs_can_be_checked() {
             assert_eq!(checked(&table), run.settings, "{source}\n{table}");
         }
     }
+}
+
+#[test]
+fn every_file_takes_the_same_spellings() {
+    let folder = tempfile::tempdir().unwrap();
+    let write = |table: &str| {
+        let node = "node = 'A_b'\ndata = 'D_1'\nnodes = [{ name = 'A_b', id = 0, address = '127.0.0.1:7400', zone = 'EU_1' }]";
+        let scenario = "format = 1\nclient = [{ steps = ['put k'] }]";
+        for (name, head) in [("node", node), ("simulation", "nodes = 1"), ("scenario", scenario)] {
+            let file = folder.path().join(name).with_extension("toml");
+            fs::write(file, format!("{head}\n[Cluster]\n{table}")).unwrap();
+        }
+    };
+    let table = "N = '1'\nr = 'ONE'\nw = 1\nquorum = 'STRICT'\nanti_entropy = false\nread-repair = false\nname = 'My_1'\n";
+    let commands =
+        ["check scenario.toml", "simulate simulation.toml", "promises --config node.toml"];
+    for (table, cause) in
+        [("n =\u{a0}1", "a no-break space"), (&format!("{table}n = 1"), "`N` is unknown")]
+    {
+        write(table);
+        for command in commands {
+            let said = refusal(&dynamo_in(folder.path(), command));
+            assert!(said.contains(cause), "{command}: {said}");
+        }
+    }
+    write(table);
+    let simulation = dynamo_sim::Simulation::read(&folder.path().join("simulation.toml")).unwrap();
+    write(&format!("{table}zones = ['EU_1']"));
+    let node = NodeConfig::read(&folder.path().join("node.toml")).unwrap();
+    assert_eq!([node.cluster.settings, simulation.setup.cluster.settings], [checked(table); 2]);
+    assert!(node.cluster.name.as_deref() == Some("My_1") && node.data.ends_with("D_1"));
+}
+
+#[test]
+fn flags_take_the_spellings_of_files() {
+    let scenario = |flags| printed(&dynamo(&format!("check --n 3 --print {flags}")), 0);
+    assert_eq!(
+        scenario("--versioning=Vector_Clock --anti-entropy true --property NO_LOST_WRITE"),
+        scenario("--versioning vector-clock --anti-entropy on --property no-lost-write"),
+    );
 }

@@ -4,6 +4,7 @@
 
 use serde_json::Value;
 use std::fs;
+use std::io::Read as _;
 use std::process::Command;
 
 /// A history of one register: a write, and a concurrent read that returns the written value.
@@ -400,4 +401,44 @@ fn a_reason_tells_keys_from_values() {
 fn an_endless_history_is_refused() {
     let said = crate::support::refusal(&crate::support::dynamo("audit --history /dev/zero"));
     assert!(said.contains("larger than 1 GiB"), "{said}");
+}
+
+#[test]
+fn a_compressed_history_is_read_whole_or_refused() {
+    let mut packed = Vec::new();
+    for event in EVENTS {
+        flate2::read::GzEncoder::new(event.as_bytes(), flate2::Compression::fast())
+            .read_to_end(&mut packed)
+            .unwrap();
+    }
+    assert_eq!(judged(&packed, ""), judged(EVENTS.concat(), ""));
+    let (code, said, _) = audit(&packed[..packed.len() - 9], "");
+    assert!(code == Some(64) && said.contains("gzip"), "{said}");
+}
+
+#[test]
+fn other_lines_are_counted_but_a_damaged_event_is_refused() {
+    let events = "@0 :invoke :write 3\n@0 :ok :write 3\n@1 :invoke :read nil\n\
+                  @1 :fail :read nil [:no-leader {\n more info here\n}\n]\n@2 :invoke :read nil\n@2 :ok :read 3\n";
+    let log = |logger| {
+        let events =
+            events.replace('@', &format!("12:00:00,000{{GMT}}\tINFO\t[worker] {logger}: "));
+        format!(
+            "INFO jepsen.core: Running test\n{events}INFO jepsen.core: Analysis\n2 :ok :read 3\n"
+        )
+    };
+    for (text, skipped) in
+        [(events.replace('@', ""), 3), (log("jepsen.util"), 6), (log("jepsen.print"), 6)]
+    {
+        let (said, violations) = judged(&text, "");
+        assert_eq!(violations, []);
+        assert_eq!(said["caveats"][0]["what"], "skipped-line");
+        assert_eq!(said["caveats"][0]["count"], skipped);
+        assert_eq!(audit(text.replace(":read 3", ":read 4"), "").0, Some(1));
+        for damaged in ["2 :invok", ":invoke"] {
+            is_refused(&text.replace("2 :invoke", damaged), "an event has");
+        }
+    }
+    is_refused(&(events.replace('@', "") + "more\n"), "line 10: an event has");
+    is_refused(&log("jepsen.util").repeat(2), "line 13: another test");
 }

@@ -302,3 +302,17 @@ fn a_table_whose_rows_are_not_samples_is_refused() {
     }
     assert!(measured(clock, "#elapsed")["error"].is_null());
 }
+
+#[test]
+fn a_table_of_latencies_is_a_distribution() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("m.csv"), "latency,other\n2,5\n2,5\n").unwrap();
+    for (name, expected) in [("m.csv", 4.0), ("m.csv#other", 10.0)] {
+        let said = text_in(folder.path(), &format!("--distribution {name} --samples 9999 --json"));
+        let found: Value = serde_json::from_str(&said).unwrap();
+        for figure in ["read-p999-ms", "write-p999-ms"] {
+            assert!((found[figure].as_f64().unwrap() - expected).abs() < 0.1, "{said}");
+        }
+    }
+    assert!(refusal(&pbs("--distribution none.csv")).contains("cannot read none.csv"));
+}

@@ -2,55 +2,30 @@
 //! `true` for `"on"`, and numbers in quotes. Every value keeps its position, for errors.
 
 use super::FaultMode;
-use std::borrow::Cow;
+pub(super) use dynamo_protocol::internal::plain;
+use dynamo_text::internal::{self, normalise_setting, switch};
 use toml::de::{DeTable, DeValue};
 
-/// The keys whose texts are the user's own.
-const VERBATIM: [&str; 4] = ["title", "note", "zones", "zone-loss"];
+/// The keys outside `[cluster]` whose texts are the user's own.
+const VERBATIM: [&str; 3] = ["title", "note", "zone-loss"];
 
-/// The keys that take `on` or `off`, beside the modes of faults.
-const SWITCHES: [&str; 6] =
-    ["handoff", "anti-entropy", "reap", "restored-disks", "tombstones", "hints"];
+/// The keys outside `[cluster]` that take `on` or `off`, beside the modes of faults.
+const SWITCHES: [&str; 3] = ["restored-disks", "tombstones", "hints"];
 
 pub(super) fn normalise(table: &mut DeTable<'_>) {
-    let names = Vec::from_iter(table.keys().map(|key| plain(key.get_ref())));
-    for (mut key, mut value) in std::mem::take(table) {
-        let name = plain(key.get_ref());
-        normalise_value(&name, value.get_mut());
-        // Two spellings of one key stay as they are, so that the parser refuses one.
-        if names.iter().filter(|it| **it == name).count() == 1 {
-            *key.get_mut() = name.into();
-        }
-        table.insert(key, value);
-    }
+    internal::normalise(table, normalise_value);
 }
 
 fn normalise_value(key: &str, value: &mut DeValue<'_>) {
     match value {
         _ if VERBATIM.contains(&key) => {}
-        DeValue::Table(table) => normalise(table),
-        DeValue::Array(items) => {
-            for item in items.iter_mut() {
-                normalise_value(key, item.get_mut());
-            }
-        }
         DeValue::Boolean(is_on) if SWITCHES.contains(&key) || key.parse::<FaultMode>().is_ok() => {
-            *value = DeValue::String(if *is_on { "on" } else { "off" }.into());
+            *value = DeValue::String(switch(*is_on).into());
         }
-        DeValue::Boolean(false) if key == "read-repair" => *value = DeValue::String("off".into()),
         DeValue::String(text) if key == "steps" => *text = step(text).into(),
-        DeValue::String(Cow::Borrowed(text)) if key != "gossips" && text.parse::<i64>().is_ok() => {
-            if let Ok(number) = DeValue::parse(text) {
-                *value = number.into_inner();
-            }
-        }
-        DeValue::String(text) => *text = plain(text).into(),
-        _ => {}
+        DeValue::String(text) if key == "gossips" => *text = plain(text).into(),
+        _ => normalise_setting(key, value),
     }
-}
-
-pub(super) fn plain(text: &str) -> String {
-    Vec::from_iter(text.split_whitespace()).join(" ").to_lowercase().replace('_', "-")
 }
 
 /// Keys and the items of a cart keep their capitals.
@@ -64,15 +39,4 @@ fn step(text: &str) -> String {
         words.push(format!("{name}{}", plain(rest)));
     }
     words.join(" ")
-}
-
-/// Names a character that word processors and web pages put in place of a plain one.
-pub(super) fn look_alike(character: char) -> Option<&'static str> {
-    match character {
-        '\u{a0}' | '\u{202f}' => Some("a no-break space"),
-        '\u{2000}'..='\u{200d}' | '\u{3000}' => Some("a special space"),
-        '\u{2018}'..='\u{201f}' => Some("a curly quote"),
-        '\u{2010}'..='\u{2015}' => Some("a long dash"),
-        _ => None,
-    }
 }

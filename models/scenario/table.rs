@@ -2,6 +2,7 @@
 
 use super::{Problem, ScenarioError, limits::between};
 use dynamo_protocol::{names, settings::Given};
+use dynamo_text::internal::{given, look_alike_at};
 use std::str::FromStr;
 use toml::{
     Spanned,
@@ -38,17 +39,8 @@ impl<'t> Source<'t> {
                 "write `key = value` lines under `[table]` headers, and commas between the items of a list"
             }
         };
-        let line = self.text.get(..offset).and_then(|it| it.rfind('\n')).map_or(0, |it| it + 1);
-        let look_alike = |from: usize| {
-            let rest = self.text.get(from..)?.split(['\n', '#', '"', '\'']).next()?;
-            rest.chars().find_map(super::spelling::look_alike)
-        };
-        let problem = match look_alike(offset).or(look_alike(line)) {
-            Some(name) => {
-                Problem::new(format!("the line has {name}"), "replace it by the plain character")
-            }
-            None => Problem::new(format!("the text is not TOML, {message}"), help),
-        };
+        let problem = look_alike_at(self.text, offset)
+            .unwrap_or_else(|| Problem::new(format!("the text is not TOML, {message}"), help));
         let end = offset.min(self.text.trim_end().len());
         let before = String::from_utf8_lossy(&self.text.as_bytes()[..end]);
         let column = 1 + before.chars().rev().take_while(|&c| c != '\n').count();
@@ -193,15 +185,7 @@ impl<'t> Table<'t> {
     }
 
     pub(super) fn given(&self, key: &str) -> Option<Given> {
-        let value = self.get(key)?.get_ref();
-        Some(match value {
-            DeValue::String(text) => Given::Text(text.clone().into_owned()),
-            DeValue::Integer(number) => {
-                let number = i64::from_str_radix(number.as_str(), number.radix());
-                Given::Number(number.unwrap_or(i64::MAX))
-            }
-            _ => Given::Other(value.type_str().into()),
-        })
+        Some(given(self.get(key)?.get_ref()))
     }
 
     /// The integer under `key`, if present. It must be between `low` and `high`.

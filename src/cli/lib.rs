@@ -15,6 +15,7 @@ mod help;
 mod lab;
 mod settings;
 mod signals;
+mod spelling;
 mod store;
 mod unused;
 
@@ -133,8 +134,9 @@ fn words(given: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
 const END_OF_NODES: &str = ";";
 
 /// Parses the command line, and warns of flags that have no effect.
-fn parse(words: Vec<OsString>) -> Result<Cli, clap::Error> {
+fn parse(mut words: Vec<OsString>) -> Result<Cli, clap::Error> {
     let mut command = help::command();
+    spelling::normalise(&command, &mut words);
     let matches = command.try_get_matches_from_mut(words)?;
     unused::warnings(&command, &matches).into_iter().for_each(tell);
     Cli::from_arg_matches(&matches)

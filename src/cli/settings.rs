@@ -3,6 +3,7 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use dynamo_protocol::internal::plain;
 use dynamo_protocol::level::Count;
 use dynamo_protocol::names::Problem;
 use dynamo_protocol::settings::{Given, Quorum, SETTINGS, Setting, Settings};
@@ -60,7 +61,7 @@ impl<const IS_CHECKED: bool> FromArgMatches for SettingFlags<IS_CHECKED> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let given = SETTINGS.iter().filter_map(|setting| {
             let text = matches.get_raw(setting.key)?.next()?.to_str()?;
-            Some((setting.key, text.to_lowercase().as_str().into()))
+            Some((setting.key, plain(text).as_str().into()))
         });
         Ok(SettingFlags(given.collect()))
     }
@@ -86,7 +87,7 @@ fn flag(setting: &'static Setting, assumed: &Settings) -> Arg {
         return flag.value_name("NUMBER").value_parser(value_parser!(i64));
     }
     let names = setting.names.iter().map(|(name, about)| PossibleValue::new(*name).help(*about));
-    flag.value_name("NAME").ignore_case(true).value_parser(PossibleValuesParser::new(names))
+    flag.value_name("NAME").value_parser(PossibleValuesParser::new(names))
 }
 
 /// Parses `--pr` and `--pw`. As in Riak, 0 means that no owner has to answer.

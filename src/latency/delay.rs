@@ -59,6 +59,12 @@ pub struct Measured {
 }
 
 impl Delay {
+    /// Reads the measured delays in `file`.
+    pub(super) fn measured(file: &Path) -> Result<Delay> {
+        let unread = Measured { file: file.into(), values: Arc::default(), about: String::new() };
+        Delay::Empirical(unread).delay(Path::new(""))
+    }
+
     /// Returns a copy that is ready for drawing: its measured values are loaded and its parameters
     /// are checked. Paths are relative to `folder`.
     pub fn delay(&self, folder: &Path) -> Result<Delay> {

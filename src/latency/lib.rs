@@ -102,9 +102,14 @@ impl Legs {
     }
 }
 
-/// Parses the name of a latency distribution: one of [`NAMES`], `exponential:RATE:RATE`, or a file
-/// that ends in `.toml`.
+/// Parses the name of a latency distribution: one of [`NAMES`], `exponential:RATE:RATE`, a file
+/// that ends in `.toml`, or a file of measured delays, from which all four legs draw.
 pub fn legs(name: &str) -> Result<Legs> {
+    legs_in(name, Path::new(""))
+}
+
+/// Like [`legs`], but a file of measured delays is relative to `folder`.
+fn legs_in(name: &str, folder: &Path) -> Result<Legs> {
     if let Some(legs) = Legs::named(name) {
         return Ok(legs);
     }
@@ -117,10 +122,15 @@ pub fn legs(name: &str) -> Result<Legs> {
     if path.extension().is_some_and(|extension| extension == "toml") {
         return from_file(path);
     }
+    let path = &folder.join(path);
+    if path.is_file() || name.contains(['/', '#']) || (name.contains('.') && !name.contains(':')) {
+        let delay = Delay::measured(path)?;
+        return Legs::of(delay.clone(), delay);
+    }
     match nearest(name, &NAMES) {
         Some(known) => bail!("the distribution {name:?} is unknown; did you mean {known}?"),
         None => bail!(
-            "the distribution {name:?} is unknown; use {}, exponential:RATE:RATE or a file that ends in .toml",
+            "the distribution {name:?} is unknown; use {}, exponential:RATE:RATE, a table of delays or a file that ends in .toml",
             NAMES.join(", ")
         ),
     }
@@ -168,7 +178,7 @@ impl Latency {
     /// order. Paths of measured values are relative to `folder`.
     pub fn legs(&self, folder: &Path) -> Result<[Delay; 4]> {
         let (name, Legs { w, a, r, s, remote, .. }) = match self {
-            Latency::Legs(name) => (name.as_str(), legs(name)?),
+            Latency::Legs(name) => (name.as_str(), legs_in(name, folder)?),
             Latency::Each(legs) => ("of each leg", legs.clone().load(folder)?),
             Latency::All(delay) => {
                 let delay = delay.delay(folder)?;

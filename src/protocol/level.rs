@@ -253,7 +253,7 @@ impl FromStr for Count {
             let problem = || Problem::new(format!("the level is {text}"), "use 1 to N replicas");
             return number.map(Count::Number).ok_or_else(problem);
         }
-        let name = text.to_lowercase().replace('_', "-");
+        let name = crate::internal::plain(text);
         let aliases = [("local-one", 1), ("two", 2), ("three", 3)]
             .map(|(name, it)| (name, Count::Number(it)));
         let count = Count::NAMES.iter().chain(&aliases).find(|it| it.0 == name).map(|it| it.1);

@@ -125,6 +125,12 @@ pub mod internal {
         forget_request, forget_spent_origins, has_spent_origin,
     };
 
+    /// The usual spelling of a name that a user has written: lower case, `-` for `_`, single spaces.
+    pub fn plain(text: &str) -> alloc::string::String {
+        let words = alloc::vec::Vec::from_iter(text.split_whitespace());
+        words.join(" ").to_lowercase().replace('_', "-")
+    }
+
     /// The last input of a process that stops cleanly. Flush the store first.
     pub const STOP: crate::door::Input = crate::door::STOP;
 }

@@ -1,10 +1,11 @@
 //! Parses TOML files with a table `[cluster]`, and reports errors with their line.
 
-use dynamo_protocol::names;
-use dynamo_protocol::settings::{BadSetting, CLUSTER_KEYS, Given, Settings};
+use dynamo_protocol::settings::{BadSetting, CLUSTER_KEYS, Settings};
+use dynamo_protocol::{internal::plain, names};
+use dynamo_text::internal::{given, look_alike_at, normalise, normalise_setting};
 use serde::de::DeserializeOwned;
 use std::path::Path;
-use toml::de::{DeTable, DeValue, Deserializer, ValueDeserializer};
+use toml::de::{DeTable, Deserializer, ValueDeserializer};
 
 /// An error in a file, as "FILE:LINE: problem: what to do".
 #[derive(Debug, thiserror::Error)]
@@ -38,8 +39,18 @@ pub fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
             1 + text.as_bytes()[..offset.min(text.len())].iter().filter(|b| **b == b'\n').count();
         BadFile { place: format!("{}:{line}", file.display()), problem }
     };
-    let document = DeTable::parse(text);
-    let cluster = document.as_ref().ok().and_then(|document| document.get_ref().get("cluster"));
+    let unreadable = |error: toml::de::Error| {
+        let message = error.message().replace('\n', ", ");
+        let help = if message.starts_with("missing") { "add it" } else { "correct or remove it" };
+        bad(error.span().map_or(0, |span| span.start), format!("{message}: {help}"))
+    };
+    let mut document = DeTable::parse(text).map_err(|error| {
+        let offset = error.span().map_or(0, |span| span.start);
+        look_alike_at(text, offset)
+            .map_or_else(|| unreadable(error), |it| bad(offset, it.to_string()))
+    })?;
+    normalise_cluster(document.get_mut());
+    let cluster = document.get_ref().get("cluster");
     let entries = cluster.and_then(|cluster| cluster.get_ref().as_table());
     let to_blame = |error: BadSetting| {
         let value = error.key.and_then(|key| entries?.get(key)).or(cluster);
@@ -55,12 +66,7 @@ pub fn parse_with_extra<T: DeserializeOwned, Extra: DeserializeOwned>(
         }
         Settings::read(None, |key| Some(given(entries.get(key)?.get_ref()))).map_err(to_blame)?;
     }
-    let unreadable = |error: toml::de::Error| {
-        let message = error.message().replace('\n', ", ");
-        let help = if message.starts_with("missing") { "add it" } else { "correct or remove it" };
-        bad(error.span().map_or(0, |span| span.start), format!("{message}: {help}"))
-    };
-    let mut rest = document.clone().map_err(unreadable)?;
+    let mut rest = document.clone();
     let extra = extra.and_then(|name| rest.get_mut().remove(name));
     let extra = extra.map(|table| Extra::deserialize(ValueDeserializer::from(table)));
     let read = T::deserialize(Deserializer::from(rest)).map_err(unreadable)?;
@@ -72,13 +78,10 @@ fn unknown_key(key: &str) -> String {
     format!("key `{key}` is unknown in [cluster]: {}", names::help(key, CLUSTER_KEYS))
 }
 
-fn given(value: &DeValue<'_>) -> Given {
-    match value {
-        DeValue::String(text) => Given::Text(text.clone().into_owned()),
-        DeValue::Integer(number) => {
-            let number = i64::from_str_radix(number.as_str(), number.radix());
-            Given::Number(number.unwrap_or(i64::MAX))
-        }
-        _ => Given::Other(value.type_str().into()),
-    }
+/// Rewrites the spellings of `[cluster]`. The rest of a file has paths and names, which must stay.
+fn normalise_cluster(root: &mut DeTable<'_>) {
+    let (mut cluster, rest): (DeTable<'_>, DeTable<'_>) =
+        std::mem::take(root).into_iter().partition(|(key, _)| plain(key.get_ref()) == "cluster");
+    normalise(&mut cluster, normalise_setting);
+    root.extend(rest.into_iter().chain(cluster));
 }

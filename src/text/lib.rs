@@ -1,5 +1,8 @@
 //! Reads text files. Handles byte order marks and UTF-16, and refuses files that are too large.
 
+#[doc(hidden)]
+pub mod internal;
+
 use anyhow::{Context as _, Result, ensure};
 use std::fs::File;
 use std::io::Read as _;

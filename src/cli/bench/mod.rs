@@ -39,7 +39,7 @@ const MIN_GRACE: Duration = Duration::from_secs(5);
 #[serde(rename_all = "kebab-case")]
 pub struct Load {
     /// The mix of operations: a YCSB workload, or inserts only
-    #[arg(long, default_value = "a", ignore_case = true)]
+    #[arg(long, default_value = "a")]
     pub workload: Workload,
     /// The distribution of requests over keys
     #[arg(long, default_value = "zipfian")]

@@ -14,6 +14,7 @@ pub enum Cause {
     DeleteWithoutContext,
     NeverRead,
     NoFinalRead,
+    SkippedLine,
 }
 
 impl Cause {
@@ -27,6 +28,11 @@ impl Cause {
     fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Cause::Nemesis => ("nemesis", "Events of the nemesis", "They are not checked"),
+            Cause::SkippedLine => (
+                "skipped-line",
+                "Skipped lines",
+                "They continue an error, or are other messages of the log",
+            ),
             Cause::Unanswered => {
                 ("unanswered", "Calls without an answer", "Such a write may take effect or not")
             }

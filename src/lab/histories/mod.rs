@@ -9,6 +9,7 @@ mod data;
 mod entry;
 mod events;
 mod kind;
+mod lines;
 mod logs;
 mod pairs;
 mod records;
@@ -23,13 +24,17 @@ use caveats::{Cause, Caveats};
 use data::Data;
 use dynamo_judge::clients::{Event, Store};
 use entry::Entry;
+use flate2::read::MultiGzDecoder;
 use kind::Kind;
 use records::Records;
-use std::io::{BufRead, Read as _};
+use std::io::{BufRead, Read};
 use std::ops::Range;
 
 /// The maximum size of a history, which is checked in memory.
 const MAX_BYTES: u64 = 1 << 30;
+
+/// The first bytes of a gzip file.
+const GZIP: [u8; 2] = [0x1f, 0x8b];
 
 /// Facts about the tested store that the user supplies, because they cannot always be inferred from
 /// the history.
@@ -68,13 +73,11 @@ impl History {
     /// set even if no operation shows that.
     #[doc(hidden)]
     pub fn read(input: impl BufRead, assumed: &Assumed, is_set: bool) -> Result<History> {
-        let mut bytes = Vec::new();
-        input.take(MAX_BYTES + 1).read_to_end(&mut bytes).context("it cannot be read")?;
-        let gibibytes = MAX_BYTES >> 30;
-        ensure!(
-            bytes.len() as u64 <= MAX_BYTES,
-            "it is larger than {gibibytes} GiB; split the history by key"
-        );
+        let mut bytes = read_all(input, "it cannot be read")?;
+        if bytes.starts_with(&GZIP) {
+            bytes =
+                read_all(MultiGzDecoder::new(&bytes[..]), "its gzip data is damaged or cut off")?;
+        }
         let mut records = Records::new(dynamo_text::decode(bytes)?)?;
         let (mut notes, mut caveats) = (Vec::new(), Caveats::default());
         let mut entries = entries(&mut records, &mut caveats)?;
@@ -163,10 +166,21 @@ impl History {
     }
 }
 
+fn read_all(input: impl Read, failure: &'static str) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(MAX_BYTES + 1).read_to_end(&mut bytes).context(failure)?;
+    let gibibytes = MAX_BYTES >> 30;
+    ensure!(
+        bytes.len() as u64 <= MAX_BYTES,
+        "it is larger than {gibibytes} GiB; split the history by key"
+    );
+    Ok(bytes)
+}
+
 /// The calls and answers of all clients, in the order of the file.
 fn entries(records: &mut Records, caveats: &mut Caveats) -> Result<Vec<Entry>> {
     let (mut entries, mut number) = (Vec::new(), 0);
-    while let Some((line, record)) = records.next_record()? {
+    while let Some((line, record)) = records.next_record(caveats)? {
         number += 1;
         match Entry::of(line, number, &record).with_context(|| format!("line {line}"))? {
             Some(entry) => entries.push(entry),

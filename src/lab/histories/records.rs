@@ -1,7 +1,9 @@
 //! Splits a history into records: JSON objects or EDN maps, one after another or in one list.
-//! In Jepsen's `history.txt`, each line is a record.
+//! In Jepsen's `history.txt` and `jepsen.log`, a record is one line.
 
+use super::caveats::{Cause, Caveats};
 use super::data::{Data, Scalar};
+use super::lines::{Lines, columns, is_remark};
 use anyhow::{Result, anyhow, bail};
 use clojure_reader::edn;
 use clojure_reader::error::Code;
@@ -19,6 +21,7 @@ pub(super) struct Records {
     /// The line number at the offset `read`.
     line: u64,
     format: Format,
+    lines: Lines,
     /// Whether the last record is incomplete, for example because the program that wrote it was
     /// killed.
     pub(super) is_cut_off: bool,
@@ -40,12 +43,11 @@ impl Records {
     pub(super) fn new(text: String) -> Result<Records> {
         let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
         let first = text.trim_start_matches(is_between);
+        let lines = if first.starts_with('{') { None } else { Lines::of(&text) };
         let format = match first.strip_prefix('{').map(str::trim_start) {
             Some(inner) if inner.starts_with(['"', '}']) => Format::Json,
             Some(_) => Format::Edn,
-            None if text.lines().find(|line| !is_remark(line)).and_then(columns).is_some() => {
-                Format::Text
-            }
+            None if lines.is_some() => Format::Text,
             None if first.is_empty() || first.starts_with(['#', ';']) => Format::Edn,
             None => {
                 let begin: String = first.chars().take(20).collect();
@@ -55,7 +57,14 @@ impl Records {
                 )
             }
         };
-        Ok(Records { text, read: 0, line: 1, format, is_cut_off: false })
+        Ok(Records {
+            text,
+            read: 0,
+            line: 1,
+            format,
+            lines: lines.unwrap_or_default(),
+            is_cut_off: false,
+        })
     }
 
     pub(super) fn format(&self) -> &'static str {
@@ -67,7 +76,10 @@ impl Records {
     }
 
     /// The next record, and the line on which it ends.
-    pub(super) fn next_record(&mut self) -> Result<Option<(u64, Data)>> {
+    pub(super) fn next_record(&mut self, caveats: &mut Caveats) -> Result<Option<(u64, Data)>> {
+        if self.format == Format::Text {
+            self.skip_lines(caveats)?;
+        }
         self.skip();
         if self.read == self.text.len() || self.is_cut_off {
             return Ok(None);
@@ -148,6 +160,23 @@ impl Records {
         Ok(Data::Map(fields))
     }
 
+    /// Skips and counts the lines before the next event of Jepsen's text.
+    fn skip_lines(&mut self, caveats: &mut Caveats) -> Result<()> {
+        while let Some(line) = self.text[self.read..].split_inclusive('\n').next() {
+            if self.lines.begins_again(line) {
+                return Err(at(self.line, "another test begins here; split the log"));
+            }
+            if !is_remark(line.trim_start()) {
+                if !self.lines.skips(line) {
+                    break;
+                }
+                caveats.count(Cause::SkippedLine, self.line);
+            }
+            self.go_on(line.len());
+        }
+        Ok(())
+    }
+
     /// Skips the separators between records, and EDN's comments.
     fn skip(&mut self) {
         loop {
@@ -167,25 +196,6 @@ impl Records {
         self.line += passed.iter().filter(|byte| **byte == b'\n').count() as u64;
         self.read += bytes;
     }
-}
-
-fn is_remark(line: &str) -> bool {
-    line.trim().is_empty() || line.starts_with([';', '#'])
-}
-
-/// Splits a line of `history.txt` into process, type and operation, and the rest. The line may
-/// begin with the prefix of Jepsen's logger.
-fn columns(line: &str) -> Option<([&str; 3], &str)> {
-    let logged = line.split_once("jepsen.util").filter(|(prefix, _)| prefix.contains("INFO"));
-    let mut rest = logged.map_or(line, |(_, rest)| rest.trim_start_matches([' ', '-', ':'])).trim();
-    let words = [(); 3].map(|()| {
-        let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-        rest = after.trim_start();
-        word.trim_start_matches(':')
-    });
-    let is_event =
-        matches!(words[1], "invoke" | "ok" | "fail" | "info") && !words[0].ends_with("type");
-    is_event.then_some((words, rest))
 }
 
 /// Parses the first EDN collection in `text`, and finds its end. `None` if it is not closed.

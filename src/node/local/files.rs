@@ -49,7 +49,8 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
 #[inline]
 pub(super) fn has_other_settings(file: &Path, config: &NodeConfig) -> bool {
     let text = fs::read_to_string(file).unwrap_or_default();
-    toml::from_str::<NodeConfig>(&text).is_ok_and(|it| it.cluster != config.cluster)
+    dynamo_shell::file::parse::<NodeConfig>(file, &text, |_| Ok(()))
+        .is_ok_and(|it| it.cluster != config.cluster)
 }
 
 #[inline]

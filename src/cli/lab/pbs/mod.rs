@@ -33,7 +33,7 @@ const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 /// the write when the read arrived. Nothing fails, and nothing is repaired.
 #[derive(Args)]
 #[command(after_help = "\
-A file for --distribution has a delay in milliseconds for each leg, and optionally `remote`, which is \
+A .toml file for --distribution has a delay in milliseconds for each leg, and optionally `remote`, which is \
 added to both ways of all replicas but one:
   w = { pareto = { scale = 1.05, shape = 1.51 } }
   a = { normal = { mean = 5, deviation = 2 } }
@@ -54,7 +54,8 @@ pub(crate) struct PbsArgs {
     /// The distribution of message delays. Presets from the PBS paper: lnkd-ssd, lnkd-disk, ymmr,
     /// ymmr-code (ymmr as in the paper's simulator) and wan. Or
     /// exponential:RATE_OF_W:RATE_OF_THE_OTHERS, with rates per millisecond for the write message
-    /// and for the other messages. Or a file that ends in .toml
+    /// and for the other messages. Or a table of measured one-way delays, for all four messages. Or
+    /// a file that ends in .toml
     #[arg(long, value_name = "NAME", required_unless_present = "table")]
     distribution: Option<String>,
     /// Replicas of a key
@@ -104,6 +105,7 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
     let legs = dynamo_latency::legs(name)?;
     let sources: BTreeSet<_> =
         [&legs.w, &legs.a, &legs.r, &legs.s].iter().flat_map(|it| it.sources()).collect();
+    let is_one_table = !sources.is_empty() && !name.ends_with(".toml");
     let (legs, name) = match args.local {
         true => (legs.with_local_coordinators(), format!("{name} (local coordinators)")),
         false => (legs, name.clone()),
@@ -131,7 +133,11 @@ pub(crate) fn run(args: PbsArgs) -> anyhow::Result<ExitCode> {
         }
         format!("{object:#}")
     } else {
-        let read: String = sources.iter().map(|source| format!("Read {source}\n")).collect();
+        let mut read: String = sources.iter().map(|source| format!("Read {source}\n")).collect();
+        if is_one_table {
+            read +=
+                "Each sample counts as the one-way delay of one message, not as a round trip.\n";
+        }
         read + &text(&args, &name, quorum, &outcome)
     };
     say(format_args!("{text}\n"))?;

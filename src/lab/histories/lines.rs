@@ -1,0 +1,99 @@
+//! Tells the events in Jepsen's text from its other lines. A damaged event must not pass for another
+//! line, because the verdict could depend on it.
+
+use std::collections::BTreeSet;
+
+/// Follows a text line by line.
+#[derive(Default)]
+pub(super) struct Lines {
+    /// Whether the text is a log, which has other messages anywhere.
+    is_log: bool,
+    last: Last,
+    processes: BTreeSet<String>,
+}
+
+/// The last message, which the next line may continue.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Last {
+    #[default]
+    Event,
+    /// A `fail` or `info` event, which ends in free text.
+    Error,
+    /// Another message of a log. Jepsen's analysis repeats events there, without the logger's prefix.
+    Other,
+}
+
+impl Lines {
+    /// `None` if `text` is neither a log with events, nor begins with an event.
+    pub(super) fn of(text: &str) -> Option<Lines> {
+        let is_log = text.lines().any(|line| logged(line).is_some() && columns(line).is_some());
+        let first = text.lines().find(|line| !is_remark(line)).and_then(columns);
+        (is_log || first.is_some()).then(|| Lines { is_log, ..Lines::default() })
+    }
+
+    /// Takes the next line, and says whether to skip it.
+    pub(super) fn skips(&mut self, line: &str) -> bool {
+        let is_skipped = match (logged(line), self.last) {
+            (Some(message), _) => !self.is_like_event(message),
+            (None, Last::Other) => true,
+            (None, Last::Event) if !self.is_log => false,
+            (None, _) => !self.is_like_event(line),
+        };
+        if is_skipped && self.is_log {
+            self.last = Last::Other;
+        } else if !is_skipped && let Some(([process, kind, _], _)) = columns(line) {
+            self.processes.insert(process.into());
+            self.last = if matches!(kind, "fail" | "info") { Last::Error } else { Last::Event };
+        }
+        is_skipped
+    }
+
+    /// Whether `line` begins another test in the same log.
+    pub(super) fn begins_again(&self, line: &str) -> bool {
+        !self.processes.is_empty() && line.contains("jepsen.core") && line.contains("Running test")
+    }
+
+    /// Whether `line` has two of the first three columns of an event.
+    fn is_like_event(&self, line: &str) -> bool {
+        let mut words = line.split_whitespace();
+        let [first, second, third] = [(); 3].map(|()| words.next().unwrap_or_default());
+        let process = first.trim_start_matches(':');
+        let is_process = process == "nemesis"
+            || process.parse::<u64>().is_ok()
+            || self.processes.contains(process);
+        match columns(line) {
+            Some(([_, kind, _], _)) => is_process || kind == "invoke" || third.starts_with(':'),
+            None => second.starts_with(':') && (is_process || is_type(process)),
+        }
+    }
+}
+
+pub(super) fn is_remark(line: &str) -> bool {
+    line.trim().is_empty() || line.starts_with([';', '#'])
+}
+
+fn is_type(word: &str) -> bool {
+    matches!(word, "invoke" | "ok" | "fail" | "info")
+}
+
+/// The message of a line, if the line is from a logger that writes Jepsen's events.
+fn logged(line: &str) -> Option<&str> {
+    let (_, message) = ["jepsen.util", "jepsen.print"]
+        .iter()
+        .filter_map(|logger| line.split_once(logger))
+        .filter(|(prefix, _)| prefix.contains("INFO") && !prefix.contains('"'))
+        .min_by_key(|(prefix, _)| prefix.len())?;
+    Some(message.trim_start_matches([' ', '-', ':']))
+}
+
+/// Splits a line into process, type and operation, and the rest. The line may begin with the prefix
+/// of Jepsen's logger.
+pub(super) fn columns(line: &str) -> Option<([&str; 3], &str)> {
+    let mut rest = logged(line).unwrap_or(line).trim();
+    let words = [(); 3].map(|()| {
+        let (word, after) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
+        rest = after.trim_start();
+        word.trim_start_matches(':')
+    });
+    (is_type(words[1]) && !words[0].ends_with("type")).then_some((words, rest))
+}
