@@ -38,6 +38,8 @@ const RIAK: &[&str] = &[
      --durability buffered. A crash here is a power cut or a crash of the machine. For o_sync, add --durability durable.",
     "A node that has lost its disk answers reads at once, and its \"not found\" counts towards R (notfound_ok). Ours \
      first copies from all other owners, so a lost disk can break there what holds here.",
+    "Its W counts vnodes, which may share a machine: a node that is cut off runs all fallback vnodes itself. So one lost \
+     disk can lose an acknowledged write there, unless the bucket sets node_confirms (default 0). Our W counts machines.",
 ];
 
 impl Like {
