@@ -28,8 +28,9 @@ const SPAWNED: &str = r#"Three nodes listen on UDP ports 3000 to 3002. Try `nc -
     {"get": {"key": "cart"}}
     {"put": {"key": "cart", "value": "milk, tea", "context": "THE CONTEXT OF THE GET"}}
 
-Any other line gets no answer. Stateright saves each node in a file *.storage
-in this folder. To keep data, use `dynamo node`."#;
+Any other line gets no answer. A key and all its values must fit in about
+32,000 bytes. Stateright saves each node in a file *.storage in this folder.
+To keep data, use `dynamo node`."#;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let scenario = Scenario::parse(SCENARIO, "actor.rs")?;
@@ -81,6 +82,8 @@ fn spawn(scenario: &Scenario, address: impl Fn(u8) -> SocketAddrV4) -> Result<()
 mod tests {
     use super::*;
     use serde_json::{Value, json};
+    use stateright::actor::{Actor, Command, Out};
+    use std::borrow::Cow;
     use std::time::Duration;
 
     fn scenario() -> Scenario {
@@ -99,6 +102,36 @@ mod tests {
     fn the_explorer_opens_with_the_verdicts() {
         let summary = explorer(&scenario()).unwrap().summary();
         assert_eq!(summary, "Every property holds within the scenario's bounds");
+    }
+
+    #[test]
+    fn a_spawned_node_lets_a_cancelled_timer_fire_without_effect() {
+        let address = |node| SocketAddrV4::new(Ipv4Addr::LOCALHOST, u16::from(node));
+        let actors = NodeActor::at(&scenario(), address).unwrap();
+        let start =
+            |(id, it): &(_, NodeActor)| Cow::Owned(it.on_start(*id, &None, &mut Out::new()));
+        let mut states = Vec::from_iter(actors.iter().map(start));
+        let put = json::decode(br#"{"put": {"key": "cart", "value": "milk"}}"#).unwrap();
+        let (mut messages, mut fired) = (vec![(address(9).into(), actors[0].0, put)], 0);
+        while let Some((from, to, message)) = messages.pop() {
+            let Some(node) = actors.iter().position(|it| it.0 == to) else { continue };
+            let (actor, state, mut out) = (&actors[node].1, &mut states[node], Out::new());
+            actor.on_msg(to, state, from, message, &mut out);
+            for command in out {
+                match command {
+                    Command::Send(next, message) => messages.push((to, next, message)),
+                    Command::CancelTimer(timer) => panic!("`spawn` would keep {timer:?}"),
+                    Command::SetTimer(timer, delay) if delay.is_empty() => {
+                        let mut out = Out::new();
+                        actor.on_timeout(to, state, &timer, &mut out);
+                        assert!(out.is_empty());
+                        fired += 1;
+                    }
+                    _ => {}
+                }
+            }
+        }
+        assert!(fired > 0);
     }
 
     #[test]

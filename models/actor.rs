@@ -9,14 +9,14 @@ use crate::scenario::Scenario;
 use crate::stateright::{Msg, OwnedTimer};
 use ::stateright::actor::{Actor, Id, Out};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start};
+use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::membership::Command;
 use dynamo_protocol::node::Node;
 use dynamo_protocol::store::RecordKey;
 use dynamo_protocol::versions::{Epoch, Incarnation, Stamp};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::net::SocketAddrV4;
 use std::sync::Arc;
@@ -53,6 +53,8 @@ pub struct NodeState {
     /// The effects of the node's last step. The model reads them, but equality and hashing ignore
     /// them.
     pub(crate) effects: Effects,
+    /// The cancelled timers of a spawned actor that have yet to fire. Always empty in a model.
+    cancelled: BTreeSet<Timer>,
 }
 
 /// An event on a node's own machine. The model delivers it through Stateright's `on_random`.
@@ -111,7 +113,10 @@ impl Actor for NodeActor {
         timer: &OwnedTimer,
         out: &mut Out<Self>,
     ) {
-        self.handle(state.to_mut(), [Input::Timer(timer.1)], out);
+        let state = state.to_mut();
+        if !state.cancelled.remove(&timer.1) {
+            self.handle(state, [Input::Timer(timer.1)], out);
+        }
     }
 
     fn on_random(
@@ -155,6 +160,9 @@ impl Actor for NodeActor {
 impl NodeActor {
     /// Builds the actors of a scenario's nodes for [`stateright::actor::spawn`]. `address` gives
     /// the address of n0, n1, ...
+    ///
+    /// Each message is one datagram. With [`json`](crate::stateright::json), a key and all its
+    /// siblings must therefore fit in about 32,000 bytes.
     pub fn at(
         scenario: &Scenario,
         address: impl Fn(u8) -> SocketAddrV4,
@@ -181,7 +189,7 @@ impl NodeActor {
         inputs: impl IntoIterator<Item = Input>,
         out: &mut Out<Self>,
     ) {
-        let NodeState { node, callers, effects } = state;
+        let NodeState { node, callers, effects, cancelled } = state;
         let before = node.store().clone();
         effects.0 = inputs.into_iter().flat_map(|input| self.variant.handle(node, input)).collect();
         // Queue the save before any send. Stateright runs commands in order, so no message leaves
@@ -206,7 +214,14 @@ impl NodeActor {
                     }
                 }
                 Effect::SetTimer { timer, delay } => {
+                    cancelled.remove(&timer);
                     out.set_timer((self.id, timer), duration(delay)..2 * duration(delay));
+                }
+                // Stateright 0.31's `spawn` scans all timers in each step, and forgets only those that
+                // have fired. So let the timer fire at once, and ignore it.
+                Effect::CancelTimer(timer) if matches!(self.machine, Machine::Real) => {
+                    cancelled.insert(timer);
+                    out.set_timer((self.id, timer), AT_ONCE..AT_ONCE);
                 }
                 Effect::CancelTimer(timer) => out.cancel_timer((self.id, timer)),
                 Effect::Note(_) => {}
@@ -215,6 +230,9 @@ impl NodeActor {
         callers.retain(|id, _| node.is_pending(*id));
     }
 }
+
+/// Not zero: `spawn` panics if a timer is due exactly now.
+const AT_ONCE: Duration = Duration::from_nanos(1);
 
 /// The minimum duration of a timer in a spawned actor. Model checking ignores durations.
 fn duration(delay: Delay) -> Duration {
@@ -253,7 +271,12 @@ pub(crate) fn now() -> u64 {
 
 impl NodeState {
     pub(crate) fn of(node: Node<Disk>) -> NodeState {
-        NodeState { node, callers: BTreeMap::new(), effects: Effects::default() }
+        NodeState {
+            node,
+            callers: BTreeMap::new(),
+            effects: Effects::default(),
+            cancelled: BTreeSet::new(),
+        }
     }
 }
 
