@@ -32,4 +32,6 @@ jobs:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
+      - name: Draw a seed for the property tests
+        run: echo "PROPTEST_RNG_SEED=$(shuf -i 1-4000000000 -n 1)" | tee -a "$GITHUB_ENV"
       - run: .ci/thorough ${{ matrix.stages }}
