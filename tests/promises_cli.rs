@@ -284,6 +284,13 @@ fn presets_follow_the_other_flags_as_their_stores_do() {
 }
 
 #[test]
+fn a_yes_that_riak_can_break_says_so() {
+    let text = said("--like riak --durability durable");
+    let yes = text.split("Yes  ").find(|it| it.starts_with("An acknowledged write survives"));
+    assert!(yes.unwrap().contains("In Riak:    W counts vnodes"), "{text}");
+}
+
+#[test]
 fn advice_has_only_settings_of_the_compared_store() {
     let text = said("--like cassandra-one").split_whitespace().collect::<Vec<_>>().join(" ");
     for advice in text.split("To get it:").skip(1).filter_map(|it| it.split('.').next()) {

@@ -132,7 +132,7 @@ impl FromStr for Extra {
         }
         let faults = Fault::ALL.iter().copied().map(Extra::Fault);
         let all = faults.chain([Extra::Down, Extra::DiskCheck, Extra::Confirmation]);
-        let known = all.clone().find(|it| it.name().eq_ignore_ascii_case(&text.replace('_', "-")));
+        let known = all.clone().find(|it| it.name() == dynamo_protocol::internal::plain(text));
         known.ok_or_else(|| unknown("part", text, &Vec::from_iter(all.map(Extra::name))))
     }
 }

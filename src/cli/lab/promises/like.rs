@@ -1,7 +1,8 @@
 //! `dynamo promises --like`: the settings of other stores, and how those stores differ from ours.
 
+use crate::lab::columns::paragraph;
 use clap::ValueEnum;
-use dynamo_models::analyses::promises::{Deletes, Removal};
+use dynamo_models::analyses::promises::{Deletes, Promise, Removal};
 use dynamo_models::scenario::Cluster;
 use dynamo_protocol::settings::{DurabilityMode, Quorum, ReadRepair, Settings};
 use dynamo_protocol::versions::Versioning;
@@ -134,6 +135,13 @@ impl Like {
             holds,
             format!("{answer} {default} The other answers are about keys that are never deleted."),
         )
+    }
+
+    /// The lines that follow a "Yes" to `promise`, if the real store can still break it.
+    pub(super) fn caveat(self, promise: Promise) -> Option<String> {
+        let vnodes = "W counts vnodes, which may share a machine. Without node_confirms, one lost disk can lose the write.";
+        matches!((self, promise), (Like::Riak, Promise::NoLostWrite | Promise::DurableF))
+            .then(|| paragraph("     In Riak:    ", vnodes) + "\n")
     }
 
     /// Returns the store's name, and a list of the ways in which it differs from our implementation

@@ -61,7 +61,7 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Take the settings of another database. Other flags override them
-    #[arg(long, value_enum, ignore_case = true, value_name = "STORE", conflicts_with = "config")]
+    #[arg(long, value_enum, value_name = "STORE", conflicts_with = "config")]
     like: Option<Like>,
     #[command(flatten)]
     settings: SettingFlags,
@@ -389,7 +389,7 @@ impl PromisesArgs {
                 *last = Some(verdict);
                 text += &format!("{gap}{}", labelled(verdict, &answer.claim(), &answer.sentence()));
                 match verdict {
-                    Some(true) => {}
+                    Some(true) => text.extend(self.like.and_then(|it| it.caveat(answer.promise))),
                     _ if !is_searchable(cluster) => {}
                     Some(false) => {
                         text +=
