@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`scenario`] | the input, read from a TOML file: cluster, clients, faults, properties |
 //! | [`check`] | decides each property of a scenario with the cheapest sufficient search |
+//! | [`why`] | the settings and protections on which a verdict rests |
 //! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
 //! | `stateright` | the cluster as a Stateright model and as Stateright actors |
 //! | [`cluster_model`] | real protocol nodes, a network, clients and faults |
@@ -32,6 +33,8 @@ mod snapshot;
 #[cfg(feature = "stateright")]
 pub mod stateright;
 
+#[doc(inline)]
+pub use analyses::why;
 #[doc(hidden)]
 pub use compat::paths::*;
 pub use dynamo_cluster_model::{self as cluster_model, search};

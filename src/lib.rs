@@ -43,7 +43,7 @@ pub use {
     dynamo_models::scenario::{Property, Scenario},
     dynamo_models::search::Limits,
     dynamo_models::stateright::Snapshot,
-    dynamo_models::{check, cluster_model as model, scenario, stateright as actor, trace},
+    dynamo_models::{check, cluster_model as model, scenario, stateright as actor, trace, why},
     dynamo_sim as sim,
 };
 

@@ -102,7 +102,7 @@ fn the_checks_of_the_tutorial_are_short_and_their_advice_ends() {
             followed += 1;
         }
     }
-    assert_eq!(followed, 4);
+    assert_eq!(followed, 6);
 }
 
 #[test]

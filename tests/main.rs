@@ -59,5 +59,6 @@ mod theorems_cli;
 mod tidy;
 mod torture;
 mod trace_cli;
+mod why_cli;
 
 use dynamo_allocator as _;

@@ -6,6 +6,7 @@
 //! | `promises` | what one cluster configuration guarantees, and the faults that break it |
 //! | `theorems` | the same for many configurations, as a table |
 //! | `ways` | the search for minimal sets of faults that both of these use |
+//! | `why` | the single choices that reverse a verdict |
 //! | `museum` | known bugs of Dynamo-like stores, each with a scenario that shows it |
 //! | `families` | randomly generated scenarios, tested by seeded runs |
 //! | `shrink` | finds the parts that make a scenario too large to check |
@@ -22,3 +23,4 @@ pub mod shrink;
 pub mod situation;
 pub mod theorems;
 pub mod ways;
+pub mod why;

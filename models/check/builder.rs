@@ -1,6 +1,6 @@
 //! [`Check`], the entry point for checking a scenario.
 
-use super::choose::budgets::first_states;
+use super::choose::budgets::{THOROUGH_STATES, first_states};
 use super::choose::placed::Placed;
 use super::choose::question::{Aim, Question};
 use super::choose::storage::Storage;
@@ -90,9 +90,11 @@ pub struct Check<'a> {
     pub(super) examples: Vec<Marks>,
     pub(super) is_test: bool,
     pub(super) keeps_placement: bool,
+    /// See `Task::owed_states`.
+    pub(crate) owed_states: u64,
     encoding: Encoding,
     engine: Option<Engine>,
-    pub(super) variant: Variant,
+    pub(crate) variant: Variant,
     #[cfg(feature = "stateright")]
     own: Vec<UserProperty>,
     overflow: Option<&'a Path>,
@@ -114,6 +116,7 @@ impl<'a> Check<'a> {
             examples: Vec::new(),
             is_test: false,
             keeps_placement: false,
+            owed_states: THOROUGH_STATES,
             engine: None,
             variant: Variant::default(),
             #[cfg(feature = "stateright")]
@@ -315,6 +318,7 @@ impl<'a> Check<'a> {
         }
         #[cfg(feature = "stateright")]
         let placed = question.ask_own(std::mem::take(&mut self.own), placed)?;
+        question.tasks.iter_mut().for_each(|it| it.owed_states = self.owed_states);
         if focus.ends_at_first_run {
             question.aim = Aim::FirstRun;
         }

@@ -5,7 +5,7 @@ use crate::search::{Limits, Progress, Stopped};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Deadline {
-    pub(super) limits: Limits,
+    pub(crate) limits: Limits,
     began: Instant,
 }
 
@@ -25,7 +25,7 @@ impl Deadline {
     }
 
     /// Whether the time is up, or the user has interrupted.
-    pub(super) fn met(&self) -> Option<Stopped> {
+    pub(crate) fn met(&self) -> Option<Stopped> {
         let Limits { time, stop, .. } = self.limits;
         let clock = Limits { time, stop, ..Limits::default() };
         clock.met(&Progress::default(), 0, self.began.elapsed())

@@ -81,7 +81,7 @@ impl Report {
 }
 
 impl Status {
-    pub(super) fn has_no_run(self) -> bool {
+    pub(crate) fn has_no_run(self) -> bool {
         matches!(self, Status::Holds | Status::Unreachable)
     }
 

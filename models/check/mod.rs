@@ -22,11 +22,11 @@ mod gaps;
 pub mod internal;
 pub(crate) mod monitor;
 pub(crate) mod proved;
-mod run;
+pub(crate) mod run;
 pub(crate) mod word;
 
 pub use builder::{Check, Encoding, Engine};
-use deadline::Deadline;
+pub(crate) use deadline::Deadline;
 #[doc(hidden)]
 pub use delays::with_delays;
 pub use delays::{Cleared, Runs};

@@ -1,8 +1,10 @@
 //! The key `down` of `[faults]`: members that are down from the start, which all others have noticed.
 
 use super::limits::between;
+use super::spelling::plain;
 use super::table::Table;
-use super::{Faults, Problem, Scenario, ScenarioError};
+use super::{Faults, MAX_NODES, Problem, Scenario, ScenarioError, large};
+use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::fmt;
 
@@ -22,6 +24,16 @@ impl Down {
     /// `count` must be below 8.
     pub(super) fn any(count: u8) -> Down {
         Down { nodes: (1 << count) - 1, is_named: false }
+    }
+
+    /// Each node must be below 8.
+    pub(super) fn named(nodes: &[u8]) -> Down {
+        Down { nodes: nodes.iter().fold(0, |all, it| all | 1 << it), is_named: true }
+    }
+
+    /// The number in `down = 2`, and otherwise 0.
+    pub(super) fn unnamed(self) -> usize {
+        if self.is_named { 0 } else { self.nodes().count() }
     }
 
     #[inline]
@@ -72,7 +84,7 @@ impl Down {
         Down::check(scenario)?;
         let down = &mut scenario.faults.zones.scope.down;
         if down.is_named {
-            return Err(Problem::new(format!("down names {down}"), "add the node in the file"));
+            return Err(Problem::new("down names its nodes", "add the node in the file"));
         }
         down.nodes = down.nodes << 1 | 1;
         Down::check(scenario)
@@ -122,32 +134,74 @@ impl fmt::Display for Down {
     }
 }
 
+/// Takes the `named` nodes down. A large cluster then becomes the smaller one that stands for it.
+pub fn take_down(scenario: &mut Scenario, named: &[u8]) -> Result<(), Problem> {
+    if scenario.cluster.nodes > MAX_NODES {
+        large::reduce(scenario, named)?;
+    } else if !named.is_empty() {
+        scenario.faults.zones.scope.down = Down::named(named);
+    }
+    Down::check(scenario)
+}
+
+/// The nodes whose entry in `zones` is `name`, apart from its spelling.
+pub fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<u8>, Problem> {
+    let mut known = Vec::from_iter(zones.iter().map(String::as_str).filter(|it| !it.is_empty()));
+    known.sort_unstable();
+    known.dedup();
+    match Vec::from_iter(known.iter().filter(|it| plain(it) == plain(name)))[..] {
+        [zone] => Ok((0..=u8::MAX).zip(zones).filter(|it| it.1 == zone).map(|it| it.0).collect()),
+        [] if known.is_empty() => Err(Problem::new(
+            format!("down is `{name}`, but the nodes have no zones"),
+            "give them zones, or write how many are down",
+        )),
+        [] => Err(unknown("zone", name, &known)),
+        _ => Err(Problem::new(format!("several zones are spelled like `{name}`"), "rename one")),
+    }
+}
+
 pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), ScenarioError> {
-    let Some(table) = root.table("[faults]")? else { return Ok(()) };
-    let Some(value) = table.get(KEY) else { return Ok(()) };
-    let fail = |problem| table.problem_with(KEY, problem);
-    let help = "write how many, as in `down = 2`, or which, as in `down = [0, 2]`";
-    let last = scenario.founders() - 1;
-    let mut down = Down::default();
-    if value.get_ref().is_integer() {
-        down = Down::any(table.bounded(KEY, 0, last)?.unwrap_or(0));
-    } else {
-        for item in table.array(KEY, help)? {
-            let name = item.get_ref().as_str().map(super::steps::node_number);
-            let number = item.get_ref().as_integer().map(|it| it.as_str()).or(name);
-            let node: Option<i64> = number.and_then(|it| it.parse().ok());
-            let node =
-                node.ok_or_else(|| fail(Problem::new("an item of down is not a node", help)))?;
-            between("a node of down", node, 0, last.into()).map_err(fail)?;
-            if down.has(node as u64) {
-                return Err(fail(Problem::new(
-                    format!("down names n{node} twice"),
-                    "name it once",
-                )));
-            }
-            down = Down { nodes: down.nodes | 1 << node, is_named: true };
+    let (mut table, mut key, mut named) = (root.required_table("[cluster]")?, "nodes", Vec::new());
+    if let Some(faults) = root.table("[faults]")? {
+        if faults.get(KEY).is_some_and(|it| it.get_ref().is_integer()) {
+            let count = faults.bounded(KEY, 0, scenario.founders().min(MAX_NODES) - 1)?;
+            scenario.faults.zones.scope.down = Down::any(count.unwrap_or(0));
+        } else {
+            named = read_names(&faults, scenario)?;
+        }
+        if scenario.cluster.nodes <= MAX_NODES {
+            (table, key) = (faults, KEY);
         }
     }
-    scenario.faults.zones.scope.down = down;
-    Down::check(scenario).map_err(fail)
+    take_down(scenario, &named).map_err(|it| table.problem_with(key, it))
+}
+
+fn read_names(table: &Table<'_>, scenario: &Scenario) -> Result<Vec<u8>, ScenarioError> {
+    let fail = |problem| table.problem_with(KEY, problem);
+    let help =
+        "write how many, as in `down = 2`, or which, as in `down = [0, 2]` or `down = \"east\"`";
+    let members = scenario.founders();
+    let zones = scenario.placement.zones.get(..members.into()).unwrap_or_default();
+    if let Some(zone) = table.get(KEY).and_then(|it| it.get_ref().as_str()) {
+        return nodes_of_zone(zones, zone).map_err(fail);
+    }
+    let mut named = Vec::new();
+    for item in table.array(KEY, help)? {
+        let name = item.get_ref().as_str();
+        let number = item.get_ref().as_integer().map(|it| it.as_str());
+        let number = number.or(name.map(super::steps::node_number));
+        let nodes = match (number.and_then(|it| it.parse().ok()), name) {
+            (Some(node), _) => {
+                between("a node of down", node, 0, i64::from(members) - 1).map_err(fail)?;
+                vec![node as u8]
+            }
+            (None, Some(zone)) => nodes_of_zone(zones, zone).map_err(fail)?,
+            (None, None) => return Err(fail(Problem::new("an item of down is not a node", help))),
+        };
+        if let Some(node) = nodes.iter().find(|it| named.contains(*it)) {
+            return Err(fail(Problem::new(format!("down names n{node} twice"), "name it once")));
+        }
+        named.extend(nodes);
+    }
+    Ok(named)
 }

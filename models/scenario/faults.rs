@@ -334,7 +334,7 @@ impl FromStr for Faults {
             let key = &*super::spelling::plain(key);
             if key == down::KEY {
                 let nodes = count.parse().ok().filter(|it| *it < MAX_NODES);
-                let help = "write a number below that of the nodes";
+                let help = "write a number below 7 and below that of the nodes";
                 let nodes =
                     nodes.ok_or_else(|| Problem::new(format!("down is `{count}`"), help))?;
                 faults.zones.scope.down = Down::any(nodes);

@@ -48,7 +48,7 @@
 //!
 //! [faults]                     # total budgets
 //! crashes = 1                  # a key for each [`Fault`]
-//! # down = 2                   # any two nodes are down until the clients have finished
+//! # down = 2                   # any two nodes are down until the clients have finished; or a zone, as "east"
 //! # total = 2                  # of all kinds together
 //! # restored-disks = "on"      # a crash takes a disk back to any earlier state, as a backup does; "unnoticed": the node
 //!                              # is not told, and the backup is from the founding or a `flush` of the setup
@@ -78,6 +78,7 @@
 mod after;
 mod applications;
 mod cart;
+mod choice;
 mod claims;
 mod clocks;
 mod cluster;
@@ -93,14 +94,17 @@ mod files;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
+    pub use crate::choice::revalidate;
     pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
     pub use crate::cluster::brief_line;
-    pub use crate::down::Down;
+    pub use crate::down::{Down, nodes_of_zone, take_down};
     pub use crate::faults::{has_lasting_faults, is_calm};
+    pub use crate::large::{reduce, refit, remark as remark_on_nodes};
     pub use crate::outcome::{
         conditions_of, contradicts, in_words, names_request, tells_failures_apart, widened,
     };
     pub use crate::parse::{SCHEMA, UNTITLED};
+    pub use crate::placement::check_zone;
     pub use crate::premises::premises;
     pub use crate::remarks::{name_handoff, remarks};
     pub use crate::scope::{
@@ -108,6 +112,7 @@ pub mod internal {
     };
 }
 mod kind;
+mod large;
 mod levels;
 mod limits;
 mod mechanism;
@@ -130,6 +135,7 @@ mod table;
 mod zones;
 
 pub use cart::Edit;
+pub use choice::Choice;
 pub use claims::{OutcomeClaim, Sought};
 pub use cluster::{Cluster, Switch};
 pub use condition::NodeCondition;

@@ -2,7 +2,7 @@
 
 use super::error::{Problem, ScenarioError};
 
-/// The maximum number of nodes.
+/// The maximum number of nodes in a search. A file may have more, if this many can stand for them.
 pub const MAX_NODES: u8 = 7;
 /// The maximum number of clients.
 pub const MAX_CLIENTS: usize = 4;

@@ -118,6 +118,8 @@ pub(super) fn of_root<'t>(
     scenario.reaches = reaches(root, &scenario)?;
     super::claims::read(root, &mut scenario)?;
     scenario.expect = expect(root, &mut scenario)?;
+    let table = root.required_table("[cluster]")?;
+    super::large::refit(&mut scenario).map_err(|it| table.problem_with("nodes", it))?;
     Ok(scenario)
 }
 
@@ -172,10 +174,7 @@ fn cluster<'t>(
         let settings = Settings::read(nodes.map(u32::from), |key| table.given(key));
         settings.map_err(|bad| table.problem_with(bad.key.unwrap_or_default(), bad.problem))
     };
-    if let Some(nodes) = table.integer("nodes")? {
-        super::cluster::check_size(nodes).map_err(|it| table.problem_with("nodes", it))?;
-    }
-    let (nodes, settings) = match table.bounded("nodes", 1, MAX_NODES)? {
+    let (nodes, settings) = match table.bounded("nodes", 1, u8::MAX)? {
         Some(nodes) => (nodes, read(Some(nodes))?),
         None => {
             let settings = read(None)?;
@@ -183,7 +182,11 @@ fn cluster<'t>(
         }
     };
     let cluster = Cluster { nodes, settings, policy: policy(root, above)? };
-    cluster.check().map_err(|problem| table.problem(problem))?;
+    // These have a value for each node, and are read before a large cluster is made smaller.
+    let has_clocks = root.table("[search]")?.is_some_and(|it| it.get("clocks").is_some());
+    if nodes <= MAX_NODES || has_clocks || root.get("past").is_some() {
+        cluster.check().map_err(|problem| table.problem(problem))?;
+    }
     Ok((cluster, Placement::of(&own, nodes)?))
 }
 
@@ -302,6 +305,13 @@ named! {
 
 fn faults(root: &Table<'_>, cluster: &Cluster) -> Result<Faults, ScenarioError> {
     let Some(table) = root.table("[faults]")? else { return Ok(Faults::default()) };
+    // The nearest key to `zone-down` is `zone-loss`, which asks something else.
+    let mut keys = table.entries().into_iter().map(|it| it.0);
+    if let Some(key) = keys.find(|it| *it != "down" && it.contains("down")) {
+        let help = "write `down = \"east\"` for a zone, or `down = 2` for any two nodes";
+        let problem = Problem::new(format!("key `{key}` is unknown in [faults]"), help);
+        return Err(table.problem_with(key, problem));
+    }
     table.only(faults::KEYS)?;
     let budget =
         |&fault: &Fault| Ok((fault, table.bounded(fault.budget(), 0, MAX_BUDGET)?.unwrap_or(0)));

@@ -93,16 +93,21 @@ fn zones(cluster: &Table<'_>, nodes: u8) -> Result<Vec<String>, ScenarioError> {
     let mut zones = Vec::new();
     for value in cluster.array("zones", "write `zones = [\"a\", \"a\", \"b\"]`")? {
         let zone = cluster.source.text("a zone", value)?;
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-        if !(1..=MAX_KEY_CHARS).contains(&zone.len()) || !zone.chars().all(is_plain) {
-            let help = format!("use 1 to {MAX_KEY_CHARS} letters, digits, `.`, `_` and `-`");
-            let problem = Problem::new(format!("zone {zone:?} is not a name"), help);
-            return Err(cluster.source.problem_at(value.span().start, problem));
-        }
+        check_zone(zone).map_err(|it| cluster.source.problem_at(value.span().start, it))?;
         zones.push(zone.to_owned());
     }
     one_each(cluster, "zones", zones.len(), nodes)?;
     Ok(zones)
+}
+
+/// Checks the name of a zone.
+pub fn check_zone(zone: &str) -> Result<(), Problem> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    if (1..=MAX_KEY_CHARS).contains(&zone.len()) && zone.chars().all(is_plain) {
+        return Ok(());
+    }
+    let help = format!("use 1 to {MAX_KEY_CHARS} letters, digits, `.`, `_` and `-`");
+    Err(Problem::new(format!("zone {zone:?} is not a name"), help))
 }
 
 fn one_each(cluster: &Table<'_>, key: &str, len: usize, nodes: u8) -> Result<(), ScenarioError> {

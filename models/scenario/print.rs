@@ -103,7 +103,9 @@ fn reaches(scenario: &Scenario) -> Vec<Line> {
 }
 
 fn cluster(scenario: &Scenario) -> Vec<Line> {
-    let mut lines = vec![plain("[cluster]"), plain(format!("nodes = {}", scenario.cluster.nodes))];
+    let nodes = format!("nodes = {}", scenario.cluster.nodes);
+    let remark = super::large::remark(scenario).unwrap_or_default();
+    let mut lines = vec![plain("[cluster]"), line(nodes, &remark)];
     for (setting, value) in scenario.cluster.settings.entries() {
         if setting.key == "handoff" && super::remarks::omits_handoff(scenario) {
             continue;

@@ -1,4 +1,4 @@
-//! Words of a file that mean something else in other stores. Each gets a line beside the answer.
+//! Words of a file that mean something else in other stores, or that the scenario has replaced. Each gets a line beside the answer.
 
 use super::table::Table;
 use super::{Scenario, ScenarioError};
@@ -9,6 +9,8 @@ use std::hash::{Hash, Hasher};
 pub(crate) struct Spelled {
     has_handoff: bool,
     has_local_one: bool,
+    /// The whole cluster, if the scenario's nodes stand for more.
+    pub(super) members: &'static [super::large::Member],
 }
 
 impl PartialEq for Spelled {
@@ -54,8 +56,8 @@ pub(super) fn omits_handoff(scenario: &Scenario) -> bool {
 
 /// One sentence for each such word.
 pub fn remarks(scenario: &Scenario) -> Vec<String> {
-    let Spelled { has_handoff, has_local_one } = scenario.faults.zones.scope.spelled;
-    let mut all = Vec::new();
+    let Spelled { has_handoff, has_local_one, .. } = scenario.faults.zones.scope.spelled;
+    let mut all = Vec::from_iter(super::large::remark(scenario));
     if has_handoff && is_handoff_misleading(scenario) {
         all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\".".into());
     }

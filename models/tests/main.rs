@@ -37,6 +37,7 @@ mod graphs;
 mod histories;
 mod incident;
 mod inputs;
+mod large;
 mod lassos;
 mod limits;
 mod memory;
@@ -64,6 +65,7 @@ mod table;
 mod theorems;
 mod traces;
 mod verdicts;
+mod why;
 
 use dynamo_allocator as _;
 use dynamo_models::scenario::Scenario;

@@ -119,6 +119,7 @@ pub mod internal {
     pub use crate::node::base::entries::read_first;
     pub use crate::node::base::suffice;
     pub use crate::node::marks::doubted_with;
+    pub use crate::node::queries::with_config;
     pub use crate::node::reap::{Vote, votes};
     pub use crate::node::refill::wants_only_gained;
     pub use crate::node::requests::forget::{

@@ -31,7 +31,7 @@ impl Remedy {
 }
 
 /// The drawback of making one setting stronger.
-fn cost(key: &str, value: &Given) -> Option<&'static str> {
+pub(crate) fn cost(key: &str, value: &Given) -> Option<&'static str> {
     Some(match key {
         "r" => "a read fails if fewer than r nodes answer",
         "w" => "a write fails if fewer than w nodes answer",
@@ -88,7 +88,7 @@ pub(super) fn remedies_among(
             return None;
         }
         let (broken_by, is_example) = broken_by(&other, promise, limits, report)?;
-        let sizes = other.r.abs_diff(cluster.r) + other.w.abs_diff(cluster.w);
+        let sizes = other.r.abs_diff(cluster.r).saturating_add(other.w.abs_diff(cluster.w));
         // Prefer suggestions in which fewer nodes must answer, so that majority quorums come first.
         // With W = N, for example, a single node that is down would stop all writes.
         let answering = other.r.max(other.w);

@@ -35,6 +35,7 @@ pub use rules::broken_by as by_rule;
 pub use terms::{Condition, Terms};
 pub use worlds::{enough_nodes, smallest, without_bystanders};
 
+pub(crate) use advice::cost;
 use worlds::ample_nodes;
 
 use crate::analyses::ways::{Aim, Search, SearchOptions};

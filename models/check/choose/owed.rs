@@ -1,6 +1,6 @@
 //! The searches with heartbeats that must come before a "holds".
 
-use super::budgets::{FIRST_BUDGET, SAMPLE_SHARE, THOROUGH_STATES, estimate};
+use super::budgets::{FIRST_BUDGET, SAMPLE_SHARE, estimate};
 use super::question::{Goal, Task};
 use super::record::{Plan, Search};
 use crate::check::Gap;
@@ -28,9 +28,9 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     let budget = if task.covers_heartbeats(goal) {
         DISK_CHECK_STATES
     } else if is_required {
-        THOROUGH_STATES
+        task.owed_states
     } else {
-        CHEAP_STATES
+        CHEAP_STATES.min(task.owed_states)
     };
     if estimate(search, |smaller| task.states(smaller, goal)) > budget {
         return None;
@@ -43,7 +43,7 @@ pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
         return None;
     }
     let budget = if has_spares(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
-    Some(Plan { is_owed: true, ..task.sample(goal, budget)? })
+    Some(Plan { is_owed: true, ..task.sample(goal, budget.min(task.owed_states))? })
 }
 
 fn has_spares(task: &Task) -> bool {

@@ -1,6 +1,6 @@
 //! The input of the loop. Every verb and the library turn their arguments into a [`Question`].
 
-use super::budgets::first_states;
+use super::budgets::{THOROUGH_STATES, first_states};
 use super::placed::Placed;
 use super::record::Record;
 use super::storage::Storage;
@@ -47,6 +47,8 @@ pub(crate) struct Task {
     pub(crate) records: Vec<Record>,
     /// Whether an earlier task asks the same properties in another placement.
     pub(crate) is_further_placement: bool,
+    /// The largest budget of a search in `owed.rs`.
+    pub(crate) owed_states: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -128,13 +130,12 @@ impl Task {
             None if model.has_history() => (Pass::History, violations),
             None => (Pass::Main, violations),
         };
-        Task {
-            pass,
-            model: dropping_hopeless(model),
-            goals,
-            records: Vec::new(),
-            is_further_placement: false,
-        }
+        Task::with_goals(pass, dropping_hopeless(model), goals)
+    }
+
+    pub(crate) fn with_goals(pass: Pass, model: ClusterModel, goals: Vec<Goal>) -> Task {
+        let (records, owed_states) = (Vec::new(), THOROUGH_STATES);
+        Task { pass, model, goals, records, is_further_placement: false, owed_states }
     }
 }
 

@@ -26,13 +26,7 @@ impl Question<'_> {
         placed.missed = placed.missed.max(own.missed);
         for model in own.in_order().into_iter().cloned() {
             let goals = self.own.0.iter().map(goal_of).collect();
-            self.tasks.push(Task {
-                pass: Pass::Own,
-                model,
-                goals,
-                records: Vec::new(),
-                is_further_placement: false,
-            });
+            self.tasks.push(Task::with_goals(Pass::Own, model, goals));
         }
         Ok(placed)
     }

@@ -88,13 +88,7 @@ impl Question<'_> {
     pub(crate) fn ask_example(&mut self, wanted: Marks, placed: &Placed) {
         for model in placed.in_order().into_iter().cloned() {
             let (pass, goals) = (Pass::Example(wanted), vec![Goal::Example(wanted)]);
-            self.tasks.push(Task {
-                pass,
-                model,
-                goals,
-                records: Vec::new(),
-                is_further_placement: false,
-            });
+            self.tasks.push(Task::with_goals(pass, model, goals));
         }
     }
 }

@@ -29,7 +29,7 @@ pub struct Conclusion {
     /// Sentences on what the user may have meant otherwise.
     remarks: Vec<String>,
     /// The verdict as a clause, such as `a get is stale`.
-    words: String,
+    pub(crate) words: String,
     line: Option<&'static ClientOutcome>,
     /// The words that narrow a verdict without a run, such as ` with up to 1 delay`.
     scope: String,

@@ -23,7 +23,7 @@ fn sizes_have_limits() {
         &nodes(MAX_NODES),
         &nodes(MAX_NODES + 1),
         8,
-        "nodes is 8: set nodes between 1 and 7, or ask `dynamo promises`, which answers for larger clusters",
+        "nodes is 8, and with several keys each node can matter: use at most 7, or ask `dynamo promises --n 3",
     );
     let f = |count: u8| edited("f = 2", &format!("f = {count}"));
     limit(&f(3), &f(4), 5, "f is 4");

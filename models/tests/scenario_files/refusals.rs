@@ -49,7 +49,7 @@ crashes = 1 ⇒ crashes = [1] ⇒ 24: crashes is an array: write a whole number
 fn impossible_clusters() {
     check(
         r#"
-nodes = 3 ⇒ nodes = 0 ⇒ 8: nodes is 0: set nodes between 1 and 7
+nodes = 3 ⇒ nodes = 0 ⇒ 8: nodes is 0: set nodes between 1 and 255
 nodes = 3 ⇒ nodes = 2 ⇒ 9: n is 3 but nodes is 2; a key cannot have more replicas than there are nodes: set n to at most 2
 n = 3⏎r ⇒ n = 0⏎r ⇒ 9: n is 0: set n between 1 and 3
 r = 2 ⇒ r = 4 ⇒ 10: r is 4 but n is 3; a read cannot wait for more replicas than there are: set r to at most 3

@@ -40,7 +40,7 @@ use std::process::ExitCode;
 #[derive(Subcommand)]
 #[allow(clippy::large_enum_variant)] // There is one in a process.
 pub(super) enum Ask {
-    Check(check::CheckArgs),
+    Check(Box<check::CheckArgs>),
     Explore(explore::ExploreArgs),
     Promises(promises::PromisesArgs),
     Trace(trace::TraceArgs),
@@ -58,7 +58,7 @@ impl Ask {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         match self {
             Ask::Web(args) => web::run(args),
-            Ask::Check(args) => check::run(args),
+            Ask::Check(args) => check::run(*args),
             Ask::Promises(args) => promises::run(args),
             Ask::Prove(args) => prove::run(args),
             Ask::Trace(args) => trace::run(args),

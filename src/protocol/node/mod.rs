@@ -25,7 +25,7 @@ mod layouts;
 pub(crate) mod marks;
 mod museum;
 mod progress;
-mod queries;
+pub(crate) mod queries;
 pub(crate) mod reap;
 pub(crate) mod refill;
 mod replica;

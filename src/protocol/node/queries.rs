@@ -3,6 +3,7 @@
 use super::marks::Check;
 use super::requests::sessions;
 use super::{Node, change};
+use crate::config::Config;
 use crate::ids::{ClientId, Key, NodeId};
 use crate::membership::{Command, CommandError, Membership, Step, View};
 use crate::ring::Ring;
@@ -213,4 +214,10 @@ impl<S: Hash> Hash for Node<S> {
         self.volatile().hash(hasher);
         self.base.store.hash(hasher);
     }
+}
+
+/// `node` under `config`, which may differ from its own only in the policy.
+pub fn with_config<S>(mut node: Node<S>, config: Arc<Config>) -> Node<S> {
+    node.base.config = config;
+    node
 }

@@ -8,8 +8,10 @@ use dynamo_models::check::internal::{is_stuck_within_bound, open_gaps};
 use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
-use dynamo_models::scenario::internal::{Down, is_calm};
-use dynamo_models::scenario::{Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario};
+use dynamo_models::scenario::internal::{Down, is_calm, revalidate};
+use dynamo_models::scenario::{
+    Choice, Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario,
+};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::str::FromStr;
@@ -17,20 +19,22 @@ use std::str::FromStr;
 /// After a check of more states, a further fault needs a bound on delays.
 const SMALL_STATES: u64 = 55_000;
 
-/// The most commands that a check suggests.
+/// The most commands that a check suggests beside `--why`.
 const MAX_NEXT: usize = 2;
 
 #[derive(Args, Clone, Default)]
 pub(in crate::lab) struct WithArg {
     /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; down (one more node is
     /// down throughout); disk-check
-    /// (restarted nodes check their disks, and are not told of a backup); or confirmation (wiped nodes wait for their layout)
+    /// (restarted nodes check their disks, and are not told of a backup); confirmation (wiped nodes wait for their layout);
+    /// or another setting (r=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     with: Vec<Extra>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 enum Extra {
+    Choice(Choice),
     Fault(Fault),
     Down,
     DiskCheck,
@@ -42,6 +46,10 @@ impl WithArg {
         self.with.is_empty()
     }
 
+    pub(super) fn chooses(&self, key: &str) -> bool {
+        self.with.iter().any(|extra| matches!(extra, Extra::Choice(it) if it.key == key))
+    }
+
     pub(in crate::lab) fn apply(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         Ok(self.with.iter().try_for_each(|extra| extra.add_to(scenario))?)
     }
@@ -51,7 +59,7 @@ impl WithArg {
         let words = |extra: &Extra| match extra {
             Extra::Fault(fault) => format!("an added {}", fault.words().one),
             Extra::Down => "one more node down".into(),
-            other => other.name().into(),
+            other => other.name(),
         };
         let added = listed(self.with.iter().map(words), " and ");
 
@@ -77,18 +85,20 @@ impl WithArg {
 }
 
 impl Extra {
-    fn name(self) -> &'static str {
+    fn name(&self) -> String {
         match self {
-            Extra::Fault(fault) => fault.name(),
-            Extra::Down => "down",
-            Extra::DiskCheck => "disk-check",
-            Extra::Confirmation => "confirmation",
+            Extra::Choice(choice) => choice.to_string(),
+            Extra::Fault(fault) => fault.name().into(),
+            Extra::Down => "down".into(),
+            Extra::DiskCheck => "disk-check".into(),
+            Extra::Confirmation => "confirmation".into(),
         }
     }
 
-    fn add_to(self, scenario: &mut Scenario) -> Result<(), Problem> {
+    fn add_to(&self, scenario: &mut Scenario) -> Result<(), Problem> {
         let faults = &mut scenario.faults;
-        match self {
+        match *self {
+            Extra::Choice(ref choice) => *scenario = choice.applied_to(scenario)?,
             Extra::Fault(fault) if faults.total.unwrap_or(0).max(faults[fault]) >= MAX_BUDGET => {
                 let message = format!("another {fault} exceeds the largest budget, {MAX_BUDGET}");
                 return Err(Problem::new(message, "add fewer faults"));
@@ -105,8 +115,7 @@ impl Extra {
                 scenario.membership.get_or_insert(Membership { founders, operators, gossips });
             }
         }
-        let parsed = Scenario::parse(&scenario.to_bare_toml(), "--with");
-        parsed.map(drop).map_err(|it| Problem::new(it.message, it.help))
+        revalidate(scenario)
     }
 
     /// What closes `gap`, unless the scenario has some of it.
@@ -127,19 +136,25 @@ impl FromStr for Extra {
     type Err = Problem;
 
     fn from_str(text: &str) -> Result<Extra, Problem> {
+        if let Ok(choice) = text.parse() {
+            return Ok(Extra::Choice(choice));
+        }
         if let Ok(Part::Fault(fault)) = text.parse() {
             return Ok(Extra::Fault(fault));
         }
         let faults = Fault::ALL.iter().copied().map(Extra::Fault);
         let all = faults.chain([Extra::Down, Extra::DiskCheck, Extra::Confirmation]);
         let known = all.clone().find(|it| it.name() == dynamo_protocol::internal::plain(text));
-        known.ok_or_else(|| unknown("part", text, &Vec::from_iter(all.map(Extra::name))))
+        let names = Vec::from_iter(all.map(|it| it.name()));
+        known
+            .ok_or_else(|| unknown("part", text, &Vec::from_iter(names.iter().map(String::as_str))))
     }
 }
 
 /// Suggests the next checks. A check with `--with` suggests none, so the advice ends.
-pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
+pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<String> {
     let scenario = report.model.scenario();
+    let widens = !has_run || args.verbose || args.paths.is_empty();
     let is_plain = args.without.is_empty() && args.question.with.is_empty();
     if args.is_for_another_verb {
         return None;
@@ -148,10 +163,10 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
         let ends = to_an_end(args, report);
         return ends.into_iter().chain(to_narrow(scenario)).reduce(|a, b| format!("{a}\n{b}"));
     }
-    if let Some(text) = to_narrow(scenario).filter(|_| report.unique() > SMALL_STATES) {
+    if let Some(text) = to_narrow(scenario).filter(|_| widens && report.unique() > SMALL_STATES) {
         return Some(text);
     }
-    if !is_plain {
+    if !is_plain || args.why {
         return None;
     }
     let holds =
@@ -166,6 +181,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
         Some(commands::by_default_and(&format!("--with {}{bound}", extra.name())))
     };
     let mut lines = match (is_calm, is_from_flags) {
+        _ if !widens => Vec::new(),
         (true, true) => ["crashes=1", "timeouts=1"]
             .map(|fault| commands::this_and(&format!("--faults {fault}")))
             .into(),
@@ -175,6 +191,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> Option<String> {
     let print = (is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml"));
     lines.truncate(if args.verbose { MAX_NEXT - print.iter().len() } else { 1 });
     lines.extend(print);
+    if !args.outcomes && args.shard.is_none() {
+        lines.push(commands::by_default_and("--why"));
+    }
     (!lines.is_empty()).then(|| format!("Next: {}", lines.join("\n      ")))
 }
 

@@ -29,9 +29,7 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     lines.extend((!report.outcomes().is_empty()).then(|| outcomes::requests(scenario)));
     lines.push(limits::text(args, report));
     let run = all.iter().find_map(|it| way_to_see(args, named, it));
-    let next = advice::text(args, report).filter(|_| {
-        run.is_none() || args.verbose || args.paths.is_empty() || report.limited_by().is_some()
-    });
+    let next = advice::text(args, report, run.is_some());
     lines.extend(run.into_iter().chain(next));
     let mut parts = vec![lines.join("\n")];
     parts.extend(details::paragraphs(args, checked, &all, elapsed));

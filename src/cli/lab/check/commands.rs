@@ -4,6 +4,7 @@ use super::{CheckArgs, Encoding};
 use dynamo_lab::report::suite::Named;
 use dynamo_models::check::internal::Conclusion;
 use dynamo_models::scenario::Property;
+use dynamo_models::why::Reason;
 
 pub(super) fn this_and(options: &str) -> String {
     format!("{} {options}", command(std::env::args().skip(1)))
@@ -45,11 +46,25 @@ fn changes(args: &CheckArgs) -> String {
 
 /// Returns a command line that prints the run of a verdict.
 pub(super) fn run(args: &CheckArgs, named: &Named, one: &Conclusion) -> String {
-    if let Some(property) = one.property() {
+    of_goal(args, named, one.property(), &one.name)
+}
+
+/// Returns a command line that prints the run which the choice of `reason` allows.
+pub(super) fn of_reason(args: &CheckArgs, named: &Named, reason: &Reason) -> String {
+    let command = of_goal(args, named, reason.property, &reason.goal);
+    format!("{command} --with {}", reason.choice)
+}
+
+fn of_goal(args: &CheckArgs, named: &Named, property: Option<Property>, name: &str) -> String {
+    if let Some(property) = property {
         return steps(args, named, property);
     }
+    if !args.without.is_empty() {
+        // `dynamo trace` has no `--without`, so the check prints the run.
+        return this_without(&[]);
+    }
     let scenario = named.argument().unwrap_or_default();
-    format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(&one.name), changes(args))
+    format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(name), changes(args))
 }
 
 fn this_without(flags: &[&str]) -> String {
@@ -72,14 +87,17 @@ pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> Stri
             format!("dynamo check {scenario} --without {without} --property {property}{delays}")
         }
         None => {
-            let words = without(std::env::args().skip(1), "--property");
+            let words = without(std::env::args().skip(1), "--property").filter(|it| it != "--json");
             format!("{} --property {property}", command(words))
         }
     }
 }
 
+/// No suggested command repeats the search of `--why`.
 fn command(words: impl Iterator<Item = String>) -> String {
-    words.fold("dynamo".into(), |command, word| format!("{command} {}", quoted(&word)))
+    words
+        .filter(|it| it != "--why")
+        .fold("dynamo".into(), |command, word| format!("{command} {}", quoted(&word)))
 }
 
 /// Quotes a word for a shell, if necessary.

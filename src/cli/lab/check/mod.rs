@@ -21,6 +21,7 @@ mod status;
 mod storage;
 mod summary;
 mod table;
+mod why;
 
 pub(super) use advice::WithArg;
 pub(super) use delays::DelaysArg;
@@ -70,6 +71,7 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on --quick
+  dynamo check --n 3 --r 1 --w 1 --property regular --why
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
@@ -107,6 +109,10 @@ pub(crate) struct CheckArgs {
     /// List all answers that the clients of one scenario can get, and check no property
     #[arg(long, conflicts_with_all = ["property", "table", "coverage", "engine", "encoding", "checkpoint", "spill", "shard"])]
     outcomes: bool,
+    /// Also name the settings and protections that each verdict rests on, and the settings that
+    /// prevent each run. This takes a fixed effort, or --max-states for each other choice
+    #[arg(long, conflicts_with_all = ["outcomes", "print", "engine", "encoding", "reductions", "checkpoint", "spill", "shard"])]
+    why: bool,
     /// For one scenario, also print all its parts and limits, and how each verdict was reached
     #[arg(long)]
     verbose: bool,
@@ -155,6 +161,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     args.refuse_what_an_engine_has_not()?;
+    why::check_usage(&args)?;
     if args.question.print {
         args.paths = args.question.file_to_print(&args.paths)?;
         for Named { mut scenario, .. } in args.scenarios()? {
@@ -203,6 +210,9 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         if let Some(answerable) = answerable {
             line["smaller"] = answerable.json();
         }
+        if args.why {
+            line["why"] = why::json(args, named, report);
+        }
         let place = scenarios.iter().position(|other| std::ptr::eq(other, named));
         if let Some(part) = place.and_then(|place| parts[place].as_ref()) {
             part.mark(&mut line, report.outcome());
@@ -221,6 +231,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     if !args.json && !is_silent {
         say_findings(&args.text(&reports, scenarios.len(), elapsed, tried.as_ref()))?;
         say(smaller)?;
+        reports.iter().filter(|_| args.why).try_for_each(|it| why::print(args, it.0, &it.1))?;
     }
     args.tell_what_is_kept(&reports);
     if args.json && !is_silent && reports.len() < scenarios.len() {

@@ -74,7 +74,7 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     if scenario.faults[Fault::Crash] > 0 && endings.any(|it| *it == Ending::Failed) {
         parts.push(UNNOTICED.into());
     }
-    parts.extend(advice::text(args, report));
+    parts.extend(advice::text(args, report, false));
     parts.push(limits::text(args, report));
     parts.retain(|it| !it.is_empty());
     say(parts.join("\n\n") + "\n")?;

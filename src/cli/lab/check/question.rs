@@ -1,14 +1,14 @@
 //! Builds the scenario that the flags of the command line describe.
 
 use super::{DelaysArg, WithArg};
-use crate::lab::{members, scenarios};
+use crate::lab::members::{Members, ZonesArg};
+use crate::lab::scenarios;
 use crate::settings::SettingFlags;
 use crate::visible;
 use clap::Args;
 use dynamo_models::analyses::promises::zones::representatives;
-use dynamo_models::scenario::{
-    Cluster, Fault, Faults, MAX_KEY_CHARS, MAX_NODES, Property, Scenario,
-};
+use dynamo_models::scenario::internal::{Down, check_zone, nodes_of_zone, refit, take_down};
+use dynamo_models::scenario::{Cluster, Fault, Faults, MAX_NODES, Problem, Property, Scenario};
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Member;
@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 pub(in crate::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
-    let others = ["config", "nodes", "faults"];
+    let others = ["config", "nodes", "zones", "faults"];
     SETTINGS.iter().map(|setting| setting.key).chain(others)
 }
 
@@ -35,8 +35,10 @@ pub(crate) struct Question {
     /// than N nodes]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
-    #[arg(long, value_name = "KIND=COUNT,...", help = faults_help())]
-    faults: Option<Faults>,
+    #[command(flatten)]
+    zones: ZonesArg,
+    #[arg(long, value_name = "KIND=COUNT,...", help = faults_help(), value_parser = faults)]
+    faults: Option<FaultFlags>,
     /// Check only this property; may be repeated. If exactly one property is refuted, its
     /// counterexample is shown
     #[arg(long, value_name = "PROPERTY")]
@@ -50,28 +52,91 @@ pub(crate) struct Question {
     pub(crate) print: bool,
 }
 
+/// The value of `--faults`.
+#[derive(Clone, Default)]
+struct FaultFlags {
+    budgets: Faults,
+    zones_down: Vec<String>,
+}
+
+fn faults(text: &str) -> Result<FaultFlags, Problem> {
+    let (mut flags, mut others) = (FaultFlags::default(), Vec::new());
+    for part in text.split(',') {
+        match part.split_once('=').filter(|it| it.0.trim().eq_ignore_ascii_case("down")) {
+            Some((_, zone)) if zone.parse::<i64>().is_err() => flags.zones_down.push(zone.into()),
+            _ => others.push(part),
+        }
+    }
+    if !others.is_empty() {
+        flags.budgets = others.join(",").parse()?;
+    }
+    if !flags.zones_down.is_empty() && !Down::of(&flags.budgets).is_none() {
+        return Err(Problem::new("down has both a zone and a number", "give one of the two"));
+    }
+    Ok(flags)
+}
+
 impl Question {
     /// The scenario that the flags describe; `None` if no setting was given.
     pub(crate) fn scenario(&self) -> anyhow::Result<Option<Scenario>> {
         let Some((nodes, settings)) = self.cluster()? else {
-            let is_about_one = self.nodes.is_some() || self.faults.is_some();
+            let is_about_one = self.zones.nodes(self.nodes)?.is_some() || self.faults.is_some();
             anyhow::ensure!(
                 !is_about_one && self.settings.keys().next().is_none(),
                 "no cluster was given: add --n, as in --n 3, or --config with a node's file"
             );
             return Ok(None);
         };
+        let FaultFlags { budgets: faults, zones_down } = self.faults.clone().unwrap_or_default();
         let zoned = self.zoned(&settings)?;
         let nodes = zoned.as_ref().map_or(self.nodes.unwrap_or(nodes), |it| it.len() as u8);
         let cluster = Cluster { nodes, settings, policy: Policy::default() };
-        let faults = self.faults.unwrap_or_default();
-        cluster.check().and_then(|()| faults.check(&cluster))?;
+        let searched = if settings.n > MAX_NODES { nodes } else { nodes.min(MAX_NODES) };
+        Cluster { nodes: searched, ..cluster }.check()?;
+        faults.check(&cluster)?;
+        let mut scenario = self.with_clients(cluster, faults);
+        scenario.placement.zones = zoned.as_deref().map(zones).unwrap_or_default();
+        let names =
+            Vec::from_iter(zoned.iter().flatten().map(|it| it.zone.clone().unwrap_or_default()));
+        let mut down = Vec::new();
+        for zone in &zones_down {
+            down.extend(nodes_of_zone(&names, zone)?);
+        }
+        if self.is_given("handoff") {
+            dynamo_models::scenario::internal::name_handoff(&mut scenario);
+        }
+        scenario.note.get_or_insert_default().push_str(&self.note(zoned));
+        self.select_properties(&mut scenario);
+        if nodes > MAX_NODES || !down.is_empty() {
+            take_down(&mut scenario, &down)?;
+        }
+        self.narrow(&mut scenario)?;
+        Ok(Some(scenario))
+    }
+
+    fn is_given(&self, setting: &str) -> bool {
+        self.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
+    }
+
+    /// Otherwise the owners of the worst key stand for the members of `--config`.
+    fn needs_all_members(&self) -> bool {
+        let has_flag = self.zones.nodes(None).is_ok_and(|it| it.is_some());
+        has_flag || self.faults.as_ref().is_some_and(|it| !it.zones_down.is_empty())
+    }
+
+    fn with_clients(&self, cluster: Cluster, faults: Faults) -> Scenario {
+        let settings = cluster.settings;
         let needs_writes =
             |property: &Property| Scenario::needs_writes(*property, settings.versioning);
         let mut scenario = match self.property.iter().any(needs_writes) {
             true => Scenario::of_writers(cluster, faults),
             false => standard(cluster, faults),
         };
+        if cluster.nodes > MAX_NODES || self.needs_all_members() {
+            // A fixed contact would have to be tried in each role, and could be down.
+            scenario.clients.iter_mut().flatten().for_each(|step| step.contact = None);
+            scenario.note = Some("Each request may go to any node.".into());
+        }
         if self.property.is_empty() {
             let is_asked = |it: &Property| scenario.expect.iter().any(|(asked, _)| asked == it);
             let left_out = Property::ALL.iter().filter(|it| it.is_usual() && !is_asked(it));
@@ -83,12 +148,15 @@ impl Question {
             }
             scenario.note.get_or_insert_default().push_str(&text);
         }
-        scenario.placement.zones = zoned.as_deref().map(zones).unwrap_or_default();
-        let is_given = |setting| self.settings.keys().any(|key| key == setting);
-        if is_given("handoff") {
-            dynamo_models::scenario::internal::name_handoff(&mut scenario);
-        }
-        let note = match (&self.config, zoned) {
+        scenario
+    }
+
+    /// Says where the settings and the nodes come from.
+    fn note(&self, zoned: Option<Vec<Member>>) -> String {
+        match (&self.config, zoned) {
+            (Some(file), _) if self.needs_all_members() => {
+                format!(" The settings and zones are those of {}.", file.display())
+            }
             (Some(file), Some(members)) => format!(
                 " The settings and zones are those of {}. n0, n1, ... stand for {}. These include the owners \
                  of a key with the most copies in one zone.",
@@ -100,14 +168,11 @@ impl Question {
                  ring is partitioned, nor what nodes weigh.",
                 file.display()
             ),
-            (None, _) if is_given("quorum") || is_given("anti-entropy") => String::new(),
+            (None, _) if self.is_given("quorum") || self.is_given("anti-entropy") => String::new(),
             (None, _) => " Quorums are strict and anti-entropy is off. A node has \
                           --quorum sloppy --anti-entropy on."
                 .into(),
-        };
-        scenario.note.get_or_insert_default().push_str(&note);
-        self.narrow(&mut scenario)?;
-        Ok(Some(scenario))
+        }
     }
 
     /// Returns the scenario file for `--print`. `named` lists the scenarios given on the command
@@ -125,11 +190,10 @@ impl Question {
     /// Returns the first lines of the output if `dynamo cluster` would run other settings with the
     /// same flags: the difference, and the command that checks those settings.
     pub(super) fn assumption(&self) -> Option<String> {
-        let is_given = |setting| self.settings.keys().any(|key| key == setting);
-        if self.config.is_some() || !is_given("n") {
+        if self.config.is_some() || !self.settings.keys().any(|key| key == "n") {
             return None;
         }
-        let (difference, flags) = match (is_given("quorum"), is_given("anti-entropy")) {
+        let (difference, flags) = match (self.is_given("quorum"), self.is_given("anti-entropy")) {
             (false, false) => (
                 "This assumes strict quorums and no anti-entropy",
                 "--quorum sloppy --anti-entropy on",
@@ -142,19 +206,23 @@ impl Question {
         Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n\n"))
     }
 
-    /// Chooses which members of the `--config` file become the scenario's nodes. Returns `None` if
+    /// Chooses which members of `--config` or `--zones` become the scenario's nodes. Returns `None` if
     /// the members have no zones.
     fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
-        let Some(file) = &self.config else { return Ok(None) };
-        let members = members::of(&NodeConfig::read(file)?);
-        if members.iter().all(|member| member.zone.is_none()) {
-            return Ok(None);
-        }
-        let (file, count) = (file.display(), members.len());
+        let members = self.zones.members(self.config.as_deref())?.filter(Members::has_zones);
+        let Some(Members { all: members, source: file, .. }) = members else { return Ok(None) };
+        let count = members.len();
         anyhow::ensure!(
             usize::from(self.nodes.unwrap_or(0).max(settings.n)) <= count,
             "{file} has the zones of only {count} nodes: ask for fewer, or write a scenario with `zones`"
         );
+        if self.needs_all_members() {
+            anyhow::ensure!(
+                count == usize::from(self.nodes.unwrap_or(count as u8)),
+                "a zone that is down needs all {count} nodes of {file}, at most 255: leave out --nodes"
+            );
+            return Ok(Some(members));
+        }
         let chosen = representatives(settings, &settings.layout(members)?);
         let Some((mut chosen, needed)) = chosen else { return Ok(None) };
         let nodes = self.nodes.map_or(needed, usize::from);
@@ -167,7 +235,7 @@ impl Question {
     }
 
     fn cluster(&self) -> anyhow::Result<Option<(u8, Settings)>> {
-        let nodes = self.nodes.map(u32::from);
+        let nodes = self.zones.nodes(self.nodes)?.map(u32::from);
         if let Some(file) = &self.config {
             let config = NodeConfig::read(file)?;
             let settings = self.settings.over(config.cluster.settings, nodes)?;
@@ -192,8 +260,13 @@ impl Question {
     pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         self.bound.apply(scenario)?;
         self.with.apply(scenario)?;
+        self.select_properties(scenario);
+        Ok(refit(scenario)?)
+    }
+
+    fn select_properties(&self, scenario: &mut Scenario) {
         if self.property.is_empty() {
-            return Ok(());
+            return;
         }
         scenario.set_outcomes([]);
         let known = std::mem::take(&mut scenario.expect);
@@ -201,7 +274,6 @@ impl Question {
             |property| known.iter().find(|(p, _)| *p == property).and_then(|(_, it)| *it);
         let asked = Property::ALL.iter().filter(|property| self.property.contains(property));
         scenario.expect = asked.map(|&property| (property, expected(property))).collect();
-        Ok(())
     }
 }
 
@@ -222,9 +294,7 @@ fn standard(cluster: Cluster, faults: Faults) -> Scenario {
 /// Returns the zone name of each member. If a member has no zone, or a name is not valid in a
 /// scenario file, all zones get numbered names such as `zone0` instead.
 fn zones(members: &[Member]) -> Vec<String> {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-    let fits =
-        |zone: &String| (1..=MAX_KEY_CHARS).contains(&zone.len()) && zone.chars().all(is_plain);
+    let fits = |zone: &String| check_zone(zone).is_ok();
     let number = |(place, member): (usize, &Member)| {
         let first = members.iter().position(|it| it.zone.is_some() && it.zone == member.zone);
         format!("zone{}", first.unwrap_or(place))
@@ -235,7 +305,7 @@ fn zones(members: &[Member]) -> Vec<String> {
 
 fn faults_help() -> String {
     format!(
-        "Budgets of faults, as in crashes=1,drops=1 (of {} and total). With down=2, any two nodes are down throughout",
+        "Budgets of faults, as in crashes=1,drops=1 (of {} and total). With down=2, any two nodes are down throughout, and with down=east, that zone",
         Fault::budgets()
     )
 }

@@ -4,9 +4,10 @@ use crate::lab::columns::{self, paragraph};
 use clap::ValueEnum;
 use comfy_table::presets;
 use dynamo_lab::report::Sheet;
-use dynamo_models::analyses::promises::Promise;
+use dynamo_models::analyses::promises::{Promise, may_be_down_by_rule};
+use dynamo_models::scenario::{Cluster, Property};
 use dynamo_protocol::settings::{Quorum, ReadRepair, Settings};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// A setting that `--every` can vary. The table gets a row for each value of the setting.
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
@@ -41,6 +42,18 @@ pub(super) fn settings(base: Settings, every: &[Every]) -> Vec<Settings> {
     })
 }
 
+/// How many nodes may be down while each kind of request is answered.
+pub(super) fn may_be_down(cluster: &Cluster) -> Value {
+    let count = |requests| may_be_down_by_rule(cluster, requests);
+    json!({ "puts": count(Property::AvailableWrites), "gets": count(Property::AvailableReads) })
+}
+
+/// The rows of earlier releases lack these numbers.
+fn nodes_down(answer: &Value) -> [String; 2] {
+    let counts = ["puts", "gets"].map(|it| answer["may-be-down"][it].as_u64());
+    counts.map(|it| it.map_or("?".into(), |count| format!("{count} of {}*", answer["nodes"])))
+}
+
 const LEGEND: &str = "Yes: the promise holds. No: it breaks without a fault. Letters: it breaks with these faults (c crash, \
     l lost disk, d lost message, u repeated message, t early timeout, p partition; … and others). ?: a limit came first. \
     -: not asked, because one fault loses a write. +: proved of the model for any size. *: by a rule. No mark: searched; \
@@ -53,6 +66,7 @@ pub(in crate::lab) fn table(answers: &[Value]) -> String {
     if answers.iter().any(|answer| answer["zones"].is_array()) {
         headings.extend(["zone\nlost", "zone:\nwrites", "zone:\nreads"].map(String::from));
     }
+    headings.extend(["may be\ndown:\nputs", "may be\ndown:\ngets"].map(String::from));
     let mut conditions = Vec::new();
     let row = |answer: &Value| {
         let word = |key: &str| answer["cluster"][key].to_string().replace('"', "");
@@ -66,7 +80,12 @@ pub(in crate::lab) fn table(answers: &[Value]) -> String {
         });
         let zones = answer["zones"].as_array().into_iter().flatten();
         let zones = zones.map(|it| if it["verdict"] == "holds" { "Yes*" } else { "No*" }.into());
-        [format!("{n}{r}{w}-{quorum}-{repair}")].into_iter().chain(cells).chain(zones).collect()
+        [format!("{n}{r}{w}-{quorum}-{repair}")]
+            .into_iter()
+            .chain(cells)
+            .chain(zones)
+            .chain(nodes_down(answer))
+            .collect()
     };
     let headings: Vec<&str> = headings.iter().map(String::as_str).collect();
     let table = columns::print(presets::NOTHING, &headings, 0..0, answers.iter().map(row));

@@ -1,15 +1,13 @@
 //! `dynamo promises`: the guarantees of requests that choose their own consistency level.
 
 use super::label::labelled;
-use crate::lab::members;
+use crate::lab::members::Members;
 use crate::settings::owners;
 use anyhow::{Context as _, Result};
 use dynamo_models::analyses::promises::levels::{LevelAnswer, NONE, in_zones, of_owners};
 use dynamo_models::scenario::Cluster;
-use dynamo_node::config::NodeConfig;
 use dynamo_protocol::level::Count;
 use serde_json::Value;
-use std::path::Path;
 
 #[derive(clap::Args)]
 pub(super) struct OwnerFlags {
@@ -46,16 +44,20 @@ pub(super) struct Levels(Vec<LevelAnswer>);
 
 impl Levels {
     /// Computes the guarantees for requests that wait for the numbers of owners given by `--pr` and
-    /// `--pw`. If the node configuration `file` has several zones, also computes the guarantees of
+    /// `--pw`. If the `members` have several zones, also computes the guarantees of
     /// `local-quorum` and `each-quorum`.
-    pub(super) fn of(flags: &OwnerFlags, file: Option<&Path>, cluster: &Cluster) -> Result<Levels> {
+    pub(super) fn of(
+        flags: &OwnerFlags,
+        members: Option<Members>,
+        cluster: &Cluster,
+    ) -> Result<Levels> {
         let mut answers = Vec::new();
         if flags.pr.or(flags.pw).is_some() {
             let [pr, pw] = [flags.pr, flags.pw].map(|it| it.unwrap_or(NONE));
             let help = || format!("--pr and --pw take 0 to {}, one, quorum or all", cluster.n);
             answers.push(of_owners(cluster.n, pr, pw).with_context(help)?);
         }
-        let members = file.map(NodeConfig::read).transpose()?.as_ref().map(members::of);
+        let members = members.map(|it| it.all);
         if let Some(members) = members.filter(|members| members.len() >= cluster.n.into()) {
             answers.extend(in_zones(cluster, &cluster.layout(members)?));
         }

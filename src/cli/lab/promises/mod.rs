@@ -13,6 +13,7 @@ use super::check::progress::Meters;
 use super::check::question::duration;
 use super::colour::say_findings;
 use super::columns::paragraph;
+use super::members::ZonesArg;
 use super::{heed_interruptions, interruptible, is_interrupted, judged, say, shards};
 use crate::settings::SettingFlags;
 use anyhow::ensure;
@@ -53,7 +54,7 @@ use zones::Zones;
 Exit codes: 0 every promise has an answer, 2 a limit or Ctrl-C came first, 64 bad usage or input.
 
 Examples:
-  dynamo promises --n 9 --quorum strict
+  dynamo promises --n 3 --quorum strict --zones a,a,b,b,c,c
   dynamo promises --n 3 --r 2 --w 2 --show regular
   dynamo promises --like cassandra-quorum")]
 pub(crate) struct PromisesArgs {
@@ -70,6 +71,8 @@ pub(crate) struct PromisesArgs {
     /// Number of nodes [default: N with strict quorums, more than N with sloppy quorums]
     #[arg(long, value_name = "COUNT")]
     nodes: Option<u8>,
+    #[command(flatten)]
+    zones: ZonesArg,
     /// The maximum number of faults in one run: 0, 1 or 2
     #[arg(long, value_name = "COUNT", default_value_t = 1,
         value_parser = value_parser!(u8).range(..=i64::from(MOST_FAULTS)))]
@@ -106,7 +109,8 @@ pub(crate) struct PromisesArgs {
     json: bool,
 }
 
-pub(crate) fn run(args: PromisesArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(mut args: PromisesArgs) -> anyhow::Result<ExitCode> {
+    args.nodes = args.zones.nodes(args.nodes)?;
     let (base, nodes) = args.settings()?;
     let clusters = every::settings(base, &args.every)
         .into_iter()
@@ -163,8 +167,9 @@ impl PromisesArgs {
     /// conclusive. Also prints them as sentences, unless `--json` or `--every` was given.
     fn ask(&self, cluster: &Cluster) -> anyhow::Result<(serde_json::Value, bool)> {
         let has_sentences = !self.json && self.every.is_empty();
-        let zones = Zones::of(self.config.as_deref(), cluster)?;
-        let levels = Levels::of(&self.owners, self.config.as_deref(), cluster)?;
+        let members = self.zones.members(self.config.as_deref())?;
+        let zones = Zones::of(members.as_ref(), &self.as_asked(cluster))?;
+        let levels = Levels::of(&self.owners, members, cluster)?;
         if has_sentences {
             say(self.head(cluster))?;
         }
@@ -206,7 +211,9 @@ impl PromisesArgs {
                     labelled(*holds, "A deleted value stays deleted.", sentence)
                 ))?;
             }
-            say_findings(&(zones.text(&self.settings.words()) + &levels.text()))?;
+            let flags =
+                self.config.as_ref().map_or(zones::flags(cluster), |_| self.settings.words());
+            say_findings(&(zones.text(&flags) + &levels.text()))?;
             let end = match self.verbose {
                 true => limits::whole(cluster, self.faults, &self.bounds()),
                 false => limits::brief(&answers, self.faults),
@@ -426,6 +433,7 @@ impl PromisesArgs {
             "nodes-explored": smallest(*cluster).nodes,
             "promises": promises.collect::<Vec<_>>(),
             "nodes-down": down,
+            "may-be-down": every::may_be_down(&self.as_asked(cluster)),
             "notes": notes(cluster),
             "bounds": self.bounds(),
             "not-covered": not_covered(self.faults),

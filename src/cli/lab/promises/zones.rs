@@ -1,21 +1,19 @@
-//! `dynamo promises --config`: says which guarantees survive the loss of a whole zone.
+//! `dynamo promises --config` and `--zones`: says which guarantees survive the loss of a whole zone.
 
 use super::label::labelled;
-use crate::lab::check::commands::quoted;
 use crate::lab::columns::paragraph;
-use crate::lab::members;
+use crate::lab::members::Members;
 use crate::visible;
+use dynamo_models::analyses::promises::changes;
 use dynamo_models::analyses::promises::zones::{ZoneAnswer, answers};
-use dynamo_models::scenario::Cluster;
-use dynamo_node::config::NodeConfig;
+use dynamo_models::scenario::{Cluster, Settings};
 use serde_json::Value;
-use std::path::Path;
 
-/// The guarantees that concern the loss of a whole zone. Empty if there is no `--config` file, or
-/// if its nodes have no zones.
+/// The guarantees that concern the loss of a whole zone. Empty if the nodes have no zones.
 #[derive(Default)]
 pub(super) struct Zones {
-    file: String,
+    /// The flag that gives the members.
+    flag: String,
     answers: Vec<ZoneAnswer>,
     /// A note to print if the `--config` file has too few or too many nodes for the cluster that
     /// the user asks about.
@@ -23,20 +21,18 @@ pub(super) struct Zones {
 }
 
 impl Zones {
-    pub(super) fn of(file: Option<&Path>, cluster: &Cluster) -> anyhow::Result<Zones> {
-        let Some(file) = file else { return Ok(Zones::default()) };
-        let members = members::of(&NodeConfig::read(file)?);
-        if members.iter().all(|member| member.zone.is_none()) {
+    pub(super) fn of(members: Option<&Members>, cluster: &Cluster) -> anyhow::Result<Zones> {
+        let Some(members) = members.filter(|it| it.has_zones()) else {
             return Ok(Zones::default());
-        }
-        let (file, count) = (file.display().to_string(), members.len());
+        };
+        let (file, flag, count) = (&members.source, members.flag.clone(), members.all.len());
         if count < cluster.n.into() {
             let note = format!("There is no answer about zones: {file} has only {count} nodes.");
-            return Ok(Zones { file, answers: Vec::new(), note: Some(note) });
+            return Ok(Zones { flag, answers: Vec::new(), note: Some(note) });
         }
         let note = (count.min(u8::MAX.into()) != usize::from(cluster.nodes))
             .then(|| format!("The answers about zones are for the {count} nodes of {file}."));
-        Ok(Zones { file, answers: answers(cluster, &cluster.layout(members)?), note })
+        Ok(Zones { flag, answers: answers(cluster, &cluster.layout(members.all.clone())?), note })
     }
 
     /// Formats the answers about zones. `flags` contains the command-line settings that override
@@ -51,9 +47,8 @@ impl Zones {
             let text = match answer.broken_by {
                 None => format!("\n{head}"),
                 Some(_) => format!(
-                    "\n{head}     See how:    dynamo check --config {}{flags} --property {}\n",
-                    quoted(&self.file),
-                    answer.property
+                    "\n{head}     See how:    dynamo check {}{flags} --property {}\n",
+                    self.flag, answer.property
                 ),
             };
             text + "     Basis:      by rule, from the replicas in each zone of this ring\n"
@@ -70,4 +65,13 @@ impl Zones {
             notes.extend(self.note.clone().map(Value::from));
         }
     }
+}
+
+/// The settings as flags of `dynamo check`, which has other defaults for the quorum and anti-entropy.
+pub(super) fn flags(settings: &Settings) -> String {
+    let Settings { quorum, anti_entropy, .. } = *settings;
+    let unlike = Settings { quorum, anti_entropy: !anti_entropy, ..Settings::new(0, 0, 0) };
+    let flags =
+        changes(&unlike, settings).into_iter().map(|(key, value)| format!(" --{key} {value}"));
+    flags.chain([format!(" --quorum {quorum}")]).collect()
 }

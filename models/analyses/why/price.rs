@@ -1,0 +1,127 @@
+//! The price of a remedy, and the reasons for which it may give less than it seems to.
+
+use crate::analyses::promises::{
+    Promise, cost as of_stronger, enough_nodes, may_be_down_by_rule, settled,
+};
+use crate::check::internal::Conclusion;
+use crate::check::run::shorten::states_of;
+use crate::cluster_model::ClusterModel;
+use crate::cluster_model::numbers::counted;
+use crate::scenario::{Choice, Cluster, Property, Quorum, Scenario, Step};
+use crate::trace::Trace;
+
+/// The drawback of making `choice` in `before`. `None` for the correction of a bug.
+pub(super) fn cost(choice: &Choice, before: &Scenario, after: &Scenario) -> Option<String> {
+    let (key, value) = (choice.key.as_str(), choice.value.as_str());
+    let (old, new) = sizes(before, after);
+    let text = match (key, value) {
+        (_, "local-quorum") => "the other zones do not count",
+        (_, "each-quorum") => "the request fails without a majority in each zone",
+        _ if new.r < old.r => "a read misses a write more easily",
+        _ if new.w < old.w => "an acknowledged write is on fewer disks",
+        _ if new.r > old.r => return Some(format!("a read waits for {} replicas", new.r)),
+        _ if new.w > old.w => return Some(format!("a write waits for {} replicas", new.w)),
+        (_, "quorum") => "the request waits for a majority of all replicas, in any zones",
+        (_, "sloppy") => "a read at a fallback can miss an acknowledged write",
+        (_, "strict") => of_stronger("quorum", &value.into())?,
+        ("read-repair", "off") => "reads leave stale replicas as they are",
+        ("read-repair", "async") => "a read sends repairs, and answers before they arrive",
+        ("versioning", "vector-clock") => "of two writes at one coordinator, one can be lost",
+        ("clock-limit", _) => "clocks forget which writes they have seen",
+        ("durability", "buffered" | "one-durable") => "a crash can lose a replica's newest writes",
+        ("anti-entropy", "on") => "replicas keep Merkle trees, and compare them in the background",
+        ("anti-entropy", _) => "replicas can stay different",
+        ("handoff", "on") => "fallbacks send their hints in the background",
+        ("handoff", _) => "hints stay on their fallbacks",
+        ("reap", "on") => "all nodes are asked about each tombstone",
+        ("reap", _) => "tombstones stay on disk",
+        _ => of_stronger(key, &value.into())?,
+    };
+    Some(text.into())
+}
+
+/// The two clusters. If the level of a request differs, they have that level as their R or W.
+fn sizes(before: &Scenario, after: &Scenario) -> (Cluster, Cluster) {
+    let mut steps = before.clients.iter().flatten().zip(after.clients.iter().flatten());
+    match steps.find(|(old, new)| old.quorum != new.quorum) {
+        Some((old, new)) => (as_asked_by(old, before.cluster), as_asked_by(new, after.cluster)),
+        None => (before.cluster, after.cluster),
+    }
+}
+
+fn as_asked_by(step: &Step, mut cluster: Cluster) -> Cluster {
+    cluster.quorum = step.quorum.and_then(Quorum::kind).unwrap_or(cluster.quorum);
+    match step.quorum.and_then(Quorum::level).and_then(|it| it.replicas) {
+        Some(count) if step.is_put() => cluster.w = count.of(cluster.n).min(cluster.n),
+        Some(count) => cluster.r = count.of(cluster.n).min(cluster.n),
+        None => {}
+    }
+    cluster
+}
+
+/// Says that fewer nodes may be down, unless fallbacks can take their place.
+pub(super) fn failing_requests(before: &Scenario, after: &Scenario) -> Option<String> {
+    let (before, after) = &sizes(before, after);
+    if after.quorum == Quorum::Sloppy && after.nodes > after.n {
+        return None;
+    }
+    let mut parts = Vec::new();
+    for (name, kind) in [("puts", Property::AvailableWrites), ("gets", Property::AvailableReads)] {
+        let spare = may_be_down_by_rule(after, kind);
+        if spare < may_be_down_by_rule(before, kind) {
+            parts.push(format!("{name} with {} down", counted(usize::from(spare) + 1, "owner")));
+        }
+    }
+    (!parts.is_empty()).then(|| format!("It makes requests fail: {}.", parts.join(", and ")))
+}
+
+/// Says that `dynamo promises` denies, for the cluster of `after`, a guarantee that the run of `verdict` breaks.
+pub(super) fn denial(verdict: &Conclusion, after: &Scenario) -> Option<String> {
+    let mut cluster = after.cluster;
+    if after.clients.iter().flatten().any(|it| it.quorum.is_some()) {
+        cluster = with_common_levels(after)?;
+    }
+    let broken = match verdict.property() {
+        Some(property) => vec![property],
+        None => broken_by(verdict.run.as_ref()?)?,
+    };
+    Promise::ALL.iter().filter(|it| broken.contains(&it.property())).find_map(|&promise| {
+        // The rules on gets need enough fallbacks, so `promises` assumes that many nodes.
+        let usual = Cluster { nodes: enough_nodes(&cluster).max(cluster.nodes), ..cluster };
+        let (known, nodes) = match settled(&cluster, promise) {
+            Some(known) => (known, String::new()),
+            None => (settled(&usual, promise)?, format!(" on {} nodes", usual.nodes)),
+        };
+        let faults = *known.by.first()?;
+        let how =
+            if faults.is_none() { "without a fault".into() } else { format!("with {faults}") };
+        Some(format!("In general, `dynamo promises` says No: {promise} breaks {how}{nodes}."))
+    })
+}
+
+/// The cluster whose R and W are the levels of the requests, if all gets agree, and all puts.
+fn with_common_levels(scenario: &Scenario) -> Option<Cluster> {
+    let usual = &scenario.cluster;
+    let size = |is_put, default| {
+        let [quorum] = scenario.probing_quorums(is_put)[..] else { return None };
+        let Some(quorum) = quorum else { return Some(default) };
+        let level = quorum.level().filter(|it| it.owners.is_none() && !it.has_zones())?;
+        level.replicas.filter(|_| quorum.kind().is_none()).map(|it| it.of(usual.n))
+    };
+    let mut cluster = *usual;
+    (cluster.r, cluster.w) = (size(false, usual.r)?, size(true, usual.w)?);
+    Some(cluster)
+}
+
+/// The guarantees that the run of an outcome breaks.
+fn broken_by(run: &Trace) -> Option<Vec<Property>> {
+    let mut all = vec![Property::NoLostWrite, Property::MonotonicReads, Property::Regular];
+    let mut scenario = run.model.scenario().clone();
+    scenario.set_outcomes([]);
+    scenario.expect = all.iter().map(|it| (*it, None)).collect();
+    let steps = run.steps[run.model.setup().len()..].iter();
+    let actions = Vec::from_iter(steps.map(|it| it.action.clone()));
+    let states = states_of(&ClusterModel::new(&scenario).ok()?, &actions)?;
+    all.retain(|property| states.iter().any(|it| it.violated.has(*property)));
+    Some(all)
+}

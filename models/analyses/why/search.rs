@@ -1,0 +1,177 @@
+//! Checks the neighbours in rounds. Each gets a short check before any gets a long one.
+
+use super::idle::IdleChoices;
+use super::neighbours::{settings, wrong_choices};
+use super::{Reason, Reasons};
+use crate::check::choose::budgets::{
+    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, THOROUGH_STATES, effort,
+};
+use crate::check::internal::{Conclusion, conclusion_of_line, conclusion_on, searches};
+use crate::check::{Check, Deadline, Report, Status};
+use crate::cluster_model::Variant;
+use crate::scenario::{Choice, Scenario};
+use crate::search::{Limits, Progress};
+use std::num::NonZero;
+use std::sync::Arc;
+
+pub(super) struct Search<'a> {
+    report: &'a Report,
+    goals: Vec<Reasons>,
+    deadline: Deadline,
+    progress: &'a mut dyn FnMut(&Progress) -> bool,
+    is_stopped: bool,
+    effort: u64,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn new(
+        report: &'a Report,
+        limits: Limits,
+        progress: &'a mut dyn FnMut(&Progress) -> bool,
+    ) -> Search<'a> {
+        let properties = report.judgements.iter().map(|it| conclusion_on(report, it));
+        let verdicts = properties.chain(report.outcomes().iter().map(conclusion_of_line));
+        let goals = verdicts.map(|it| untried(report.model.scenario(), it)).collect();
+        let deadline = Deadline::start(limits);
+        Search { report, goals, deadline, progress, is_stopped: false, effort: 0 }
+    }
+
+    pub(super) fn run(mut self, found: &mut dyn FnMut(&Reason)) -> Vec<Reasons> {
+        let (scenario, most) = (self.report.model.scenario(), self.deadline.limits.states);
+        let last = most.unwrap_or(QUICK_BUDGET);
+        let choices = [settings(scenario), wrong_choices(scenario)].concat();
+        self.skip_idle_choices(most.unwrap_or(FIRST_BUDGET));
+        let mut states = FIRST_BUDGET.min(last);
+        loop {
+            for choice in &choices {
+                if most.is_none() && states > FIRST_BUDGET && self.effort >= QUICK_EFFORT {
+                    return self.goals;
+                }
+                self.try_choice(choice, states, found);
+            }
+            if states == last {
+                return self.goals;
+            }
+            states = states.saturating_mul(GROWTH).min(last);
+        }
+    }
+
+    fn skip_idle_choices(&mut self, states: u64) -> Option<()> {
+        let scenario = self.report.model.scenario();
+        let idle = Arc::new(IdleChoices::new(&self.report.model, &wrong_choices(scenario)));
+        let watcher = idle.clone();
+        let variant = Variant::new(move |node, input| watcher.handle(node, &input));
+        // With one thread, a search that ends at its limit has always met the same steps.
+        let limits = Limits { threads: NonZero::new(1), ..self.limits(states) };
+        let holds = |it: &Reasons| it.verdict.status.has_no_run();
+        let report =
+            self.check(&self.asking(scenario, holds)?, variant, limits, states / BOUND_SHARE)?;
+        let idle = idle.all();
+        for goal in &mut self.goals {
+            goal.skipped = goal.unknown.extract_if(.., |it| idle.contains(it)).collect();
+            goal.has_seen_all_steps = status_in(&report, goal).has_no_run();
+        }
+        Some(())
+    }
+
+    fn try_choice(
+        &mut self,
+        choice: &Choice,
+        states: u64,
+        found: &mut dyn FnMut(&Reason),
+    ) -> Option<()> {
+        let scenario = self.report.model.scenario();
+        let is_open = |it: &Reasons| it.unknown.contains(choice);
+        let brief = self.check_neighbour(choice, is_open, states, states / BOUND_SHARE)?;
+        // For a protection, a run is enough. A remedy needs all the searches of a plain check.
+        let is_remedy =
+            |it: &Reasons| it.verdict.run.is_some() && status_in(&brief, it).has_no_run();
+        let whole = self.check_neighbour(choice, is_remedy, states, THOROUGH_STATES);
+        for goal in self.goals.iter_mut().filter(|it| is_open(it)) {
+            let report = if is_remedy(goal) { whole.as_ref()? } else { &brief };
+            match status_in(report, goal) {
+                Status::Inconclusive => continue,
+                status if status == goal.verdict.status => goal.same.push(choice.clone()),
+                _ => {
+                    let after = (report.model.scenario(), &verdict_on(report, &goal.goal)?);
+                    let reason = Reason::new(choice, (scenario, &goal.verdict), after);
+                    found(&reason);
+                    goal.found.push(reason);
+                }
+            }
+            goal.unknown.retain(|it| it != choice);
+        }
+        Some(())
+    }
+
+    fn check_neighbour(
+        &mut self,
+        choice: &Choice,
+        wanted: impl Fn(&Reasons) -> bool,
+        states: u64,
+        owed_states: u64,
+    ) -> Option<Report> {
+        let model = &self.report.model;
+        let neighbour = choice.applied_to(&self.asking(model.scenario(), wanted)?).ok()?;
+        self.check(&neighbour, model.variant().clone(), self.limits(states), owed_states)
+    }
+
+    /// `scenario` with only the goals that are `wanted`. `None` if there is none.
+    fn asking(&self, scenario: &Scenario, wanted: impl Fn(&Reasons) -> bool) -> Option<Scenario> {
+        let goals = Vec::from_iter(self.goals.iter().filter(|it| wanted(it)));
+        let expect = goals.iter().filter_map(|it| Some((it.verdict.property()?, None))).collect();
+        let mut asked = Scenario { expect, reaches: Vec::new(), ..scenario.clone() };
+        let lines =
+            scenario.outcomes().iter().filter(|it| goals.iter().any(|goal| goal.goal == it.name));
+        asked.set_outcomes(lines.map(|it| (it.outcome.clone(), true)));
+        (!goals.is_empty()).then_some(asked)
+    }
+
+    fn limits(&self, states: u64) -> Limits {
+        Limits { states: Some(states), ..self.deadline.left() }
+    }
+
+    /// `None` after a limit, or if the scenario's setup is impossible.
+    fn check(
+        &mut self,
+        scenario: &Scenario,
+        variant: Variant,
+        limits: Limits,
+        owed_states: u64,
+    ) -> Option<Report> {
+        if self.is_stopped || self.deadline.met().is_some() {
+            return None;
+        }
+        let mut check = Check::new(scenario).limits(limits).progress(|now| {
+            self.is_stopped |= !(self.progress)(now);
+            !self.is_stopped
+        });
+        (check.variant, check.owed_states) = (variant, owed_states);
+        let report = check.run().ok()?;
+        self.effort += effort(searches(&report).iter().map(|it| it.states + it.probes).sum());
+        Some(report)
+    }
+}
+
+/// A wrong choice is never offered as a remedy.
+fn untried(scenario: &Scenario, verdict: Conclusion) -> Reasons {
+    let unknown = match verdict.status {
+        Status::Inconclusive => Vec::new(),
+        status if status.has_no_run() => [settings(scenario), wrong_choices(scenario)].concat(),
+        _ => settings(scenario),
+    };
+    let (goal, (found, same, skipped)) = (verdict.name.clone(), Default::default());
+    Reasons { goal, found, same, unknown, skipped, has_seen_all_steps: false, verdict }
+}
+
+fn status_in(report: &Report, goal: &Reasons) -> Status {
+    report.finding(&goal.goal).map_or(Status::Inconclusive, |it| it.status)
+}
+
+/// The caveats of a verdict need further searches, so only one verdict is worded.
+fn verdict_on(report: &Report, goal: &str) -> Option<Conclusion> {
+    if let Some(property) = report.judgements.iter().find(|it| it.property.name() == goal) {
+        return Some(conclusion_on(report, property));
+    }
+    report.outcomes().iter().find(|it| it.claim.name == goal).map(conclusion_of_line)
+}

@@ -1,0 +1,131 @@
+//! The sentences and the JSON of the reasons.
+
+use super::neighbours::{present, protections};
+use super::price::{cost, denial, failing_requests};
+use super::{Reason, Reasons};
+use crate::check::Status;
+use crate::check::internal::Conclusion;
+use crate::cluster_model::numbers::counted;
+use crate::scenario::{Choice, Scenario};
+use dynamo_protocol::words::listed;
+use serde_json::{Value, json};
+use std::fmt;
+
+impl Reason {
+    pub(super) fn new(
+        choice: &Choice,
+        (scenario, before): (&Scenario, &Conclusion),
+        (neighbour, after): (&Scenario, &Conclusion),
+    ) -> Reason {
+        let mut it = Reason {
+            goal: before.name.clone(),
+            property: before.property(),
+            choice: choice.clone(),
+            run: after.run.clone(),
+            bug: None,
+            cost: None,
+            warnings: Vec::new(),
+            sentence: String::new(),
+        };
+        let (key, effect) = (&choice.key, &after.words);
+        if after.run.is_none() {
+            it.sentence = match after.property() {
+                Some(property) => format!("With {choice}, {property} {}.", after.claim()),
+                None => {
+                    format!("With {choice}, the answer to \"{}\" is {}.", it.goal, after.claim())
+                }
+            };
+            it.cost = cost(choice, scenario, neighbour);
+            it.warnings.extend(after.reservation().map(|why| format!("But {why}.")));
+            it.warnings.extend(failing_requests(scenario, neighbour));
+            it.warnings.extend(denial(before, neighbour));
+        } else if let Some(lost) = protections().find(|it| it.choice == *choice) {
+            let (goal, name, otherwise, bug) =
+                (subject(before), lost.name, lost.otherwise, lost.bug);
+            it.sentence = format!("{goal} rests on {name}. If {otherwise} (bug {bug}), {effect}.");
+            it.bug = Some(bug);
+        } else {
+            let now = present(scenario, key);
+            let now = now.map_or(format!("the level of {key}"), |now| format!("{key}={now}"));
+            it.sentence = format!("{} rests on {now}. With {choice}, {effect}.", subject(before));
+        }
+        it
+    }
+
+    fn json(&self) -> Value {
+        json!({
+            "choice": self.choice.to_string(),
+            "kind": if self.run.is_some() { "protection" } else { "remedy" },
+            "bug": self.bug,
+            "cost": self.cost,
+            "warnings": self.warnings,
+            "sentence": self.to_string(),
+        })
+    }
+}
+
+fn subject(verdict: &Conclusion) -> String {
+    match verdict.status {
+        Status::Unreachable => format!("\"Never {}\"", verdict.name),
+        _ if verdict.property().is_none() => format!("\"{}\"", verdict.name),
+        _ => verdict.name.clone(),
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.sentence)?;
+        self.warnings.iter().try_for_each(|warning| write!(f, " {warning}"))?;
+        self.cost.iter().try_for_each(|cost| write!(f, " The cost: {cost}."))
+    }
+}
+
+impl Reasons {
+    /// The entry of `why` in `dynamo check --why --json`.
+    pub fn json(&self) -> Value {
+        let names = |all: &[Choice]| Vec::from_iter(all.iter().map(ToString::to_string));
+        json!({
+            "name": self.goal,
+            "found": Vec::from_iter(self.found.iter().map(Reason::json)),
+            "same": names(&self.same),
+            "not-known": names(&self.unknown),
+            "skipped": names(&self.skipped),
+            "sentence": self.to_string(),
+        })
+    }
+}
+
+impl fmt::Display for Reasons {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verdict = &self.verdict;
+        write!(f, "{}:", subject(verdict))?;
+        if verdict.status == Status::Inconclusive {
+            return f.write_str(" not known, because it has no verdict.");
+        }
+        let verb = if verdict.run.is_some() { "prevent the run" } else { "break it" };
+        match self.found.len() {
+            0 => write!(f, " no single change was found to {verb}.")?,
+            count => write!(f, " {} can {verb}.", counted(count, "single change"))?,
+        }
+        if verdict.run.is_some() && !self.found.is_empty() {
+            f.write_str(" That is only for this scenario.")?;
+        }
+        if !self.same.is_empty() {
+            write!(f, " The verdict stayed with {}.", counted(self.same.len(), "change"))?;
+        }
+        if let Some(why) = &verdict.empty {
+            write!(f, " The verdict is empty: {why}.")?;
+        }
+        let mut unknown = Vec::from_iter(self.unknown.iter().map(ToString::to_string));
+        let skipped = counted(self.skipped.len(), "wrong choice");
+        match self.has_seen_all_steps {
+            _ if self.skipped.is_empty() => {}
+            true => write!(f, " Skipped: {skipped} that changed no step.")?,
+            false => unknown.push(format!("{skipped} that changed no step of a short search")),
+        }
+        if !unknown.is_empty() {
+            write!(f, " Not known: {}.", listed(unknown, " and "))?;
+        }
+        Ok(())
+    }
+}

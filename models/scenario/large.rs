@@ -1,0 +1,245 @@
+//! A cluster of more than [`MAX_NODES`] nodes is checked as a smaller one.
+//!
+//! One key on a fixed layout involves few nodes. Nodes are *alike* if no request names them, they share
+//! a zone, and `down` names all or none of them. The smaller cluster keeps the named nodes, and of each
+//! group of alike nodes enough for these roles:
+//!
+//! - the owners that the ring can take from the group;
+//! - the fallbacks that the faults can reach, and the nodes of `down = COUNT`;
+//! - another node, as a contact.
+//!
+//! This is an argument, not a proof. `models/tests/large.rs` compares it with whole clusters.
+
+use super::down::Down;
+use super::scope::{interned, tries_keys_anywhere, try_keys_anywhere};
+use super::{Fault, FaultMode, MAX_NODES, Problem, Property, Scenario, Settings, stem};
+use dynamo_protocol::ring::Strategy;
+use dynamo_protocol::settings::DEFAULT_PARTITIONS;
+use dynamo_protocol::words::listed;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+/// A node of the whole cluster.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Member {
+    zone: Option<String>,
+    is_down: bool,
+    is_contact: bool,
+    is_kept: bool,
+}
+
+/// Replaces the cluster of `scenario` by the smaller one. `down` has the nodes that are down by name.
+pub fn reduce(scenario: &mut Scenario, down: &[u8]) -> Result<(), Problem> {
+    let nodes = Vec::from_iter(0..scenario.cluster.nodes);
+    if nodes.iter().all(|it| down.contains(it)) {
+        return Err(Problem::new("down names every node", "leave one running"));
+    }
+    let member = |node: &u8| Member {
+        zone: scenario.placement.zone((*node).into()).cloned(),
+        is_down: down.contains(node),
+        is_contact: scenario.clients.iter().flatten().any(|it| it.contact == Some(*node)),
+        is_kept: false,
+    };
+    let members = Vec::from_iter(nodes.iter().map(member));
+    if members.iter().any(|it| it.is_down || it.is_contact) && !scenario.pins_keys() {
+        try_keys_anywhere(scenario);
+    }
+    fit(scenario, members, &nodes)
+}
+
+/// Adds the nodes that a changed scenario needs, if it stands for a larger cluster.
+pub fn refit(scenario: &mut Scenario) -> Result<(), Problem> {
+    let Some(members) = members(scenario) else { return Ok(()) };
+    fit(scenario, members.to_vec(), &kept(members))
+}
+
+/// Says which nodes were checked.
+pub fn remark(scenario: &Scenario) -> Option<String> {
+    let (members, mut fitted) = (members(scenario)?, scenario.clone());
+    let (few, all) = (scenario.cluster.nodes, members.len());
+    if refit(&mut fitted).is_err() || fitted.cluster.nodes != few {
+        return Some(format!("This is only for {few} nodes, which do not stand for all {all}."));
+    }
+    let mut text = format!("{few} of the {all} nodes stand for all with these faults");
+    if !kept(members).into_iter().eq(0..few) {
+        let names = listed(kept(members).iter().map(|it| format!("n{it}")), " and ");
+        text += &format!(": n0 to n{} are your {names}", few - 1);
+    }
+    Some(text + ".")
+}
+
+/// `None` also if the caller has set another number of nodes.
+fn members(scenario: &Scenario) -> Option<&'static [Member]> {
+    let all = scenario.faults.zones.scope.spelled.members;
+    (!all.is_empty() && kept(all).len() == scenario.cluster.nodes.into()).then_some(all)
+}
+
+fn kept(members: &[Member]) -> Vec<u8> {
+    (0..=u8::MAX).zip(members).filter(|it| it.1.is_kept).map(|it| it.0).collect()
+}
+
+/// `before` has the member for each node of `scenario`.
+fn fit(scenario: &mut Scenario, mut members: Vec<Member>, before: &[u8]) -> Result<(), Problem> {
+    static CLUSTERS: Mutex<BTreeSet<&[Member]>> = Mutex::new(BTreeSet::new());
+    if let Some(part) = obstacle(scenario) {
+        return Err(refusal(scenario, &members, &format!("with {part} each node can matter")));
+    }
+    keep_enough(scenario, &mut members);
+    let kept = kept(&members);
+    if kept.len() > MAX_NODES.into() {
+        return Err(refusal(scenario, &members, &format!("{} of them can matter", kept.len())));
+    }
+    let few = Vec::from_iter(members.iter().filter(|it| it.is_kept));
+    let contacts = scenario.clients.iter_mut().flatten().filter_map(|it| it.contact.as_mut());
+    for contact in contacts {
+        *contact = kept.partition_point(|it| *it < before[usize::from(*contact)]) as u8;
+    }
+    let lost = scenario.lost_zone().cloned();
+    scenario.faults.zones.lost =
+        few.iter().position(|it| lost.is_some() && it.zone == lost).map(|it| it as u8);
+    scenario.cluster.nodes = kept.len() as u8;
+    scenario.placement.zones = few.iter().filter_map(|it| it.zone.clone()).collect();
+    let down = Vec::from_iter((0..).zip(&few).filter(|it| it.1.is_down).map(|it| it.0));
+    if !down.is_empty() {
+        scenario.faults.zones.scope.down = Down::named(&down);
+    }
+    scenario.faults.zones.scope.spelled.members = interned(&CLUSTERS, members);
+    Ok(())
+}
+
+fn obstacle(scenario: &Scenario) -> Option<&'static str> {
+    let (faults, keys) = (&scenario.faults, scenario.keys());
+    let partitions = faults[Fault::Partition] + faults[Fault::OneWayPartition];
+    let has_placements = tries_keys_anywhere(scenario) || !scenario.placement.zones.is_empty();
+    let has_every_list = matches!(
+        scenario.cluster.strategy,
+        Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions }
+            if partitions >= DEFAULT_PARTITIONS
+    );
+    let parts = [
+        (keys.len() > 1, "several keys"),
+        (scenario.pins_keys() || keys.iter().any(|it| stem(it) != *it), "a pinned key"),
+        (scenario.membership.is_some(), "[membership]"),
+        (!scenario.setup.is_empty(), "a setup"),
+        (!scenario.placement.weights.is_empty(), "weights"),
+        (has_placements && !has_every_list, "this ring"),
+        (scenario.cluster.reap, "reaping"),
+        (faults.skewed_clocks, "skewed clocks"),
+        (faults.unnoticed || faults.has(FaultMode::DiskCheck), "disk checks"),
+        (partitions > 0 && scenario.asks_sloppily(), "sloppy quorums and a partition"),
+    ];
+    parts.into_iter().find(|it| it.0).map(|it| it.1)
+}
+
+fn refusal(scenario: &Scenario, members: &[Member], reason: &str) -> Problem {
+    let Settings { n, r, w, .. } = scenario.cluster.settings;
+    let mut flags = format!("--n {n} --r {r} --w {w}");
+    for (setting, value) in scenario.cluster.entries() {
+        if !Settings::new(n, r, w).entries().any(|it| it.0.key == setting.key && it.1 == value) {
+            flags += &format!(" --{} {value}", setting.key);
+        }
+    }
+    let zones = Vec::from_iter(members.iter().filter_map(|it| it.zone.as_deref())).join(",");
+    let nodes = members.len();
+    flags +=
+        &if zones.is_empty() { format!(" --nodes {nodes}") } else { format!(" --zones {zones}") };
+    Problem::new(
+        format!("nodes is {nodes}, and {reason}"),
+        format!("use at most {MAX_NODES}, or ask `dynamo promises {flags}`"),
+    )
+}
+
+/// Marks further members as kept.
+fn keep_enough(scenario: &Scenario, members: &mut [Member]) {
+    let (n, f) = (usize::from(scenario.cluster.n), usize::from(scenario.f));
+    let asks = |property| scenario.expect.iter().any(|it| it.0 == property);
+    let probes = asks(Property::AvailableWrites) || asks(Property::AvailableReads);
+    let has_zones = members[0].zone.is_some();
+    let has_faults = !scenario.faults.budgets.is_none();
+    let is_sloppy = scenario.asks_sloppily();
+    let per_zone = owners_per_zone(scenario, members);
+    let any_down = Down::of(&scenario.faults).unnamed();
+    let named_down = most_owners(members, per_zone, true).min(n);
+    // The nodes of `down` count towards `f`.
+    let probed_down = if probes { f * if has_zones { per_zone } else { 1 } } else { 0 };
+    let fallbacks = match is_sloppy {
+        true => probed_down.max(any_down + named_down) + suspects(scenario),
+        false => 0,
+    };
+
+    for member in members.iter_mut() {
+        member.is_kept |= member.is_contact;
+    }
+    for (zone, is_down) in
+        BTreeSet::from_iter(members.iter().map(|it| (it.zone.clone(), it.is_down)))
+    {
+        let further = if is_down {
+            // After a fault, a request can turn to a fallback that is down.
+            usize::from(is_sloppy && has_faults).max((probed_down + 1).saturating_sub(n))
+        } else if scenario.refers_to_zones() {
+            fallbacks.max(any_down) + 1
+        } else if has_zones && (probes || asks(Property::DurableF)) {
+            fallbacks
+        } else {
+            0
+        };
+        keep(members, per_zone + further, |it| it.zone == zone && it.is_down == is_down);
+    }
+
+    // A fault can take the other node away, or put it on the wrong side.
+    let has_free_contact = scenario.clients.iter().flatten().any(|it| it.contact.is_none());
+    let others = usize::from(has_free_contact) * (1 + usize::from(has_faults && !is_sloppy));
+    let running = match is_sloppy {
+        true => n + fallbacks - named_down,
+        false => most_owners(members, per_zone, false).min(n) + any_down,
+    };
+    keep(members, (running + others).max(f), |it| !it.is_down);
+}
+
+/// Keeps at least `count` of the unnamed members that are `wanted`, or else all of them.
+fn keep(members: &mut [Member], count: usize, wanted: impl Fn(&Member) -> bool) {
+    let mut group = Vec::from_iter(members.iter_mut().filter(|it| !it.is_contact && wanted(it)));
+    group.sort_by_key(|it| !it.is_kept);
+    for member in group.into_iter().take(count) {
+        member.is_kept = true;
+    }
+}
+
+/// The most nodes that the budgets can make a request skip. An early timeout skips all its replicas.
+fn suspects(scenario: &Scenario) -> usize {
+    let mut each = Vec::new();
+    for (fault, times) in scenario.faults.budgets.iter() {
+        let nodes = match fault {
+            Fault::Timeout => scenario.cluster.n.into(),
+            Fault::Duplicate | Fault::RepeatedPut | Fault::LostAnswer => 0,
+            _ => 1,
+        };
+        each.extend(vec![nodes; times.into()]);
+    }
+    each.sort_unstable();
+    each.iter().rev().take(scenario.faults.total.unwrap_or(u8::MAX).into()).sum()
+}
+
+/// The most owners of one key in a zone. Without zones, all nodes count as one zone here.
+fn owners_per_zone(scenario: &Scenario, members: &[Member]) -> usize {
+    let (n, sizes) = (usize::from(scenario.cluster.n), zone_sizes(members.iter()));
+    if let Strategy::EvenZones { .. } = scenario.cluster.strategy {
+        let owners = |rounds: usize| sizes.iter().map(|size| rounds.min(*size)).sum::<usize>();
+        return (1..n).find(|rounds| owners(*rounds) >= n).unwrap_or(n);
+    }
+    n.saturating_sub(sizes.len()) + 1
+}
+
+/// An upper bound on the owners among the members that are down, or among the others.
+fn most_owners(members: &[Member], per_zone: usize, is_down: bool) -> usize {
+    let sizes = zone_sizes(members.iter().filter(|it| it.is_down == is_down));
+    sizes.into_iter().map(|size| size.min(per_zone)).sum()
+}
+
+fn zone_sizes<'a>(members: impl Iterator<Item = &'a Member>) -> Vec<usize> {
+    let mut sizes = BTreeMap::new();
+    for member in members {
+        *sizes.entry(&member.zone).or_insert(0) += 1;
+    }
+    sizes.into_values().collect()
+}

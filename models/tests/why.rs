@@ -1,0 +1,123 @@
+//! The reasons for a verdict.
+
+use crate::false_holds::scenario;
+use crate::is_whole;
+use dynamo_models::check::Check;
+use dynamo_models::scenario::{Choice, Museum, Scenario};
+use dynamo_models::search::Limits;
+use dynamo_models::trace::{TraceFile, replay_on_core};
+use dynamo_models::why::{Reason, Reasons};
+use std::cell::Cell;
+
+const PAIR: &str = "nodes=2, n=2, r=1, quorum='strict', anti-entropy='off', read-repair='off'";
+const STALE: &str = "outcomes.'c0.1 = stored, c0.2 = none' = '?'";
+
+fn reasons(scenario: &Scenario, states: Option<u64>) -> Reasons {
+    let (report, limits) =
+        (Check::new(scenario).run().unwrap(), Limits { states, ..Limits::default() });
+    report.why(limits, &mut |_| (), &mut |_| true).remove(0)
+}
+
+fn found<'a>(all: &'a Reasons, choice: &str) -> &'a Reason {
+    all.found.iter().find(|it| it.choice.to_string() == choice).unwrap_or_else(|| panic!("{all}"))
+}
+
+fn museum() -> Museum {
+    Museum::load(concat!(models!(), "/museum")).unwrap()
+}
+
+#[test]
+fn a_protection_has_its_bug_and_a_run_and_idle_choices_are_skipped() {
+    let rest = format!("faults.disk-losses = 1\n{STALE}");
+    let all = reasons(&scenario(&format!("{PAIR}, w=1"), "put k@0 w=all, get k@1", &rest), None);
+    let refill = found(&all, "empty-disk=same-node");
+    assert!(refill.bug == Some("F7") && refill.to_string().contains("rests on the refill"));
+    replay_on_core(&TraceFile::of(refill.run.as_ref().unwrap())).unwrap();
+    assert!(found(&all, "c0.1=one").run.is_some() && all.same.contains(&Choice::new("w", 2)));
+    assert!(all.skipped.len() > 40 && all.unknown.is_empty(), "{all}");
+}
+
+#[test]
+fn a_remedy_has_its_cost_and_says_where_promises_denies_it() {
+    for goal in [STALE, "expect.regular = '?'"] {
+        let all = reasons(&scenario(&format!("{PAIR}, w=1"), "put k, get k", goal), None);
+        let [r, w] = ["r=2", "w=2"].map(|it| found(&all, it).to_string());
+        assert!(r.contains("says No: regular breaks with one lost disk"), "{r}");
+        assert!(!w.contains("says No") && w.contains("puts with 1 owner down"), "{w}");
+        assert!(all.found.iter().all(|it| it.run.is_none() && it.cost.is_some()));
+    }
+}
+
+#[test]
+fn a_remedy_that_needs_few_fallbacks_is_marked() {
+    let (cluster, rest) = ("nodes=3, n=2, r=1, w=2", "faults.crashes = 1\nexpect.regular = '?'");
+    let all = reasons(&scenario(cluster, "put k@0, get k", rest), None);
+    assert!(found(&all, "r=2").to_string().contains("says No: regular breaks"));
+    assert!(!found(&all, "quorum=strict").to_string().contains("says No"));
+}
+
+#[test]
+fn a_remedy_that_only_makes_the_put_fail_is_marked() {
+    let cluster = "nodes=3, n=3, r=1, w=1, quorum='strict', anti-entropy='off'";
+    let all =
+        reasons(&scenario(cluster, "put k, get k", &format!("faults.down = [2]\n{STALE}")), None);
+    let is_empty = |choice| found(&all, choice).warnings.iter().any(|it| it.starts_with("But "));
+    assert!(is_empty("w=3") && !is_empty("w=2"));
+}
+
+#[test]
+fn a_level_has_the_price_of_the_same_setting() {
+    let with = |steps, rest| reasons(&scenario(&format!("{PAIR}, w=1"), steps, rest), None);
+    let raised = with("put k w=one, get k", STALE);
+    assert!(found(&raised, "c0.1=quorum").to_string().contains("puts with 1 owner down"));
+    let lowered = with("put k w=all", "faults.down = 1\noutcomes.'c0.1 = failed' = '?'");
+    assert!(found(&lowered, "c0.1=one").to_string().contains("fewer disks"));
+}
+
+#[test]
+fn a_neighbour_that_ends_at_its_budget_is_not_known() {
+    let all = reasons(&scenario(&format!("{PAIR}, w=2"), "put k, get k", STALE), Some(2));
+    assert!(all.same.is_empty() && all.unknown.contains(&Choice::new("r", 2)), "{all}");
+    assert!(!all.to_string().contains("Skipped"), "{all}");
+}
+
+#[test]
+fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
+    let (museum, table) = (museum(), include_str!("../analyses/why/protections.txt"));
+    for line in table.lines().map(|it| Vec::from_iter(it.split(" | "))) {
+        let exhibit = museum.worlds.iter().find(|it| it.bug == line[1]).unwrap();
+        assert!(
+            exhibit.changes.iter().any(|(key, value)| line[0] == format!("{key}={value}")),
+            "{line:?}"
+        );
+    }
+    for (key, value) in
+        museum.worlds.iter().flat_map(|it| it.broken.cluster.policy.unsafe_choices())
+    {
+        assert!(table.contains(&format!("{key}={value} | ")), "{key}={value}");
+    }
+}
+
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn the_reasons_name_the_choice_of_each_bug_of_the_museum() {
+    let (mut asked, mut named) = (0, 0);
+    for exhibit in museum().worlds.iter().step_by(if is_whole() { 1 } else { 10 }) {
+        let [(key, value)] = &exhibit.changes[..] else { continue };
+        let (choice, is_named) = (Choice::new(key, value), Cell::new(false));
+        let report = Check::new(&exhibit.safe).run().unwrap();
+        let note = &mut |it: &Reason| is_named.set(is_named.get() || it.choice == choice);
+        let all = report.why(Limits::default(), note, &mut |_| !is_named.get()).remove(0);
+        let is_open = !all.same.contains(&choice)
+            && (all.unknown.contains(&choice) || !all.to_string().contains("Skipped"));
+        println!(
+            "{} {choice}: {}",
+            exhibit.bug,
+            if is_named.get() { "named" } else { "not known" }
+        );
+        assert!(is_named.get() || is_open, "{all}");
+        asked += 1;
+        named += usize::from(is_named.get());
+    }
+    assert!(asked > 0 && 10 * named >= 9 * asked, "{named} of {asked}");
+}

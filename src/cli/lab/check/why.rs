@@ -1,0 +1,58 @@
+//! `dynamo check --why`: prints the reasons for the verdicts of one scenario.
+
+use super::progress::Meters;
+use super::{CheckArgs, commands};
+use crate::lab::columns::hanging;
+use crate::lab::say;
+use dynamo_lab::report::suite::Named;
+use dynamo_models::check::Report;
+use dynamo_models::why::{Reason, Reasons};
+use serde_json::Value;
+use std::cell::OnceCell;
+
+pub(super) fn check_usage(args: &CheckArgs) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !args.why || (!args.large.is_asked() && args.scenarios()?.len() == 1),
+        "--why needs one scenario, in memory: name it, as in `dynamo check hint --why`, or add --n"
+    );
+    Ok(())
+}
+
+/// Prints each reason as soon as it is found.
+pub(super) fn print(args: &CheckArgs, named: &Named, report: &Report) -> anyhow::Result<()> {
+    say("\nWhy:\n")?;
+    let (meters, failure) = (Meters::new(1), OnceCell::new());
+    let meter = meters.start("other choices");
+    let found = &mut |reason: &Reason| {
+        let mut text = hanging("  ", &reason.to_string()) + "\n";
+        if reason.run.is_some() {
+            text += &format!("    See the run: {}\n", commands::of_reason(args, named, reason));
+        }
+        if let Err(error) = meters.hidden(|| say(text)) {
+            failure.get_or_init(|| error);
+        }
+    };
+    let all =
+        report.why(args.limits(1, 1), found, &mut |it| meter.show(it) && failure.get().is_none());
+    meter.finish();
+    drop(meters);
+    failure.into_inner().map_or(Ok(()), Err)?;
+    for reasons in &all {
+        say(hanging("", &reasons.to_string()) + "\n")?;
+    }
+    if let Some(choice) = all.iter().find_map(|it| it.unknown.first()) {
+        say(format!("To decide one: {}\n", commands::unlimited_and(&format!("--with {choice}"))))?;
+    }
+    Ok(())
+}
+
+pub(super) fn json(args: &CheckArgs, named: &Named, report: &Report) -> Value {
+    let with_commands = |reasons: &Reasons| {
+        let mut entry = reasons.json();
+        for (place, reason) in reasons.found.iter().enumerate().filter(|it| it.1.run.is_some()) {
+            entry["found"][place]["command"] = commands::of_reason(args, named, reason).into();
+        }
+        entry
+    };
+    report.why(args.limits(1, 1), &mut |_| (), &mut |_| true).iter().map(with_commands).collect()
+}
