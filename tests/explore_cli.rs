@@ -173,6 +173,17 @@ fn the_icons_are_true_at_every_state() {
 }
 
 #[test]
+fn the_outcome_of_a_question_gets_no_tick_and_its_own_cause() {
+    let lines = "[outcomes]\n'c0.1 = stored' = 'possible'\n'c1.1 = v1' = '?'";
+    let page = Page::open(&file("question.toml", &format!("{STALE}{lines}")), "");
+    assert!(page.verdict("c0.1 = stored").0.starts_with("✓ Possible"));
+    assert!(page.verdict("c1.1 = v1").0.starts_with("→ Possible"));
+    let link = &page.json("/.status")["properties"][4][2];
+    let drawing = page.json(&format!("/.diagram/{}", text(link)));
+    assert_eq!(drawing["answer"], "Possible: the get c1.1 returns v1.");
+}
+
+#[test]
 fn the_actors_can_be_explored() {
     let page = Page::open(&file("stale-actors.toml", STALE), "--encoding actor");
     assert!(page.sentence.starts_with("monotonic-reads is refuted"), "{}", page.sentence);

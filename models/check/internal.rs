@@ -6,10 +6,12 @@ use super::choose::record::{End, Record};
 use super::{Check, Gap, Report};
 use std::time::Duration;
 
+pub use super::ahead::Ahead;
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
 pub use super::proved::theorems_for;
+pub use super::word::caption::{Caption, settings_line};
 pub use super::word::conclusion::{
     Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
 };

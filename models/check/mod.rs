@@ -10,6 +10,7 @@
 //!
 //! Each folder uses only those above it.
 
+mod ahead;
 mod builder;
 pub(crate) mod choose;
 mod deadline;

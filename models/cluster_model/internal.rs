@@ -215,7 +215,12 @@ pub fn refuting(mut trace: Trace, name: &'static str) -> Trace {
     trace
 }
 
-/// Where each step's row begins in the diagram of `trace`, and where the last one ends.
-pub fn row_tops(trace: &Trace) -> Vec<f64> {
-    crate::trace::svg::tops(trace)
+/// The Explorer's diagram of `trace`, with the top of each step's row and the end of the last one.
+pub fn explored_diagram(trace: &Trace) -> (String, Vec<f64>) {
+    crate::trace::svg::explored(trace)
+}
+
+/// The messages that are in flight after `steps` steps of `trace`, in words.
+pub fn in_flight(trace: &Trace, steps: usize) -> Vec<String> {
+    trace.in_flight(steps)
 }

@@ -7,10 +7,12 @@
 //! | `verdicts.rs` | [`Explorer`]: the list of verdicts, and the run behind each link |
 //! | `starts.rs` | the model that Stateright serves, with one initial state for each run |
 //! | `states.rs` | what is true in each state, and its diagram |
+//! | `ahead.rs` | what can still go wrong from a state |
 //! | `front.rs` | relays the browser's requests to Stateright's server, and corrects the answers |
 //! | `ports.rs` | keeps the ports of both servers from other processes |
 //! | `page.js` | adapts Stateright's page, so that it shows these answers |
 
+mod ahead;
 pub(crate) mod front;
 mod ports;
 mod starts;

@@ -4,6 +4,7 @@
     const stock = { App, Status, Step, fetch: fetch.bind(window) };
     const one = (selector) => document.querySelector(selector);
     const [diagram, path] = [one('.hscroll'), one('.path-list')];
+    const make = (tag, fields) => Object.assign(document.createElement(tag), fields);
 
     // The successors come without diagrams.
     window.fetch = (url, ...rest) => stock.fetch(url.replace(/^\/\.states/, '/.successors'), ...rest);
@@ -15,6 +16,7 @@
     Status = function (status) {
         stock.Status.call(this, status);
         this.scenario = status.scenario ?? '';
+        this.settings = status.settings ?? '';
         this.bounds = status.bounds ?? '';
         this.caveats = (status.caveats ?? []).join(' ');
         this.progress = status.limit ? `Stopped, ${status.limit} came first` : this.progress;
@@ -63,13 +65,49 @@
         app.farthestStep(last);
         app.selectedStep(all[selected]);
         one('#note').textContent = note;
-        one('#cause').textContent = last.drawing?.cause ?? '';
+        one('#ahead').replaceChildren();
+        one('#what-if').disabled = !all[selected].path;
+        one('#what-if').onclick = () => ahead(all[selected].path);
         diagram.innerHTML = last.drawing?.svg ?? '';
+        caption(last.drawing ?? {});
         if (!last.drawing) return;
         // The first two entries of the list are not actions.
         const number = Math.max(0, last.drawing.setup + selected - 1);
+        const flying = last.drawing.flying[number];
+        one('#flying').textContent = [`messages in flight: ${flying.length}`, ...flying].join('\n');
         fold(last.drawing, number);
         reveal(last.drawing.tops, number);
+    }
+
+    // Writes the verdict and its cause above the diagram, and marks the steps of the cause.
+    function caption({ answer, cause, marks, tops }) {
+        one('#answer').textContent = answer ?? '';
+        one('#cause').textContent = cause ?? '';
+        one('#marks').replaceChildren(...(marks ?? []).map(([number, action]) => {
+            const [svg, top] = [diagram.querySelector('svg'), tops[number - 1]];
+            const height = tops.find((next) => next > top) - top;
+            svg.insertAdjacentHTML('afterbegin', `<rect class="named" y="${top}" width="100%" height="${height}" fill="#ffe9a8"/>`);
+            const band = svg.firstChild;
+            const onclick = () => band.scrollIntoView({ block: 'center' });
+            return make('button', { textContent: `Step ${number}: ${action}`, title: action, onclick });
+        }));
+    }
+
+    // Lists the verdicts on the runs that go on from the state at `path`.
+    async function ahead(path) {
+        const waiting = make('p', { textContent: 'Exploring everything that can follow.' });
+        one('#ahead').replaceChildren(waiting);
+        one('#what-if').disabled = true;
+        const { verdicts, caveats } = await fetch(`/.ahead${path}`).then((it) => it.json())
+            .catch(() => ({ verdicts: [], caveats: ['The server has stopped.'] }));
+        // The server has added a start for each run.
+        Step._NEXT_STEPS = {};
+        const lines = verdicts.map(({ answer, link }) => {
+            const line = make('p', { textContent: `${answer} ` });
+            if (link) line.append(make('a', { href: `#/steps/${link}`, textContent: 'Watch the run' }));
+            return line;
+        });
+        waiting.replaceWith(...lines, make('p', { textContent: caveats.join(' ') }));
     }
 
     // Gives the list the numbers and the folds of the diagram. The fold with the step `number` is open.
@@ -90,20 +128,23 @@
         if (number < tops.length - 1) {
             const end = tops.find((top) => top > (tops[number - 1] ?? 0));
             svg.insertAdjacentHTML('beforeend', `<rect class="later" y="${end}" width="100%" height="100%" fill="#fff" opacity=".6"/>`);
-            diagram.scrollTo(0, end * svg.getScreenCTM().d - 0.7 * diagram.clientHeight);
+            diagram.scrollTo(0, end - svg.viewBox.baseVal.y - 0.7 * diagram.clientHeight);
         } else {
             diagram.scrollTo(0, diagram.scrollHeight);
         }
         diagram.onscroll();
     }
 
-    // The names of clients and nodes stay in sight above a long run.
+    // The names of clients and nodes stay in sight above a long run. The labels beneath them are hidden.
     diagram.onscroll = () => {
         const svg = diagram.querySelector('svg');
         if (!svg) return;
-        const hidden = diagram.scrollTop / svg.getScreenCTM().d - svg.querySelector('.box').y.baseVal.value;
+        for (const label of svg.querySelectorAll('.word')) {
+            const y = label.getAttribute('y') - svg.viewBox.baseVal.y - diagram.scrollTop;
+            label.style.display = y > 0 && y < 36 ? 'none' : '';
+        }
         for (const head of svg.querySelectorAll('.client:not(.fold), .box, .name[text-anchor=middle]')) {
-            head.style.transform = `translateY(${Math.max(0, hidden)}px)`;
+            head.style.transform = `translateY(${diagram.scrollTop}px)`;
             svg.append(head);
         }
     };
@@ -126,31 +167,47 @@
     verdicts.previousElementSibling.remove();
     verdicts.insertAdjacentHTML('afterend', '<p id="caveats" data-bind="text: status().caveats"></p>');
 
-    diagram.insertAdjacentHTML('beforebegin', `<p id="note" role="alert"></p><div id="findings" data-bind="foreach: selectedStep().findings">
-        <p class="color-dark padding-small rounded" data-bind="text: icon + ' ' + finding"></p></div><p id="cause"></p>`);
-    one('#cause').onclick = () => one('.decides')?.scrollIntoView({ block: 'center' });
+    // The run comes first, with its caption. The selected state is below it.
+    const [heading, state] = [diagram.previousElementSibling, diagram.nextElementSibling];
+    diagram.insertAdjacentHTML('beforebegin', `<p id="note" role="alert"></p>
+        <div id="caption" class="color-dark padding-small rounded"><p id="settings" data-bind="text: status().settings"></p>
+        <p><b id="answer"></b> <span id="cause"></span></p><p id="marks"></p></div>`);
+    diagram.after(heading);
+    heading.append(make('button', { id: 'what-if', textContent: 'What can still go wrong from here?' }));
+    heading.insertAdjacentHTML('afterend', `<div id="ahead" class="color-dark padding-small rounded" aria-live="polite"></div>
+        <div id="findings" data-bind="foreach: selectedStep().findings"><b data-bind="text: icon + ' ' + finding + ' '"></b></div>
+        <div id="state"></div>`);
+    one('#state').append(state, make('div', { id: 'flying', className: state.className }));
 
     // The page fills the window, and each list scrolls by itself.
     document.head.insertAdjacentHTML('beforeend', `<style>
         body { height: 100vh; display: flex; flex-direction: column }
         .main-flex { flex: 1; min-height: 0; flex-wrap: nowrap }
         .main-flex > * { display: flex; flex-direction: column; overflow: auto }
-        .main-flex-left { flex: 0 1 470px }
+        .main-flex-left { flex: 0 1 410px }
         .main-flex-left > :is(ul, ol) { overflow: auto; flex: 0 0 auto; max-height: 30vh; margin: 0 }
         .main-flex-left > .path-list { flex: 1 1 0; min-height: 5em; max-height: none }
         .main-flex-left > ul:last-child { max-height: 18vh }
         .main-flex-right { min-width: 0; margin: 0 10px }
-        .main-flex-right > :last-child { flex: none; max-height: 13vh; overflow: auto }
+        h1 { font-size: 20px }
+        h2 { font-size: 16px }
+        #state { display: grid; grid-template-columns: 3fr 2fr; gap: 5px }
+        #state > * { max-height: 14vh; overflow: auto; white-space: pre-wrap }
+        #caption { margin: 5px 0 }
+        #caption p, #ahead p, #findings { margin: 2px 0 }
+        #marks button { margin-right: 5px; max-width: 26em; overflow: hidden; white-space: nowrap; text-overflow: ellipsis }
+        #marks button, #what-if { background: #ffe9a8; border: 0; border-radius: 5px; padding: 2px 8px; cursor: pointer }
+        #what-if { float: right; margin-top: 3px; background: #e7ecef }
+        #ahead { flex: none; max-height: 22vh; overflow: auto }
         .path-list li:nth-child(-n+2) { list-style: none }
         .path-list a::after { content: attr(data-fold); font-style: italic }
         #status { padding: 0 }
         #status li { display: inline; margin-right: .6em }
-        #verdicts a { text-decoration: underline }
-        #findings p, #note, #cause { margin: 0 0 5px; font-weight: bold }
-        #cause { cursor: pointer }
+        #verdicts a, #ahead a { text-decoration: underline }
+        #note { margin: 5px 0 0; font-weight: bold }
         #caveats { margin: 3px 0; font-size: 12px }
-        p:empty { display: none }
+        p:empty, #ahead:empty { display: none }
         .hscroll { flex: 1 1 0; min-height: 12em; overflow: auto; background: #fff; color: #222 }
-        .hscroll svg { max-width: 100%; min-width: 760px; height: auto }
+        .hscroll svg { display: block }
     </style>`);
 }

@@ -5,7 +5,7 @@
 //! models. For example, the model for `linearizable` records the history, and a counterexample may
 //! need the keys at other positions on the ring.
 
-use super::Encodes;
+use super::{Encodes, joined};
 use crate::check::choose::question::Goal;
 use crate::cluster_model::Action;
 use crate::search::{Marks, Space as _};
@@ -24,6 +24,21 @@ pub(super) struct Start<M> {
     /// For each action after the setup, its position among the actions that are possible at that point.
     pub(super) indexes: Vec<usize>,
     pub(super) is_unfolded: bool,
+}
+
+impl<M> Start<M> {
+    /// The URL path to the last state of the run, if this start has the index `index`.
+    pub(super) fn link(&self, index: usize) -> String {
+        joined(&[&[index], &self.indexes[..]].concat())
+    }
+
+    /// Whether both have the same run to the same goal.
+    pub(super) fn is_like(&self, other: &Self) -> bool {
+        let [own, others] = [self, other].map(|it| it.run.steps.iter().map(|step| &step.action));
+        self.goal == other.goal
+            && self.run.model.scenario() == other.run.model.scenario()
+            && own.eq(others)
+    }
 }
 
 #[derive(Clone)]

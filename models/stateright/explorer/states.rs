@@ -2,13 +2,16 @@
 
 use super::Encodes;
 use super::front::Corrections;
+use super::starts::Start;
 use super::verdicts::{Explorer, entry};
 use crate::check::choose::question::Goal;
 use crate::check::monitor::{Monitor, asking_all};
+use crate::check::word::caption::Caption;
 use crate::check::word::conclusion::Conclusion;
 use crate::cluster_model::hashed::fingerprint;
-use crate::cluster_model::internal::Explanation;
-use crate::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound, refuting, row_tops};
+use crate::cluster_model::internal::{
+    BEYOND_THE_BOUND, WithinBound, explored_diagram, in_flight, refuting,
+};
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{Property, Sought};
 use crate::search::{Marks, Space as _};
@@ -16,12 +19,13 @@ use crate::stateright::space;
 use crate::trace::{Trace, svg};
 use ::stateright::Model;
 use serde_json::{Value, json};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A path is the index of a start, and then that of each action.
 #[derive(Clone)]
 struct Position<M: Encodes> {
     path: Vec<usize>,
+    start: Arc<Start<M>>,
     state: <M as Model>::State,
     trace: Trace,
     /// One for each verdict of the page.
@@ -31,14 +35,21 @@ struct Position<M: Encodes> {
 }
 
 pub(super) struct States<'a, M: Encodes> {
-    explorer: &'a Explorer<M>,
+    pub(super) explorer: &'a Explorer<M>,
+    /// Those of `explorer`, and then the continued runs.
+    starts: Mutex<Vec<Arc<Start<M>>>>,
     /// The page asks for each prefix of a path in turn, so the last position is kept.
     last: Mutex<Option<Position<M>>>,
 }
 
 impl<'a, M: Encodes> States<'a, M> {
     pub(super) fn new(explorer: &'a Explorer<M>) -> Self {
-        States { explorer, last: Mutex::new(None) }
+        let starts = Mutex::new(explorer.starts.0.iter().cloned().map(Arc::new).collect());
+        States { explorer, starts, last: Mutex::new(None) }
+    }
+
+    pub(super) fn starts(&self) -> MutexGuard<'_, Vec<Arc<Start<M>>>> {
+        self.starts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn position(&self, path: &[usize]) -> Option<Position<M>> {
@@ -54,11 +65,12 @@ impl<'a, M: Encodes> States<'a, M> {
     }
 
     fn start(&self, index: usize) -> Option<Position<M>> {
-        let (start, report) = (self.explorer.starts.0.get(index)?, &self.explorer.report);
+        let (start, report) = (self.starts().get(index)?.clone(), &self.explorer.report);
         let judged = asking_all(&start.run.model, report.model.scenario())?;
         let monitor = |it: &Conclusion| Monitor::new(it.goal, &judged, report.own_properties());
         Some(Position {
             path: vec![index],
+            start: start.clone(),
             state: space(&start.model).initial(),
             trace: Trace::new(&start.run.model, None, &[]),
             monitors: self.explorer.verdicts.iter().map(monitor).collect(),
@@ -69,7 +81,8 @@ impl<'a, M: Encodes> States<'a, M> {
 
     /// `None` if there is no action with this index.
     fn next(&self, mut at: Position<M>, index: usize) -> Option<Position<M>> {
-        let model = space(&self.explorer.starts.0[at.path[0]].model);
+        let start = at.start.clone();
+        let model = space(&start.model);
         let action: Action = model.actions(&at.state).into_iter().nth(index)?;
         at.state = model.step(&at.state, &action, &mut Marks::default());
         at.path.push(index);
@@ -86,7 +99,7 @@ impl<'a, M: Encodes> States<'a, M> {
     /// Each goal with whether `at` meets it, starting with that of its run. Liveness and availability
     /// are known only at the end of their counterexample.
     fn truths(&self, at: &Position<M>) -> Vec<(&'a Conclusion, bool)> {
-        let (start, mut all) = (&self.explorer.starts.0[at.path[0]], Vec::new());
+        let (start, mut all) = (&at.start, Vec::new());
         for (verdict, monitor) in self.explorer.verdicts.iter().zip(&at.monitors) {
             if Some(verdict.goal) == start.goal && at.path[1..] == start.indexes {
                 all.insert(0, (verdict, true));
@@ -102,7 +115,7 @@ impl<'a, M: Encodes> States<'a, M> {
         let (trace, cluster) = (&at.trace, &at.trace.model);
         let mut action = match trace.steps.last() {
             Some(step) if at.path.len() > 1 => cluster.readable(&trace.words(step)),
-            _ => self.explorer.starts.0[at.path[0]].label.clone(),
+            _ => at.start.label.clone(),
         };
         if at.leaves_bound {
             action += BEYOND_THE_BOUND;
@@ -156,7 +169,11 @@ impl<'a, M: Encodes> States<'a, M> {
                 "Reached here",
                 Some(format!("{name} is reached here. {}", verdict.meaning())),
             ),
-            (_, true) => ("✓", "Reached here", Some(format!("{name} is reached here."))),
+            (_, true) => (
+                self.explorer.tick(verdict),
+                "Reached here",
+                Some(format!("{name} is reached here.")),
+            ),
         };
         json!({ "icon": icon, "summary": summary, "finding": finding })
     }
@@ -177,7 +194,7 @@ impl<'a, M: Encodes> States<'a, M> {
 
     /// The run to `at` as it is drawn: with its first false property, and its mechanisms.
     fn drawn(&self, at: &Position<M>) -> Trace {
-        let start = &self.explorer.starts.0[at.path[0]];
+        let start = &at.start;
         let mut met = self.truths(at).into_iter().filter(|it| it.1).map(|it| it.0.goal);
         let trace = match met
             .find(|it| matches!(it, Goal::Violation(_) | Goal::Own { is_wanted: false, .. }))
@@ -200,8 +217,8 @@ impl<'a, M: Encodes> States<'a, M> {
 
     /// A part of a stored run gets the diagram of the whole run, so that its cycle and its marks stay.
     fn diagram(&self, path: &[usize]) -> Option<Value> {
-        let stored = &self.explorer.starts.0.get(*path.first()?)?.indexes;
-        let whole = [&path[..1], stored].concat();
+        let start = self.starts().get(*path.first()?)?.clone();
+        let whole = [&path[..1], &start.indexes].concat();
         let trace =
             self.drawn(&self.position(if whole.starts_with(path) { &whole } else { path })?);
         let folds = Vec::from_iter(
@@ -211,13 +228,18 @@ impl<'a, M: Encodes> States<'a, M> {
                 .filter(|it| it.is_folded())
                 .map(|it| [it.steps.start + 1, it.steps.end]),
         );
-        let cause = Explanation::of_ending(&trace).map(|it| it.text());
+        let verdict = self.explorer.verdicts.iter().find(|it| Some(it.goal) == start.goal);
+        let caption = Caption::of(&trace, verdict.and_then(Conclusion::outcome_line));
+        let (svg, tops) = explored_diagram(&trace);
         Some(json!({
-            "svg": svg::diagram(&trace),
+            "svg": svg,
             "setup": trace.model.setup().len(),
-            "tops": row_tops(&trace),
+            "tops": tops,
             "folds": folds,
-            "cause": cause,
+            "flying": Vec::from_iter((0..=trace.steps.len()).map(|it| in_flight(&trace, it))),
+            "answer": caption.as_ref().map(|it| &it.answer),
+            "cause": caption.as_ref().map(|it| &it.cause),
+            "marks": caption.as_ref().map(|it| &it.steps),
         }))
     }
 }
@@ -249,6 +271,7 @@ impl<M: Encodes> Corrections for States<'_, M> {
             (parts.next()?, parts.map(|it| it.parse().ok()).collect());
         match what {
             ".successors" => self.successors(&path?),
+            ".ahead" => Some(self.ahead(&self.position(&path?)?.trace)),
             ".diagram" => self.diagram(&path?),
             _ => None,
         }

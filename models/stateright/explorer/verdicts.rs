@@ -7,9 +7,10 @@
 use super::front;
 use super::starts::{Start, Starts};
 use super::states::States;
-use super::{Encodes, ExplorerError, indexes, joined};
+use super::{Encodes, ExplorerError, indexes};
 use crate::check::choose::question::Goal;
 use crate::check::choose::question::marks;
+use crate::check::word::caption::settings_line;
 use crate::check::word::conclusion::{Conclusion, caveats};
 use crate::check::{Report, Status};
 use crate::cluster_model::ClusterModel;
@@ -176,6 +177,16 @@ impl<M: Encodes> Explorer<M> {
         goal: Option<Goal>,
         run: &Trace,
     ) -> Result<usize, ExplorerError> {
+        self.starts.0.push(self.start(label, goal, run)?);
+        Ok(self.starts.0.len() - 1)
+    }
+
+    pub(super) fn start(
+        &self,
+        label: String,
+        goal: Option<Goal>,
+        run: &Trace,
+    ) -> Result<Start<M>, ExplorerError> {
         let model = (self.encode)(run.model.clone());
         let steps = run.steps.iter().skip(run.model.setup().len());
         let actions = Vec::from_iter(steps.map(|step| step.action.clone()));
@@ -183,15 +194,7 @@ impl<M: Encodes> Explorer<M> {
         if let Some(impossible) = actions.get(indexes.len()) {
             return Err(ExplorerError::Action(run.model.readable(&impossible.to_string())));
         }
-        self.starts.0.push(Start {
-            label,
-            goal,
-            model,
-            run: run.clone(),
-            indexes,
-            is_unfolded: false,
-        });
-        Ok(self.starts.0.len() - 1)
+        Ok(Start { label, goal, model, run: run.clone(), indexes, is_unfolded: false })
     }
 
     fn start_of(&self, goal: Goal) -> Option<usize> {
@@ -200,7 +203,7 @@ impl<M: Encodes> Explorer<M> {
 
     /// The URL path to the last state of the run with this index.
     fn link(&self, start: usize) -> String {
-        joined(&[&[start], &self.starts.0[start].indexes[..]].concat())
+        self.starts.0[start].link(start)
     }
 
     /// The properties that the engine of the check cannot decide.
@@ -209,13 +212,19 @@ impl<M: Encodes> Explorer<M> {
         listed.filter(|it| self.verdicts.iter().all(|verdict| verdict.property() != Some(*it)))
     }
 
+    /// The sign of an expected verdict. An outcome that is asked with `"?"` may be bad news.
+    pub(super) fn tick(&self, verdict: &Conclusion) -> &'static str {
+        let is_question = verdict.is_question_of(self.report.model.scenario());
+        if is_question && verdict.property().is_none() { "→" } else { "✓" }
+    }
+
     /// The answer to `/.status`.
     pub(super) fn status(&self) -> Value {
         let (report, mut lines) = (&self.report, Vec::new());
         for it in &self.verdicts {
             // These are not emoji, because many Linux systems lack a font for those.
             let sign = match it.is_good() {
-                Some(true) => "✓",
+                Some(true) => self.tick(it),
                 Some(false) => "⚠",
                 None => "?",
             };
@@ -241,6 +250,7 @@ impl<M: Encodes> Explorer<M> {
             "done": true,
             "model": std::any::type_name::<M>(),
             "scenario": report.model.scenario().title,
+            "settings": settings_line(report.model.scenario()),
             "bounds": report.bounds(),
             "caveats": caveats(&self.verdicts),
             "state_count": report.generated(),

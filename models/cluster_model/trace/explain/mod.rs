@@ -20,6 +20,7 @@ mod failures;
 mod faults;
 mod leftovers;
 mod requests;
+mod steps;
 mod violation;
 mod violation_words;
 mod words;

@@ -1,5 +1,6 @@
 //! The parts of a diagram that explain a long run: its cycle, folded rows, commands, and the deciding step.
 
+use super::labels::Rank;
 use super::names::order_name;
 use super::{MARGIN, Picture};
 use crate::trace::layouts::STAGES;
@@ -17,7 +18,7 @@ impl Picture<'_> {
              rx=\"8\" fill=\"none\" stroke=\"#c01c28\" stroke-dasharray=\"6 4\"/>",
             MARGIN / 2.0
         ));
-        self.text("word wrong", MARGIN, top - 3.0, "start", &words);
+        self.label(Rank::Framed, "word wrong", (MARGIN, top - 3.0), "start", &words);
     }
 
     /// Draws a band across all nodes.
@@ -26,7 +27,7 @@ impl Picture<'_> {
             (self.node(NodeId(0)), self.node(NodeId(self.trace.nodes() as u64 - 1)));
         let is_setup = row.steps.start < self.trace.model.setup().len();
         let word = if is_setup { "setup" } else { "gossip" };
-        self.label(
+        self.framed(
             "client fold",
             ((first + last) / 2.0, self.rows[row.steps.start]),
             last - first + 50.0,
@@ -37,15 +38,15 @@ impl Picture<'_> {
     /// Draws an operator's command on the lifeline of its node.
     pub(super) fn command(&mut self, node: NodeId, step: &Step, y: f64) {
         let name = self.trace.order_in(step).map(order_name).unwrap_or_default();
-        self.label("clock", (self.node(node), y), 8.0 * name.len() as f64 + 8.0, &name);
+        self.framed("clock", (self.node(node), y), self.label_width(&name) + 12.0, &name);
     }
 
-    fn label(&mut self, class: &str, (x, y): (f64, f64), width: f64, text: &str) {
+    fn framed(&mut self, class: &str, (x, y): (f64, f64), width: f64, text: &str) {
         let (left, top) = (x - width / 2.0, y - 9.0);
         self.add(&format!(
             "<rect class=\"{class}\" x=\"{left:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"18\" rx=\"9\"/>"
         ));
-        self.text("word", x, y + 4.0, "middle", text);
+        self.label(Rank::Framed, "word", (x, y + 4.0), "middle", text);
     }
 
     pub(super) fn deciding_row(&mut self) {

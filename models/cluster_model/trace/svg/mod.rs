@@ -2,17 +2,21 @@
 //! sent it to the step in which it arrived.
 //!
 //! The column on the right describes each step beside its row. The arrows carry only the first word
-//! of their message, so that labels do not overlap.
+//! of their message.
 
 mod changes;
+mod labels;
 mod names;
 mod network;
+mod sizes;
 
 use super::{Event, Row, Step, Trace};
 use crate::Action;
 use changes::legend;
 use dynamo_protocol::ids::NodeId;
+use labels::{Label, Rank};
 use names::{answer_name, timer_name};
+use sizes::{Medium, Sizes, wrapped};
 use std::collections::BTreeSet;
 
 #[doc(hidden)]
@@ -22,29 +26,10 @@ pub use crate::compat::definitions;
 const MARGIN: f64 = 16.0;
 const HEAD: f64 = 76.0;
 
-/// The spacing of a diagram, in pixels.
-struct Sizes {
-    /// The distance between the vertical lines (lanes) of two neighbouring clients or nodes.
-    lane: f64,
-    /// The margin on both sides of the vertical lines: to the left of the first line, and between
-    /// the last line and the step texts.
-    side: f64,
-    /// The height of a line of text.
-    line: f64,
-    /// The distance from the top of a row to its arrow.
-    rise: f64,
-    /// The vertical distance between a step's arrow and the arrow of the answer sent in that step.
-    answer: f64,
-    /// The gap between two rows.
-    gap: f64,
-}
-
-const PAPER: Sizes =
-    Sizes { lane: 120.0, side: 60.0, line: 15.0, rise: 18.0, answer: 13.0, gap: 14.0 };
-
-/// The spacing for the web page's player, whose font is larger.
-const SCREEN: Sizes =
-    Sizes { lane: 120.0, side: 54.0, line: 20.0, rise: 25.0, answer: 18.0, gap: 18.0 };
+/// The room for the Explorer's diagram in a window of 1,366 pixels.
+const EXPLORER_WIDTH: f64 = 900.0;
+/// The step texts keep this width beside many lanes. The Explorer then scrolls sideways.
+const MIN_CHARS: usize = 32;
 
 const CHAR: f64 = 7.3;
 const MAX_CHARS: usize = 96;
@@ -61,7 +46,7 @@ text{font:12px 'DejaVu Sans Mono',Menlo,Consolas,monospace;fill:#222}\
 
 /// The trace as a complete SVG document.
 pub fn diagram(trace: &Trace) -> String {
-    Picture::new(trace, false).draw()
+    Picture::new(trace, Medium::File).draw()
 }
 
 /// Like [`diagram`], but without the step texts, for the web page's trace player. The page must
@@ -72,7 +57,7 @@ pub fn diagram(trace: &Trace) -> String {
 /// rectangle of class `row`.
 #[doc(hidden)]
 pub fn played(trace: &Trace) -> String {
-    Picture::new(trace, true).draw()
+    Picture::new(trace, Medium::Player).draw()
 }
 
 #[doc(hidden)]
@@ -87,9 +72,10 @@ pub fn heads() -> String {
     heads.concat()
 }
 
-/// For each step of the [`diagram`], the y coordinate at which its row begins, and then that of the end.
-pub(crate) fn tops(trace: &Trace) -> Vec<f64> {
-    Picture::new(trace, false).rows.iter().map(|y| y - PAPER.line).collect()
+pub(crate) fn explored(trace: &Trace) -> (String, Vec<f64>) {
+    let picture = Picture::new(trace, Medium::Explorer);
+    let tops = picture.rows.iter().map(|y| y - picture.sizes.line).collect();
+    (picture.draw(), tops)
 }
 
 struct Picture<'t> {
@@ -102,22 +88,33 @@ struct Picture<'t> {
     /// The lines below the diagram, each with whether it tells of a violation.
     ending: Vec<(String, bool)>,
     width: f64,
-    /// Whether the picture is for the web page's trace player (see [`played`]), not a standalone
-    /// file.
-    is_played: bool,
-    sizes: &'static Sizes,
+    medium: Medium,
+    sizes: Sizes,
+    /// The width at which the step texts are wrapped.
+    columns: usize,
+    labels: Vec<Label>,
+    open_group: Option<(usize, usize)>,
 }
 
 impl<'t> Picture<'t> {
-    fn new(trace: &'t Trace, is_played: bool) -> Picture<'t> {
-        let sizes = if is_played { &SCREEN } else { &PAPER };
+    fn new(trace: &'t Trace, medium: Medium) -> Picture<'t> {
+        let (sizes, is_played) = (medium.sizes(), medium == Medium::Player);
+        let lanes = 2.0 * sizes.side + sizes.lane * (trace.clients() + trace.nodes() - 1) as f64;
+        let room = ((EXPLORER_WIDTH - 2.0 * MARGIN - lanes) / CHAR - 5.0) as usize;
+        let columns = if medium == Medium::Explorer { room.max(MIN_CHARS) } else { usize::MAX };
         let (mut y, mut rows, mut longest) = (HEAD + sizes.rise, Vec::new(), 0);
         let mut folded = BTreeSet::new();
+        let stem = trace.cycle_mark().map(|(stem, _)| stem);
         for row in trace.rows() {
+            if stem == Some(row.steps.start) {
+                // The cycle's label has its own line.
+                y += sizes.line;
+            }
             rows.resize(row.steps.end, y);
             folded.extend(row.steps.clone().filter(|_| row.is_folded()));
             let step = &trace.steps[row.steps.start];
             let lines = if is_played { Vec::new() } else { lines(&row) };
+            let lines = Vec::from_iter(lines.iter().flat_map(|it| wrapped(it, columns)));
             let text = sizes.line * lines.len().max(1) as f64;
             let answer = if answer(step).is_some() { sizes.answer + 1.5 * sizes.line } else { 0.0 };
             y += text.max(answer) + sizes.gap;
@@ -128,32 +125,54 @@ impl<'t> Picture<'t> {
         let (mut ending, mut below) = (Vec::new(), 0);
         if !is_played {
             let is_bad = trace.refutes() || trace.false_invariant.is_some();
-            ending.push((super::text::ending(trace), is_bad));
-            ending.extend(trace.last_state_lines().into_iter().map(|it| (it, false)));
-            ending.extend(trace.explanation_lines().into_iter().map(|it| (it, is_bad)));
+            if is_bad || medium == Medium::File {
+                ending.push((super::text::ending(trace), is_bad));
+            }
+            if medium == Medium::File {
+                ending.extend(trace.last_state_lines().into_iter().map(|it| (it, false)));
+                ending.extend(trace.explanation_lines().into_iter().map(|it| (it, is_bad)));
+                below = trace
+                    .model
+                    .scenario()
+                    .title
+                    .chars()
+                    .count()
+                    .max(subtitle(trace).chars().count());
+            }
             ending.extend(legend(trace).into_iter().map(|it| (it, false)));
-            let heads = [&trace.model.scenario().title, &subtitle(trace)];
-            let heads = heads.map(|text| text.chars().count());
-            below = ending
-                .iter()
-                .map(|(line, _)| line.chars().count().min(MAX_CHARS) + 4)
-                .chain(heads)
-                .max()
-                .unwrap_or(0);
+            let lengths = ending.iter().map(|(line, _)| line.chars().count().min(MAX_CHARS) + 4);
+            below = lengths.fold(below, usize::max);
         }
-        let lanes = (trace.clients() + trace.nodes()) as f64;
-        let beside = 2.0 * sizes.side + sizes.lane * (lanes - 1.0) + CHAR * longest as f64;
-        let width = 2.0 * MARGIN + beside.max(8.4 * below as f64);
-        Picture { trace, out: String::new(), rows, folded, ending, width, is_played, sizes }
+        let width = 2.0 * MARGIN + (lanes + CHAR * longest as f64).max(8.4 * below as f64);
+        let (out, labels, open_group) = Default::default();
+        Picture {
+            trace,
+            out,
+            rows,
+            folded,
+            ending,
+            width,
+            medium,
+            sizes,
+            columns,
+            labels,
+            open_group,
+        }
+    }
+
+    fn is_played(&self) -> bool {
+        self.medium == Medium::Player
     }
 
     fn draw(mut self) -> String {
         let trace = self.trace;
         self.frame();
-        self.deciding_row();
+        if self.medium == Medium::File {
+            self.deciding_row();
+        }
         self.lifelines();
         self.partitions();
-        if self.is_played {
+        if self.is_played() {
             self.row_rectangles();
         }
         self.cycle();
@@ -166,11 +185,12 @@ impl<'t> Picture<'t> {
                 true => picture.fold(&row),
                 false => picture.marks(place, &trace.steps[place]),
             });
-            if !self.is_played {
+            if !self.is_played() {
                 self.words(&row);
             }
         }
-        if !self.is_played {
+        self.place_labels();
+        if !self.is_played() {
             self.ending();
         }
         self.out + "</svg>\n"
@@ -186,13 +206,22 @@ impl<'t> Picture<'t> {
         self.lane(self.trace.clients() + node.0 as usize)
     }
 
+    /// The x coordinate at which the step texts begin.
+    fn text_column(&self) -> f64 {
+        self.lane(self.trace.clients() + self.trace.nodes() - 1) + self.sizes.side
+    }
+
     fn end_y(&self) -> f64 {
         self.rows[self.rows.len() - 1]
     }
 
     fn frame(&mut self) {
         let below = 24.0 + self.sizes.line * 1.3 * self.ending.len() as f64 + MARGIN;
-        let (top, below) = if self.is_played { (HEAD - 24.0, 0.0) } else { (0.0, below) };
+        let (top, below) = match self.medium {
+            Medium::File => (0.0, below),
+            Medium::Explorer => (HEAD - 24.0, below - 2.0 * MARGIN),
+            Medium::Player => (HEAD - 24.0, 0.0),
+        };
         let (width, height) = (self.width, self.end_y() + below - top);
         let title = &self.trace.model.scenario().title;
         self.add(&format!(
@@ -201,8 +230,10 @@ impl<'t> Picture<'t> {
              <title>{}</title>",
             escaped(title)
         ));
-        if !self.is_played {
+        if !self.is_played() {
             self.add(&format!("<style>{STYLE}</style>\n{}", heads().trim_end()));
+        }
+        if self.medium == Medium::File {
             self.add("<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>");
             self.text("title", MARGIN, 22.0, "start", title);
             self.text("small", MARGIN, 40.0, "start", &subtitle(self.trace));
@@ -257,12 +288,14 @@ impl<'t> Picture<'t> {
     /// two attributes. `sent` is the step that sent the message, and `step` is the step in which
     /// the player shows it.
     fn group(&mut self, sent: usize, step: usize, draw: impl FnOnce(&mut Self)) {
-        if !self.is_played {
+        if !self.is_played() {
             return draw(self);
         }
+        self.open_group = Some((sent, step));
         let (sent, step) = (sent + 1, step + 1);
         self.add(&format!("<g data-sent=\"{sent}\" data-step=\"{step}\">"));
         draw(self);
+        self.open_group = None;
         self.out.push_str("</g>\n");
     }
 
@@ -273,7 +306,8 @@ impl<'t> Picture<'t> {
             let (from, to) = (self.lane(client), self.node(node));
             self.line("call", (from, y), (to, y), Some("call"));
             let index = self.trace.before(place).run.clients[client].done.into();
-            self.text("word", from + 10.0, y - 5.0, "start", self.trace.op_name(client, index));
+            let name = self.trace.op_name(client, index);
+            self.label(Rank::Name, "word", (from + 10.0, y - 5.0), "start", name);
         }
         if let Some((node, client, word)) = answer(step) {
             let (from, to) = (self.node(node), self.lane(client));
@@ -284,7 +318,7 @@ impl<'t> Picture<'t> {
                 if is_wrong { ("answer wrong", "fault") } else { ("answer", "call") };
             self.line(class, (from, y), (to, y), Some(head));
             let words = if is_wrong { "word wrong" } else { "word" };
-            self.text(words, to + 10.0, y + 0.8 * self.sizes.line, "start", &word);
+            self.label(Rank::Name, words, (to + 10.0, y + 0.8 * self.sizes.line), "start", &word);
         }
         match &step.action {
             Action::Crash(node) | Action::LoseDisk(node) | Action::Wipe(node) => {
@@ -304,7 +338,7 @@ impl<'t> Picture<'t> {
                 // The rightmost node has no space on its right, so put its label on the left.
                 let is_last = node.0 as usize + 1 == self.trace.nodes();
                 let (x, anchor) = if is_last { (x - 12.0, "end") } else { (x + 12.0, "start") };
-                self.text("word", x, top, anchor, timer_name(*timer));
+                self.label(Rank::Name, "word", (x, top), anchor, timer_name(*timer));
             }
             Action::Order { node, .. } => self.command(*node, step, y),
             Action::GiveUp { client, .. } => self.cross((self.lane(*client), y)),
@@ -315,7 +349,7 @@ impl<'t> Picture<'t> {
     /// Writes the text of a step beside its row.
     fn words(&mut self, row: &Row) {
         let place = row.steps.start;
-        let x = self.lane(self.trace.clients() + self.trace.nodes() - 1) + self.sizes.side;
+        let x = self.text_column();
         let mut y = self.rows[place] + 4.0;
         self.text("small", x + 3.0 * CHAR, y, "end", &row.number());
         let trace = self.trace;
@@ -332,8 +366,10 @@ impl<'t> Picture<'t> {
                 _ if reached.contains(line) => "name",
                 _ => "small",
             };
-            self.text(class, x + 4.0 * CHAR, y, "start", line);
-            y += self.sizes.line;
+            for part in wrapped(line, self.columns) {
+                self.text(class, x + 4.0 * CHAR, y, "start", &part);
+                y += self.sizes.line;
+            }
         }
     }
 

@@ -1,9 +1,10 @@
 //! Draws the messages and the partitions.
 
 use super::Picture;
+use super::labels::Rank;
 use crate::Action;
 use crate::state::ONE_WAY;
-use crate::trace::Flight;
+use crate::trace::{Flight, Trace};
 use dynamo_protocol::ids::NodeId;
 
 impl Picture<'_> {
@@ -18,11 +19,7 @@ impl Picture<'_> {
             self.group(flight.sent, flight.sent, |picture| {
                 picture.line("open", start, tip, None);
                 if is_late {
-                    let (anchor, y) = (
-                        if to > start.0 { "start" } else { "end" },
-                        tip.1 - (to - start.0).abs() / 12.0 + 12.0,
-                    );
-                    picture.text("word", tip.0, y, anchor, &format!("late to {}", flight.to));
+                    picture.late_label(flight, tip);
                 }
             });
         }
@@ -45,14 +42,22 @@ impl Picture<'_> {
                     picture.cross(tip);
                 }
                 let late = if is_late { "late " } else { "" };
-                picture.text(
-                    "word",
-                    tip.0 + shift,
-                    y - 6.0,
-                    anchor,
-                    &format!("{late}{}", flight.kind()),
-                );
+                let name = format!("{late}{}", flight.kind());
+                picture.label(Rank::Name, "word", (tip.0 + shift, y - 6.0), anchor, &name);
             });
+        }
+    }
+
+    /// The late messages that one step sends to one side share a label, at the last of them.
+    fn late_label(&mut self, flight: &Flight, tip: (f64, f64)) {
+        let side = |it: &Flight| (it.sent, it.to > it.from);
+        let alike = self.trace.flights.iter().filter(|it| side(it) == side(flight));
+        let late = Vec::from_iter(alike.filter(|it| it.ends.is_empty() && self.trace.is_late(it)));
+        if late.last() == Some(&flight) {
+            let nodes = Vec::from_iter(late.iter().map(|it| it.to.to_string())).join(", ");
+            let anchor = if flight.to > flight.from { "start" } else { "end" };
+            let at = (tip.0, tip.1 - 8.0);
+            self.label(Rank::Remark, "word", at, anchor, &format!("late to {nodes}"));
         }
     }
 
@@ -70,14 +75,18 @@ impl Picture<'_> {
                 self.add(&format!(
                     "<rect class=\"cut\" x=\"{left:.1}\" y=\"{top:.1}\" width=\"28\" height=\"{height:.1}\" fill=\"#e66100\" opacity=\".2\"/>"
                 ));
-                self.text(
-                    "word",
-                    left + 14.0,
-                    top,
-                    "middle",
-                    if side & ONE_WAY == 0 { "cut off" } else { "unheard" },
-                );
+                let word = if side & ONE_WAY == 0 { "cut off" } else { "unheard" };
+                self.label(Rank::Remark, "word", (left + 14.0, top), "middle", word);
             }
         }
+    }
+}
+
+impl Trace {
+    pub(crate) fn in_flight(&self, steps: usize) -> Vec<String> {
+        let messages = self.before(steps).network.iter();
+        let lines = messages
+            .map(|it| format!("{} -> {} {}", it.from, it.to, self.message_words(&it.message)));
+        lines.map(|it| self.model.readable(&it)).collect()
     }
 }

@@ -1,0 +1,97 @@
+//! Places the labels between the lifelines. A label that would cover another moves to the nearest
+//! free place.
+
+use super::{HEAD, MARGIN, Picture};
+
+/// A label moves on a grid of this many pixels.
+const GRID: f64 = 4.0;
+
+/// The order in which labels choose their places.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    /// The label has a frame that is drawn already.
+    Framed,
+    /// The label names an arrow or a symbol.
+    Name,
+    /// The label says that a message is late, or that a node is cut off.
+    Remark,
+}
+
+pub(super) struct Label {
+    rank: Rank,
+    class: &'static str,
+    at: (f64, f64),
+    anchor: &'static str,
+    text: String,
+    /// The arguments of [`Picture::group`].
+    group: Option<(usize, usize)>,
+}
+
+/// The extent of a label. `y` is its baseline.
+#[derive(Clone, Copy)]
+struct Span {
+    left: f64,
+    right: f64,
+    y: f64,
+}
+
+impl Picture<'_> {
+    /// Asks for a label, which [`Picture::place_labels`] draws.
+    pub(super) fn label(
+        &mut self,
+        rank: Rank,
+        class: &'static str,
+        at: (f64, f64),
+        anchor: &'static str,
+        text: &str,
+    ) {
+        let text = self.trace.model.readable(text);
+        self.labels.push(Label { rank, class, at, anchor, text, group: self.open_group });
+    }
+
+    pub(super) fn label_width(&self, text: &str) -> f64 {
+        self.sizes.letter.0 * text.chars().count() as f64
+    }
+
+    pub(super) fn place_labels(&mut self) {
+        let mut labels = std::mem::take(&mut self.labels);
+        labels.sort_by_key(|it| it.rank);
+        let mut moves = Vec::from_iter((-30..=30).flat_map(|x| (-12..=12).map(move |y| (x, y))));
+        // A label that moves sideways stays in the row of its step.
+        moves.sort_by_key(|(x, y): &(i32, i32)| x * x + 6 * y * y);
+        let mut taken = Vec::new();
+        for Label { rank, class, at: (x, y), anchor, text, group } in labels {
+            let width = self.label_width(&text);
+            let left = match anchor {
+                "start" => x,
+                "middle" => x - width / 2.0,
+                _ => x - width,
+            };
+            let span = |(dx, dy)| Span { left: left + dx, right: left + dx + width, y: y + dy };
+            let (dx, dy) = moves
+                .iter()
+                .map(|(x, y)| (GRID * f64::from(*x), GRID * f64::from(*y)))
+                .find(|it| rank == Rank::Framed || self.is_free(span(*it), &taken))
+                .unwrap_or_default();
+            taken.push(span((dx, dy)));
+            let draw = |picture: &mut Self| picture.text(class, x + dx, y + dy, anchor, &text);
+            match group {
+                Some((sent, step)) => self.group(sent, step, draw),
+                None => draw(self),
+            }
+        }
+    }
+
+    fn is_free(&self, span: Span, taken: &[Span]) -> bool {
+        let (space, height) = self.sizes.letter;
+        let is_apart = |it: &Span| {
+            (it.y - span.y).abs() >= height
+                || it.right + space <= span.left
+                || span.right + space <= it.left
+        };
+        span.left >= 0.0
+            && span.right <= self.text_column() - MARGIN
+            && (HEAD + height..self.end_y()).contains(&span.y)
+            && taken.iter().all(is_apart)
+    }
+}

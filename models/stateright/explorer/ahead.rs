@@ -1,0 +1,68 @@
+//! Searches on from a state of the page. Each run that is found becomes another start, because it
+//! may need another model than the run that it continues.
+
+use super::states::States;
+use super::{Encodes, indexes};
+use crate::check::internal::{Ahead, Conclusion, Finder, caveats, limits_left};
+use crate::search::Limits;
+use crate::trace::{Trace, model_for};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The time limit of one answer.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// A run that is found beyond this many starts gets no link.
+const MAX_STARTS: usize = 1_000;
+
+impl<M: Encodes> States<'_, M> {
+    /// The answer to `/.ahead`: the verdicts on the runs that continue `run`, and what limits them.
+    pub(super) fn ahead(&self, run: &Trace) -> Value {
+        let ahead = match self.search_from(run) {
+            Ok(ahead) => ahead,
+            Err(why) => return json!({ "verdicts": [], "caveats": [why] }),
+        };
+        let broken =
+            ahead.broken.iter().map(|it| json!({ "answer": format!("Broken already: {it}.") }));
+        let open = ahead
+            .verdicts
+            .iter()
+            .map(|it| json!({ "answer": it.answer(), "link": self.link_to(it) }));
+        let mut caveats = caveats(&ahead.verdicts);
+        caveats.push(ahead.scope.clone());
+        json!({ "verdicts": Vec::from_iter(broken.chain(open)), "caveats": caveats })
+    }
+
+    fn search_from(&self, run: &Trace) -> Result<Ahead, String> {
+        if !run.model.variant().is_shipped() {
+            return Err("A run of a variant cannot be continued.".into());
+        }
+        let report = &self.explorer.report;
+        let scenario = run.model.scenario().clone().asking_as(report.model.scenario());
+        let model = model_for(&scenario, None).map_err(|it| it.to_string())?;
+        let steps = run.steps[run.model.setup().len()..].iter();
+        let actions = Vec::from_iter(steps.map(|it| it.action.clone()));
+        // The run of a user's property may deliver a message that the search has pruned.
+        if indexes(&model.clone().with_heartbeats(), &actions).len() < actions.len() {
+            return Err(
+                "This run has a step that the search omits, so it cannot be continued.".into()
+            );
+        }
+        let limits = Limits { time: Some(PATIENCE), ..limits_left(report) };
+        Ahead::of(&Trace::new(&model, None, &actions), Finder::new(limits, &mut |_| true))
+            .map_err(|it| it.to_string())
+    }
+
+    fn link_to(&self, verdict: &Conclusion) -> Option<String> {
+        let label = format!("start of a continued run for {}", verdict.name);
+        let mut new = self.explorer.start(label, Some(verdict.goal), verdict.run.as_ref()?).ok()?;
+        let mut starts = self.starts();
+        new.is_unfolded = starts[0].is_unfolded;
+        let index = starts.iter().position(|it| it.is_like(&new)).unwrap_or(starts.len());
+        if index == starts.len() && index < MAX_STARTS {
+            starts.push(Arc::new(new));
+        }
+        Some(starts.get(index)?.link(index))
+    }
+}
