@@ -250,7 +250,7 @@ fn compare_page(file: &Path, expected: &[Conclusion]) {
             "data-goal=\"{}\" data-verdict=\"{}\"><p><b>{}",
             it.name,
             it.word(),
-            it.heading()
+            it.answer()
         );
         assert_says(&verdicts, [vec![item], it.caveats(), Vec::from_iter(it.cause())].concat());
     }

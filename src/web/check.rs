@@ -1,14 +1,26 @@
 //! A scenario's text beside its verdicts. The text can be edited, and the link then carries it.
+//!
+//! The page asks for the verdicts in rounds, each of which searches more states. So a quick verdict
+//! does not wait for a slow one, although an engine gives one answer to each query.
 
 use crate::scenarios::{bounded, delay_links, find, is_topic, reaching, run_link, suite};
-use crate::{Query, Refusal, Work, run};
-use dynamo_models::check::internal::{Conclusion, Finder, caveats, conclusions, limits_left};
-use dynamo_models::check::{Check, Outcome, Status};
-use dynamo_models::cluster_model::numbers::grouped;
+use crate::{Query, Refusal, Work, homework, run};
+use dynamo_models::check::internal::{
+    Conclusion, Finder, bounds_of_runs, caveats, conclusions, limits_left, settings_line,
+};
+use dynamo_models::check::{Check, Outcome, Report, Status, with_delays};
+use dynamo_models::cluster_model::numbers::{counted, grouped};
 use dynamo_models::scenario::{Scenario, ScenarioError};
+use dynamo_models::search::Progress;
 use maud::{Markup, html};
 
-fn text(query: &Query) -> Result<String, Refusal> {
+/// The first round is interrupted after this many states.
+const FIRST_STATES: u64 = 10_000;
+/// Each round starts again, with this many times the states of the round before it.
+const GROWTH: u64 = 4;
+
+/// The text that the editor shows for `query`.
+pub(crate) fn text(query: &Query) -> Result<String, Refusal> {
     if query.has("text") {
         return Ok(query.get("text").unwrap_or_default().into());
     }
@@ -21,32 +33,51 @@ fn text(query: &Query) -> Result<String, Refusal> {
 
 /// The verdicts are a placeholder, which the page's script fills in when the search ends.
 pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
-    let mut text = text(query)?;
+    let query = &match query.has("scenario") || query.has("text") {
+        true => query.ask("check"),
+        false => query.ask("check").with("text", homework::FIRST_TEXT),
+    };
+    let text = text(query)?;
     let result = match Scenario::parse(&text, "the text") {
         Err(error) => mistake(&text, &error),
-        Ok(scenario) => {
-            let scenario = bounded(scenario, query)?;
-            if query.has("delays") {
-                text = scenario.to_toml();
+        Ok(scenario) => html! {
+            h1 { (scenario.title) }
+            div data-ask=(query.ask("verdicts").with("states", FIRST_STATES)) {
+                (searching("Exploring every order of events.", html! {}))
             }
-            html! {
-                h1 { (scenario.title) }
-                div.waiting data-ask=(query.ask("verdicts")) { "Exploring every order of events." }
-                @if let Some(note) = &scenario.note { p { (note) } }
-                (delay_links(query))
+            @if let Some(note) = &scenario.note { p { (note) } }
+            @if let Some(delays) = query.parsed("delays")? {
+                p.small {
+                    "Searches cover the runs " (with_delays(delays)) ". "
+                    a href={ "#" (query.clone().without(&["delays"])) } { "Remove this bound" }
+                }
             }
-        }
+            (delay_links(query))
+        },
     };
     Ok(html! {
         div.stage {
             form.editor data-live="check" {
-                label.small for="text" { "Edit the scenario, and it is checked again. The address of this page has your text." }
-                // HTML drops a line break at the start.
-                textarea #text name="text" spellcheck="false" { "\n" (text) }
+                (homework::choices(query, &text))
+                div.sheet {
+                    pre.lines aria-hidden="true" {}
+                    // HTML drops a line break at the start.
+                    textarea #text name="text" spellcheck="false" wrap="off" { "\n" (text) }
+                }
+                label.small for="text" { "Edit the scenario, and it is checked again. The address has your text." }
+                @if let Some(delays) = query.get("delays") { input type="hidden" name="delays" value=(delays); }
             }
             div #checked data-part aria-live="polite" { (result) }
         }
     })
+}
+
+/// Renders the status of a search, and a button that ends it and shows `known`.
+fn searching(status: &str, known: Markup) -> Markup {
+    html! {
+        p.searching { button type="button" data-stop { "Stop" } " " span.waiting { (status) } }
+        template { p.stopped { "Stopped." } (known) }
+    }
 }
 
 fn mistake(text: &str, error: &ScenarioError) -> Markup {
@@ -60,38 +91,67 @@ fn mistake(text: &str, error: &ScenarioError) -> Markup {
     }
 }
 
+/// With the field `states`, this is one round, and the answer may ask for the next one.
 pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let scenario = bounded(Scenario::parse(&text(query)?, "the text")?, query)?;
-    let report = Check::new(&scenario).limits(work.limits).progress(&mut *work.report).run()?;
+    let (round, mut is_cut) = (query.parsed::<u64>("states")?, false);
+    // A limit on states would change the choice of searches. With an interruption, the last round has
+    // the runs of `dynamo check`.
+    let mut goes_on = |progress: &Progress| {
+        is_cut |= round.is_some_and(|states| progress.unique > states);
+        (work.report)(progress) && !is_cut
+    };
+    let report = Check::new(&scenario).limits(work.limits).progress(&mut goes_on).run()?;
     let (mut all, mut finder) =
-        (conclusions(&report), Finder::new(limits_left(&report), work.report));
+        (conclusions(&report), Finder::new(limits_left(&report), &mut goes_on));
     for mechanism in &scenario.reaches {
         if all.iter().all(|it| it.mechanisms() != [*mechanism]) {
             finder.example(&scenario, &[*mechanism])?;
         }
     }
     all.extend(finder.conclusions());
-    let link = |it: &Conclusion| match (it.property(), it.mechanisms()) {
-        (Some(property), _) => Some(run_link(query).with("property", property)),
-        (_, mechanisms) if mechanisms.is_empty() => {
-            run::link(&run_link(query), it.run.as_ref()?).ok()
+    all.sort_by_key(|it| {
+        (it.outcome != Outcome::Different, !it.mechanisms().is_empty(), it.run.is_none())
+    });
+    let known = result(query, &scenario, &report, &all);
+    let Some(states) = round.filter(|_| is_cut) else { return Ok(known) };
+    let (open, decided): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|it| it.status == Status::Inconclusive);
+    let (asked, unique) =
+        (counted(open.len() + decided.len(), "verdict"), grouped(report.unique()));
+    Ok(html! {
+        div data-ask=(query.clone().with("states", states.max(1).saturating_mul(GROWTH))) {
+            (searching(&format!("{} of {asked} open after {unique} states.", open.len()), known))
+            (list(&decided, &scenario, &|it| link(query, it)))
+            @for it in &open { p.waiting { (it.name) ": open" @if let Some(far) = &it.searched { ", " (far) } } }
         }
-        (_, mechanisms) => Some(reaching(run_link(query), &mechanisms)),
-    };
+    })
+}
+
+/// The address of a verdict's run.
+fn link(query: &Query, verdict: &Conclusion) -> Option<Query> {
+    match &verdict.mechanisms()[..] {
+        [] => run::link(&run_link(query), verdict),
+        mechanisms => Some(reaching(run_link(query), mechanisms)),
+    }
+}
+
+fn result(query: &Query, scenario: &Scenario, report: &Report, all: &[Conclusion]) -> Markup {
     let unexpected = Vec::from_iter(
         all.iter().filter(|it| it.outcome == Outcome::Different).map(|it| it.name.as_str()),
     );
     let reaches_all =
         all.iter().all(|it| it.mechanisms().is_empty() || it.status == Status::Reached);
-    Ok(html! {
+    html! {
         div data-states=(report.unique()) {
-            (list(&all, &link))
+            (list(all, scenario, &|it| link(query, it)))
             @if !unexpected.is_empty() { p { b { "Not as the scenario expects: " } (unexpected.join("; ")) } }
             @if scenario.reaches.len() > 1 && reaches_all {
                 p { a.go href={ "#" (reaching(run_link(query), &scenario.reaches)) } { "Search one run that reaches all of these" } }
             }
             p.small {
-                "What was checked: " (report.bounds()) ". " (grouped(report.unique())) " states explored just now. "
+                "Checked only: " (settings_line(scenario)) "; " (bounds_of_runs(report)) ". "
+                (grouped(report.unique())) " states explored just now. "
                 @if let Some(name) = query.get("scenario") {
                     "In a terminal: " code { "dynamo check " @if is_topic(name) { (name) "/" } (name)
                         @if let Some(delays) = query.get("delays") { " --delays " (delays) }
@@ -99,26 +159,33 @@ pub(crate) fn verdicts(query: &Query, work: &mut Work<'_>) -> Result<Markup, Ref
                 }
             }
         }
-    })
+    }
 }
 
 /// Renders verdicts with their caveats. `link` gives the address of a verdict's run.
-pub(crate) fn list(all: &[Conclusion], link: &dyn Fn(&Conclusion) -> Option<Query>) -> Markup {
+pub(crate) fn list(
+    all: &[Conclusion],
+    scenario: &Scenario,
+    link: &dyn Fn(&Conclusion) -> Option<Query>,
+) -> Markup {
     let class = |it: &Conclusion| match it.is_good() {
+        Some(_) if it.is_question_of(scenario) => "asked",
         Some(true) => "kept",
         Some(false) => "broken",
         None => "open",
     };
     html! {
-        ul.promises {
+        ul.promises.answers {
             @for it in all {
-                li class=(class(it)) data-property=[it.property()] data-mechanism=[it.mechanisms().first()]
+                li class=(class(it)) title=(it.meaning()) data-property=[it.property()] data-mechanism=[it.mechanisms().first()]
                     data-goal=(it.name) data-verdict=(it.word()) {
-                    p { b { (it.heading()) ":" } " " (it.meaning()) }
+                    p { b { (it.answer()) } }
+                    @if !it.mechanisms().is_empty() { p { (it.meaning()) } }
                     @if let Some(cause) = it.cause() { p { (cause) } }
                     @if let Some((run, link)) = it.run.as_ref().zip(link(it)) {
                         p.next {
                             a.go href={ "#" (link) } data-steps=(run.steps.len() - run.model.setup().len()) { "Watch the run" }
+                            span.effort { (it.heading()) }
                         }
                     }
                 }

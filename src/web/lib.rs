@@ -26,6 +26,7 @@ pub mod cluster;
 #[doc(hidden)]
 mod compat;
 mod form;
+mod homework;
 mod lessons;
 mod museum;
 pub mod page;
@@ -60,7 +61,7 @@ pub struct Work<'a> {
 pub fn answer(question: &str, work: &mut Work<'_>) -> String {
     let query = Query::parse(question);
     let answered = match query.about() {
-        "" | "promises" => promises::page(&query),
+        "promises" => promises::page(&query),
         "promise" => promises::promise(&query, work),
         "down" => promises::down(&query, work),
         "staleness" => staleness::curve(&query),
@@ -80,8 +81,10 @@ pub fn answer(question: &str, work: &mut Work<'_>) -> String {
         "watch" => cluster::watch(&query, work.clusters),
         "tick" => cluster::tick(&query, work.clusters),
         "requests" => cluster::requests(&query, work.clusters).map(|text| file(&text)),
-        "check" => check::page(&query),
+        "" | "check" => check::page(&query),
         "verdicts" => check::verdicts(&query, work),
+        // The server ends the earlier searches of a page at each new query.
+        "stop" => Ok(html! {}),
         "!start" => cluster::start(&query, work.clusters),
         "!act" => cluster::act(&query, work.clusters),
         "!end" => cluster::end(&query, work.clusters),

@@ -2,6 +2,7 @@
 // Shows the answer to the question behind the # of the address. It knows nothing about Dynamo: the engine answers in
 // HTML, and these attributes say what to do with it.
 //   data-ask=QUESTION   replace this element by the answer; with data-long, after all others
+//   data-stop           a button that ends the search of its data-ask, and shows the template in there
 //   data-fill=QUESTION  a button that puts the answer into the element after it
 //   data-save=QUESTION  a link that saves the answer as a file
 //   data-copy           a button that copies the link to what is shown
@@ -79,14 +80,37 @@ const quiet = (error) => {
   if (error?.name !== "AbortError") throw error;
 };
 
-// Asks the question in the address. `form` is the form that has changed, if one has: it stays as it is.
-async function show(form) {
-  // What begins with ! is a command. A link must not give one.
-  const question = location.hash.slice(1).replace(/^!+/, "") || "promises";
-  shown = location.hash.slice(1);
+// Drops all questions that have no answer yet.
+function nextTurn() {
   turn.abort();
   engine.stop();
   turn = new AbortController();
+}
+
+// Ends the searches, and shows what they have found.
+function stopSearch() {
+  nextTurn();
+  ask("stop").catch(quiet);
+  const part = one("[data-stop]")?.closest("[data-ask]");
+  part?.replaceWith(one("template", part).content);
+}
+addEventListener("pagehide", stopSearch);
+addEventListener("pageshow", ({ persisted }) => persisted && show().catch(quiet));
+
+function numberLines() {
+  const [text, lines] = [one("textarea"), one(".lines")];
+  if (!lines) return;
+  lines.textContent = text.value.split("\n").map((_, index) => index + 1).join("\n");
+  text.onscroll = () => (lines.scrollTop = text.scrollTop);
+  text.onscroll();
+}
+
+// Asks the question in the address. `form` is the form that has changed, if one has: it stays as it is.
+async function show(form) {
+  // What begins with ! is a command. A link must not give one.
+  const question = location.hash.slice(1).replace(/^!+/, "") || "check";
+  shown = location.hash.slice(1);
+  nextTurn();
   main.setAttribute("aria-busy", "true");
   const answer = await ask(question);
   // A link inside the answers to a form changes its fields. The reader stays where he is.
@@ -94,7 +118,7 @@ async function show(form) {
   if (form && one("[data-part]", answer)) {
     merge(answer);
   } else if (form) {
-    one("[data-part]").replaceChildren(answer);
+    one("[data-part]:not(form *)").replaceChildren(answer);
   } else {
     document.documentElement.classList.remove("present");
     main.replaceChildren(answer);
@@ -108,11 +132,12 @@ async function show(form) {
 // What is to be done when a new answer stands on the page.
 function ready() {
   main.removeAttribute("aria-busy");
-  const about = (location.hash.slice(1) || "promises").split("?")[0];
+  const about = (location.hash.slice(1) || "check").split("?")[0];
   for (const link of all("nav a", document)) {
     link.toggleAttribute("aria-current", link.getAttribute("href").startsWith(`#${about}`));
   }
   problems();
+  numberLines();
   // A table of a report scrolls where it is wider than the page: the keyboard must reach it.
   for (const table of all(".report table")) table.tabIndex = 0;
   if (one(".player")) play(one(".player"));
@@ -146,6 +171,7 @@ main.addEventListener("input", ({ target }) => {
   const form = target.closest("[data-live]");
   if (!form) return;
   history.replaceState(null, "", `#${form.dataset.live}?${new URLSearchParams(new FormData(form))}`);
+  numberLines();
   // A text is checked at a pause in the typing.
   clearTimeout(typing);
   if (target.matches("textarea")) typing = setTimeout(() => form.isConnected && show(form).catch(quiet), 300);
@@ -211,6 +237,7 @@ addEventListener("drop", (event) => {
 });
 
 main.addEventListener("click", async (event) => {
+  if (event.target.closest("[data-stop]")) return stopSearch();
   const button = event.target.closest("[data-fill], [data-save], [data-copy], [data-do]:not(form)");
   if (!button) return;
   if (button.dataset.do) return act(button).catch(quiet);
@@ -255,19 +282,23 @@ function play(root) {
       part.classList.toggle("flying", +part.dataset.sent <= at && +part.dataset.step > at);
     }
     for (const row of all(".diagram .row", root)) row.classList.toggle("now", +row.dataset.row === at);
-    reveal(one(".diagram", root), one(".row.now", root));
     for (const item of all(".story li", root)) {
       item.toggleAttribute("aria-current", +item.dataset.step === at);
       item.classList.toggle("later", +item.dataset.step > at);
     }
     root.classList.toggle("ended", at === last);
-    reveal(one(".story", root), one(".story [aria-current]", root));
+    revealStep();
     shown = `${whole}&at=${at}`;
     history.replaceState(null, "", `#${shown}`);
     one("#here")?.replaceChildren();
     asking.abort();
     asking = new AbortController();
     if (!timer) setTimeout(here, 150, asking.signal);
+  }
+
+  function revealStep() {
+    reveal(one(".diagram", root), one(".row.now", root) ?? one(".row", root), 30);
+    reveal(one(".story", root), one(".story [aria-current]", root), 0);
   }
 
   async function here(signal) {
@@ -318,29 +349,42 @@ function play(root) {
     moves[name]();
   };
   root.addEventListener("click", ({ target }) => {
-    const [button, step] = [target.closest("[data-move]"), target.closest(".story li, .row")];
+    const [button, step] = [target.closest("[data-move]"), target.closest(".story li, .row, .caption [data-step]")];
     if (button) move(button.dataset.move);
     else if (step) pause(), go(+(step.dataset.step ?? step.dataset.row));
   });
   range.addEventListener("input", () => (pause(), go(+range.value)));
-  // The names of clients and nodes stay in sight above a long run.
+  // The names of clients and nodes stay in sight above a long run. The labels beneath them are hidden.
   one(".diagram", root).addEventListener("scroll", ({ target }) => {
     const svg = one("svg", target);
+    const scrolled = target.scrollTop / svg.getScreenCTM().d;
+    for (const label of all(".word", svg)) {
+      const y = label.getAttribute("y") - svg.viewBox.baseVal.y - scrolled;
+      label.style.display = y > 0 && y < 38 ? "none" : "";
+    }
     for (const head of all(".client:not(.fold), .box, .name", svg)) {
-      head.style.transform = `translateY(${target.scrollTop / svg.getScreenCTM().d}px)`;
+      head.style.transform = `translateY(${scrolled}px)`;
       svg.append(head);
     }
   });
+  for (const { dataset } of all(".caption [data-step]", root)) {
+    const parts = all(`[data-row="${dataset.step}"], .story [data-step="${dataset.step}"]`, root);
+    for (const part of parts) part.classList.add("named");
+  }
+  one(".diagram", root).style.setProperty("--width", `${one(".diagram svg", root).getAttribute("width")}px`);
+  // Later answers take room from the story.
+  const sizes = new ResizeObserver(revealStep);
+  for (const box of all(".story, .diagram", root)) sizes.observe(box);
   player = { root, move };
   go(+range.value);
 }
 
-// Scrolls `part` into view inside `box`, and nothing else.
-function reveal(box, part) {
+// Scrolls `part` into view inside `box`, below the `covered` pixels at its top.
+function reveal(box, part, covered) {
   if (!part) return;
   const [outer, inner] = [box.getBoundingClientRect(), part.getBoundingClientRect()];
-  if (inner.top < outer.top + 30) box.scrollTop -= outer.top + 30 - inner.top;
-  else if (inner.bottom > outer.bottom) box.scrollTop += inner.bottom - outer.bottom;
+  const [above, below] = [inner.top - outer.top - covered, inner.bottom - outer.top - box.clientHeight];
+  box.scrollTop += Math.min(above, Math.max(0, below));
 }
 
 addEventListener("fullscreenchange", () => {

@@ -24,6 +24,7 @@ pub enum Engine<'a> {
 
 /// The entries of the navigation bar, as (query, label).
 const PARTS: &[(&str, &str)] = &[
+    ("check", "Ask"),
     ("promises", "Promises"),
     ("lessons", "Lessons"),
     ("cluster", "Cluster"),
@@ -37,7 +38,7 @@ const PARTS: &[(&str, &str)] = &[
 pub fn page(engine: Engine<'_>) -> String {
     let clusters = Clusters::default();
     let mut work = Work { limits: Limits::default(), report: &mut |_| true, clusters: &clusters };
-    let first = PreEscaped(answer("promises", &mut work));
+    let first = PreEscaped(answer("check", &mut work));
     let document = html! {
         (DOCTYPE)
         html lang="en" {
@@ -52,7 +53,7 @@ pub fn page(engine: Engine<'_>) -> String {
                 // The arrow heads that all diagrams share.
                 svg width="0" height="0" aria-hidden="true" { (PreEscaped(svg::heads())) }
                 header.top {
-                    a.brand href="#promises" { "Dynamo" }
+                    a.brand href="#check" { "Dynamo" }
                     nav aria-label="Parts of this page" {
                         @for (question, name) in PARTS { a href={ "#" (question) } { (name) } }
                     }

@@ -7,7 +7,9 @@ const engine = {
 
   async ask(question, signal) {
     const headers = { "Dynamo-Page": `${this.page}.${this.turn}` };
-    const answer = await fetch("ask", { method: "POST", body: question, headers, signal }).catch((error) => {
+    // This request must outlive a tab that closes.
+    const keepalive = question === "stop";
+    const answer = await fetch("ask", { method: "POST", body: question, headers, signal, keepalive }).catch((error) => {
       if (signal?.aborted) throw error;
       throw new Error("`dynamo web` does not run any more. Start it again, and reload this page.");
     });

@@ -19,9 +19,9 @@ pub(crate) use world::fault_names;
 
 use crate::scenarios::{delay_links, reaching};
 use crate::{Query, Refusal, Work, check, verdict};
-use dynamo_models::check::internal::{Conclusion, Finder};
+use dynamo_models::check::internal::{Ahead, Conclusion, Finder};
 use dynamo_models::scenario::Scenario;
-use dynamo_models::trace::{self, Found, Mismatch, Trace, TraceFile, replay_on_core};
+use dynamo_models::trace::{self, Found, Mismatch, TraceFile, replay_on_core};
 use maud::{Markup, html};
 use world::{Origin, World, places};
 
@@ -52,7 +52,7 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
         section.card.verdict.(class) {
             p.eyebrow { (world.scenario.title) }
             h1 { (verdict) }
-            (check::list(&verdicts, &|_| None))
+            (check::list(&verdicts, &world.scenario, &|_| None))
             @if class == "open" && matches!(world.from, Origin::Suite | Origin::Text) { (delay_links(&world.link)) }
             @if let Some(property) = world.property.filter(|_| verdicts.is_empty()) { p { (property.meaning()) } }
             @for mechanism in &world.reaches {
@@ -69,9 +69,9 @@ pub(crate) fn page(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal
     })
 }
 
-/// The link to `run`, which is of the scenario that `query` names.
-pub(crate) fn link(query: &Query, run: &Trace) -> Result<Query, Refusal> {
-    Ok(World::read(query)?.of_run(run).link_to(run, &places(run)))
+/// The link to the run of `verdict`, which is on the scenario that `query` names.
+pub(crate) fn link(query: &Query, verdict: &Conclusion) -> Option<Query> {
+    World::read(query).ok()?.link_of(verdict)
 }
 
 /// Renders the steps that are possible at the end of the run in `query`. The page requests this
@@ -97,54 +97,25 @@ pub(crate) fn no_return(query: &Query) -> Result<Markup, Refusal> {
 pub(crate) fn ahead(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refusal> {
     let world = World::read(query)?;
     let run = world.replay(query)?;
-    let mut finder = Finder::new(work.limits, work.report);
-    finder.ahead(&run)?;
-    let mut broken = Vec::from_iter(run.model.asked());
-    broken.retain(|it| (0..=run.steps.len()).any(|step| run.before(step).violated.has(*it)));
-    for property in dynamo_models::check::internal::broken_in(&run, run.steps.len()) {
-        if !broken.contains(&property) {
-            broken.push(property);
-        }
-    }
-    let mut verdicts = finder.conclusions();
-    verdicts.retain(|it| it.property().is_none_or(|property| !broken.contains(&property)));
-    let link = |it: &Conclusion| {
-        let longer = it.run.as_ref()?;
-        Some(
-            world
-                .clone()
-                .of_run(longer)
-                .link_to(longer, &places(longer))
-                .with("at", run.steps.len()),
-        )
-    };
+    let Ahead { broken, verdicts, scope } = Ahead::of(&run, Finder::new(work.limits, work.report))?;
+    let link = |it: &Conclusion| Some(world.clone().link_of(it)?.with("at", run.steps.len()));
     Ok(html! {
         ul.promises {
             @for property in &broken { (verdict("broken", "Broken already:", property.meaning(), html! {})) }
         }
-        (check::list(&verdicts, &link))
-        p.small { "These are the runs that go on from here, " (faults_left(&run)) "." }
+        (check::list(&verdicts, &world.scenario, &link))
+        p.small { (scope) }
     })
 }
 
-/// Describes the faults that may still happen in `run`, given the scenario's limits on faults.
-fn faults_left(run: &Trace) -> String {
-    let faults = &run.model.scenario().faults;
-    let most = faults.total.unwrap_or(u8::MAX).min(faults.budgets.total());
-    match most.saturating_sub(run.last().spent.total()) {
-        0 => "without further faults".into(),
-        1 => "with at most one more fault".into(),
-        left => format!("with at most {left} more faults"),
-    }
-}
-
 /// Returns the run as the text of a file. The field `format` selects `json` (a trace that `dynamo`
-/// can replay), `toml` (the run's scenario), `svg` or `txt`.
+/// can replay), `toml` (the editor's text), `svg` or `txt`.
 pub(crate) fn export(query: &Query) -> Result<String, Refusal> {
-    let run = World::read(query)?.replay(query)?;
+    let world = World::read(query)?;
+    let run = world.replay(query)?;
     Ok(match query.get("format") {
         Some("json") => TraceFile::of(&run).to_json(),
-        Some("toml") => run.model.scenario().to_toml(),
+        Some("toml") => check::text(&world.editor())?,
         Some("svg") => trace::svg::diagram(&run),
         _ => trace::text::text(&run),
     })
@@ -166,11 +137,10 @@ pub(crate) fn open(query: &Query) -> Result<Markup, Refusal> {
         ));
     }
     if !text.trim_start().starts_with('{') {
-        let scenario = Scenario::parse(text, "this file");
-        let scenario = scenario.map_err(|error| {
+        Scenario::parse(text, "this file").map_err(|error| {
             Refusal::new(format!("This is neither a trace file nor a scenario: {error}."))
         })?;
-        return Ok(html! { div data-go=(World::of_text(scenario, None).link) {} });
+        return Ok(html! { div data-go=(Query::new("run").with("text", text)) {} });
     }
     let file = TraceFile::from_json(text).map_err(|error| {
         Refusal::new(format!(

@@ -4,11 +4,9 @@
 use super::world::{Origin, World, places, written};
 use crate::Query;
 use crate::museum::consequence;
-use dynamo_models::check::internal::outcomes_of;
+use dynamo_models::check::internal::{Caption, outcomes_of, settings_line};
 use dynamo_models::check::with_delays;
-use dynamo_models::cluster_model::internal::Explanation;
-use dynamo_models::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound};
-use dynamo_models::cluster_model::numbers::counted;
+use dynamo_models::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound, in_flight};
 use dynamo_models::cluster_model::{Action, Process, State, Violated};
 use dynamo_models::scenario::{Mechanism, Property};
 use dynamo_models::trace::{Row, Step, Trace, copies, svg};
@@ -20,7 +18,6 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
     let run = &if query.has("unfold") { run.clone().unfolded() } else { run.clone() };
     let (places, count) = (places(run), run.steps.len());
     let folds = Vec::from_iter(run.rows().into_iter().filter(Row::is_folded));
-    let cluster = &run.model.scenario().cluster;
     let link = world.link_to(run, &places);
     let at = query.parsed("at").ok().flatten().unwrap_or(0).min(count);
     let refutes = run.refutes();
@@ -30,15 +27,13 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
         article.player data-link=(world.link.ask("here")) data-path=(written(&places))
             data-setup=(run.model.setup().len()) data-whole=(link) {
             header {
-                p.eyebrow { (kind) }
                 h1 { (heading) }
-                (about(world))
-                p.small {
-                    (cluster.line(&counted(run.nodes(), "node")))
-                    @if let Some(delays) = world.scenario.delays() { ". Searches cover the runs " (with_delays(delays)) }
-                    ". " (edit(world))
-                    @if !folds.is_empty() { ". " a href={ "#" (link.clone().with("unfold", "on")) } { "Unfold all steps" } }
+                div.small.about {
+                    span { (kind) } (edit(world))
+                    @if !folds.is_empty() { a href={ "#" (link.clone().with("unfold", "on")) } { "Unfold all steps" } }
+                    (about(world))
                 }
+                (caption(world, run))
             }
             (controls(count, at, &link))
             div.stage {
@@ -58,6 +53,7 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                                 (reached(run, number))
                                 @for (_, line) in run.marked_steps().filter(|it| it.0 + 1 == number) { p.small { (line) } }
                                 (nodes(run, run.before(number - 1), &step.after))
+                                (flying(run, number))
                             }
                         }
                     }
@@ -68,7 +64,6 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                     @for claim in outcomes_of(run) {
                         p.end.broken[!claim.is_possible] { b { "This is possible: " } (claim.name) " (expected: " (claim.expected()) ")." }
                     }
-                    @if let Some(explanation) = Explanation::of_ending(run) { p.end.cause { (explanation.text()) } }
                     section #here.card aria-live="polite" {}
                 }
             }
@@ -80,6 +75,32 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
             }
         }
     }
+}
+
+/// Renders the settings, the verdict and its cause, with a button for each step of the cause.
+fn caption(world: &World, run: &Trace) -> Markup {
+    html! {
+        div.caption {
+            p.settings {
+                (settings_line(&world.scenario))
+                @if let Some(delays) = world.scenario.delays() { ". Searches cover the runs " (with_delays(delays)) }
+            }
+            @if let Some(Caption { answer, cause, steps }) = Caption::of(run, world.outcome) {
+                p { b.answer { (answer) } " " span.cause { (cause) } }
+                p.buttons {
+                    @for (number, action) in steps {
+                        button type="button" data-step=(number) title=(action) { "Step " (number) ": " (action) }
+                    }
+                    button type="button" data-move="last" { "To the end" }
+                }
+            }
+        }
+    }
+}
+
+fn flying(run: &Trace, number: usize) -> Markup {
+    let messages = in_flight(run, number);
+    html! { p.small.in-flight { "Messages in flight: " (messages.len()) @for it in messages { " " code { (it) } } } }
 }
 
 /// Returns two texts for the top of the player: the kind of run, such as "A run that succeeds", and
@@ -103,11 +124,7 @@ fn headings(world: &World, run: &Trace) -> (&'static str, String) {
 
 /// Renders the link to the scenario's text and verdicts.
 pub(super) fn edit(world: &World) -> Markup {
-    let link = match world.from {
-        Origin::Suite => crate::scenarios::run_link(&world.link).ask("check"),
-        _ => Query::new("check").with("text", world.scenario.to_bare_toml()),
-    };
-    html! { a href={ "#" (link) } { "Edit the scenario, and see all verdicts" } }
+    html! { a href={ "#" (world.editor()) } { "Edit the scenario, and see all verdicts" } }
 }
 
 /// Renders where the run's scenario comes from, with a link back to that page.
@@ -118,7 +135,7 @@ fn about(world: &World) -> Markup {
                 p { a href={ "#" (asked) } { "Back to what this cluster guarantees" } }
             }
             Origin::Text | Origin::Suite => {
-                @if let Some(note) = &world.scenario.note { p { (note) } }
+                @if let Some(note) = &world.scenario.note { details { summary { "Note" } p { (note) } } }
             }
             Origin::Bug { exhibit, .. } => {
                 p { "Bug " b { (exhibit.bug) } ", seen in: " (exhibit.source) }
@@ -226,11 +243,9 @@ pub(super) fn choices(world: &World, run: &Trace) -> Markup {
         }
     };
     html! {
+        button.go type="button" data-fill=(world.link_to(run, &places).ask("ahead")) { "What can still go wrong from here?" }
+        div {}
         h2 { (if actions.is_empty() { "Nothing more can happen here" } else { "What else can happen here?" }) }
         ul.choices { @for action in actions.iter().enumerate() { (choice(action)) } }
-        @if !actions.is_empty() {
-            button.go type="button" data-fill=(world.link_to(run, &places).ask("ahead")) { "What can still go wrong from here?" }
-            div {}
-        }
     }
 }

@@ -2,6 +2,9 @@
 //! should violate, or which protocol mechanisms it should show. It also lists the run's steps:
 //! `steps=0.3.1` takes the first of the possible actions, then the fourth, then the second.
 //!
+//! The fields `text` and `scenario` always have the user's question. If the run is of one case of it,
+//! such as one choice of the nodes that are down, the field `case` has the text of that case.
+//!
 //! In a different version of the protocol, the same numbers may select different actions. To detect
 //! that, a link has a checksum (the field `seal`) of all node states at the end of the run.
 
@@ -19,6 +22,8 @@ pub(super) struct World {
     pub(super) scenario: Scenario,
     /// The property that is checked first; the scenario may list others.
     pub(super) property: Option<Property>,
+    /// The line of `[outcomes]` that the run was found for.
+    pub(super) outcome: Option<usize>,
     /// The mechanisms that must occur in the run. Used when the page shows an example run instead
     /// of a counterexample.
     pub(super) reaches: Vec<Mechanism>,
@@ -43,7 +48,7 @@ pub(super) enum Origin {
 impl World {
     fn new(link: Query, scenario: Scenario, property: Option<Property>, from: Origin) -> World {
         let link = property.iter().fold(link, |link, property| link.with("property", property));
-        World { scenario, property, reaches: Vec::new(), link, from }
+        World { scenario, property, outcome: None, reaches: Vec::new(), link, from }
     }
 
     /// Sets the protocol mechanisms, such as a handoff, that must occur in a run of this scenario.
@@ -53,16 +58,56 @@ impl World {
         World { reaches, link, ..self }
     }
 
-    /// Wraps a scenario that is not built in. Its link carries the whole text.
+    /// Wraps a scenario of which the user has no text. Its link carries a generated one.
     pub(super) fn of_text(scenario: Scenario, property: Option<Property>) -> World {
         let link = Query::new("run").with("text", scenario.to_bare_toml());
         World::new(link, scenario, property, Origin::Text)
     }
 
+    /// Returns the scenario of the run that a query names.
+    pub(super) fn read(query: &Query) -> Result<World, Refusal> {
+        let mut world = World::question(query)?;
+        if let Some(case) = query.get("case").filter(|_| query.has("steps")) {
+            world = world.in_case(Scenario::parse(case, "the scenario in this link")?);
+        }
+        Ok(world.about(query.parsed("outcome")?))
+    }
+
+    fn in_case(self, case: Scenario) -> World {
+        let link = self.link.with("case", case.to_bare_toml());
+        World { scenario: Scenario { note: self.scenario.note, ..case }, link, ..self }
+    }
+
+    fn about(self, outcome: Option<usize>) -> World {
+        let link = outcome
+            .iter()
+            .fold(self.link.without(&["outcome"]), |link, it| link.with("outcome", it));
+        World { outcome, link, ..self }
+    }
+
+    /// The link to the editor with the user's question.
+    pub(super) fn editor(&self) -> Query {
+        match self.from {
+            Origin::Suite | Origin::Text => scenarios::run_link(&self.link).ask("check"),
+            _ => Query::new("check").with("text", self.scenario.to_bare_toml()),
+        }
+    }
+
+    /// The link to the run of `verdict`.
+    pub(super) fn link_of(self, verdict: &Conclusion) -> Option<Query> {
+        let found = verdict.run.as_ref()?;
+        let world = self.of_run(found).about(verdict.outcome_line());
+        // The search may have used symmetry, which gives the actions other indexes.
+        let model = model_for(&world.scenario, world.property).ok()?;
+        let actions = found.steps[found.model.setup().len()..].iter().map(|it| it.action.clone());
+        let run = Trace::new(&model, world.property, &Vec::from_iter(actions));
+        Some(world.link_to(&run, &places(&run)))
+    }
+
     /// Returns the scenario that a query names. The query has one of four fields: `scenario` (a
     /// name in the suite), `text` (a whole scenario), `bug` (a museum id), or `promise` (together
     /// with a cluster's settings).
-    pub(super) fn read(query: &Query) -> Result<World, Refusal> {
+    fn question(query: &Query) -> Result<World, Refusal> {
         let run = Query::new("run");
         if let Some(name) = query.get("scenario") {
             let scenario = scenarios::bounded(scenarios::find(name)?.clone(), query)?;
@@ -73,9 +118,9 @@ impl World {
         if let Some(text) = query.get("text") {
             let scenario =
                 scenarios::bounded(Scenario::parse(text, "the scenario in this link")?, query)?;
-            return Ok(
-                World::of_text(scenario, query.parsed("property")?).reaching(mechanisms(query)?)
-            );
+            let property = query.parsed("property")?;
+            let world = World::new(scenarios::run_link(query), scenario, property, Origin::Text);
+            return Ok(world.reaching(mechanisms(query)?));
         }
         if let Some(bug) = query.get("bug") {
             let (exhibit, link) = (scenarios::exhibit(bug)?, run.with("bug", bug));
@@ -86,7 +131,14 @@ impl World {
             };
             let (scenario, property) = (scenario.clone(), Some(exhibit.property));
             let from = Origin::Bug { exhibit, is_safe };
-            return Ok(World { scenario, property, reaches: Vec::new(), link, from });
+            return Ok(World {
+                scenario,
+                property,
+                outcome: None,
+                reaches: Vec::new(),
+                link,
+                from,
+            });
         }
         let promise: Option<Promise> = query.parsed("promise")?;
         let promise = promise
@@ -102,7 +154,14 @@ impl World {
         let link = link.with("faults", fault_names(&faults)).with("world", place);
         let asked = Query::new("promises").of_cluster(&cluster);
         let from = Origin::Promise { asked, promise, faults };
-        Ok(World { scenario, property: Some(promise.property()), reaches: Vec::new(), link, from })
+        Ok(World {
+            scenario,
+            property: Some(promise.property()),
+            outcome: None,
+            reaches: Vec::new(),
+            link,
+            from,
+        })
     }
 
     /// Returns the link to `run`. `places` gives each step's index among the actions that were
@@ -172,17 +231,19 @@ impl World {
 
     /// A search may change the scenario to move the key, skew the clocks or check disks. The link must then
     /// contain the text of the changed scenario.
-    pub(super) fn of_run(self, run: &Trace) -> World {
+    fn of_run(self, run: &Trace) -> World {
         let its = run.model.scenario();
         let is_same = its.clients == self.scenario.clients && its.faults == self.scenario.faults;
-        match self.from {
-            _ if is_same && run.property == self.property => self,
-            Origin::Suite if is_same => {
-                World::new(self.link.without(&["property"]), self.scenario, run.property, self.from)
-                    .reaching(self.reaches)
-            }
-            _ => World::of_text(its.clone(), run.property).reaching(self.reaches),
+        if is_same && run.property == self.property {
+            return self;
         }
+        let World { link, scenario, from, .. } = match self.from {
+            Origin::Suite | Origin::Text => self.clone(),
+            _ => World::of_text(self.scenario, None),
+        };
+        let world = World::new(link.without(&["property"]), scenario, run.property, from)
+            .reaching(self.reaches);
+        if is_same { world } else { world.in_case(its.clone()) }
     }
 
     /// The heading of a run that breaks the guarantee.

@@ -4,7 +4,8 @@ use super::{ask, asked, links, run_in};
 use dynamo_web::Query;
 use std::collections::BTreeSet;
 
-const PARTS: [&str; 6] = ["promises", "lessons", "cluster", "museum", "results", "scenarios"];
+const PARTS: [&str; 7] =
+    ["check", "promises", "lessons", "cluster", "museum", "results", "scenarios"];
 
 #[test]
 fn every_link_of_the_first_pages_has_an_answer() {
@@ -59,6 +60,9 @@ fn nonsense_is_refused_and_never_shown_as_html() {
         "quorum",
         "versioning",
         "at",
+        "case",
+        "outcome",
+        "states",
     ];
     let questions = [
         "promises",

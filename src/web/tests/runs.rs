@@ -47,7 +47,7 @@ fn what_can_still_go_wrong_is_found_and_shown() {
     let safe = link.with("read-repair", "blocking").with("steps", "").ask("ahead");
     let ahead = ask(&safe.to_string());
     assert!(ahead.contains("without further faults"), "{ahead}");
-    assert!(ahead.contains("Holds from here"), "{ahead}");
+    assert!(ahead.contains("holds from here"), "{ahead}");
 }
 
 /// Exports the run of `link` in `format`, and returns the text that a browser would save.
@@ -173,9 +173,62 @@ fn a_bound_on_delays_is_part_of_the_verdicts_and_of_their_links() {
     let page = links(&ask("check?scenario=hint-handoff-off"));
     assert!(page.contains(&"check?delays=1&scenario=hint-handoff-off".into()), "{page:?}");
     let verdicts = ask("verdicts?scenario=hint-handoff-off&delays=1");
-    assert!(verdicts.contains("Holds with up to 1 delay"), "{verdicts}");
+    assert!(verdicts.contains("holds with up to 1 delay"), "{verdicts}");
     assert!(run_in(&verdicts).contains("delays=1"));
     let holding = ask("run?scenario=hint&property=converges&delays=2");
-    assert!(holding.contains("Holds with up to 2 delays"), "{holding}");
+    assert!(holding.contains("holds with up to 2 delays"), "{holding}");
     assert!(ask("verdicts?scenario=hint&delays=0").contains("delays is 0"));
+}
+
+const ANY_DOWN: &str = r#"# My comment
+format = 1
+cluster = { nodes = 3, w = 2, n = 2, r = 1, quorum = "strict", anti-entropy = "off" }
+client = [{ steps = ["put cart@0", "get cart@2"] }]
+faults = { down = 1 }
+expect = { available-writes = "?" }
+outcomes = { "c0.1 = failed" = "never", "c0.2 = failed" = "?" }
+"#;
+
+#[test]
+fn each_way_back_to_the_editor_has_the_text_as_it_was_typed() {
+    let typed = Query::new("check").with("text", ANY_DOWN);
+    for editor in [typed.clone(), typed.clone().with("delays", 1)] {
+        assert!(ask(&editor.to_string()).contains("# My comment"));
+        let runs = links(&ask(&editor.ask("verdicts").to_string()));
+        assert_eq!(runs.len(), 3);
+        for run in runs {
+            let begin = Query::parse(&whole(&ask(&run))).without(&["seal"]).with("steps", "");
+            assert_eq!(saved(&begin.ask("export"), "toml"), ANY_DOWN);
+            let further = ["here", "ahead"].map(|it| run_in(&ask(&begin.ask(it).to_string())));
+            for run in further.iter().chain([&run]) {
+                assert!(links(&ask(run)).contains(&editor.to_string()), "{run}");
+            }
+        }
+    }
+    assert!(links(&ask(&asked(&open(ANY_DOWN), "data-go")[0])).contains(&typed.to_string()));
+}
+
+#[test]
+fn a_question_is_neither_kept_nor_broken() {
+    let verdicts = ask(&Query::new("verdicts").with("text", ANY_DOWN).to_string());
+    assert_eq!(asked(&verdicts, "<li class"), ["broken", "asked", "asked"]);
+}
+
+#[test]
+fn a_choice_of_the_homework_changes_only_three_numbers() {
+    let first = links(&ask(&Query::new("check").with("text", ANY_DOWN).to_string())).remove(0);
+    let changed = ANY_DOWN.replace("n = 2, r = 1", "n = 3, r = 2");
+    assert_eq!(Query::parse(&first).get("text"), Some(&*changed));
+}
+
+#[test]
+fn the_last_round_has_the_verdicts_of_one_whole_check() {
+    for name in ["lecture-322-concurrent", "hint"] {
+        let mut answer = ask(&format!("verdicts?scenario={name}&states=2"));
+        assert!(answer.contains("verdicts open after"), "{answer}");
+        while let Some(next) = asked(&answer, "data-ask").pop() {
+            answer = ask(&next);
+        }
+        assert_eq!(answer, ask(&format!("verdicts?scenario={name}")));
+    }
 }
