@@ -46,6 +46,7 @@ pub(crate) struct Look {
 }
 
 pub(crate) const DESKTOP: Look = Look { width: 1280, height: 860, is_dark: false };
+pub(crate) const LAPTOP: Look = Look { width: 1366, height: 768, is_dark: false };
 pub(crate) const PHONE: Look = Look { width: 390, height: 844, is_dark: true };
 
 impl Page {

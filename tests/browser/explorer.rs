@@ -22,13 +22,13 @@ const IN_SIGHT: &str = "window.inSight = (selector) => [...document.querySelecto
     return box.height > 0 && box.bottom > (frame?.top ?? 0) && box.bottom <= Math.min(innerHeight, frame?.bottom ?? innerHeight); })";
 
 /// A running `dynamo explore`.
-struct Explorer {
+pub(crate) struct Explorer {
     _process: Serving,
-    link: String,
+    pub(crate) link: String,
 }
 
 impl Explorer {
-    fn start(scenario: &str, encoding: &str) -> Explorer {
+    pub(crate) fn start(scenario: &str, encoding: &str) -> Explorer {
         let mut command = dynamo("explore", scenario, encoding);
         let mut process = command.args(["--port", "0"]).stdout(Stdio::piped()).spawn().unwrap();
         let link = BufReader::new(process.stdout.as_mut().unwrap()).lines().nth(1);
@@ -36,7 +36,7 @@ impl Explorer {
     }
 
     /// Opens `link`, and waits until the page shows the verdicts and a state.
-    fn show(&self, page: &mut Page, link: &str) {
+    pub(crate) fn show(&self, page: &mut Page, link: &str) {
         let origin = self.link.split("/#").next();
         page.navigate(link);
         page.wait(&format!(
@@ -68,6 +68,41 @@ pub(crate) fn actors() {
     let explorer = Explorer::start("E1 --delays 1", "actor");
     explorer.show(&mut page, &explorer.link);
     expect_violation(&mut page, "no-lost-write");
+}
+
+/// Asks what can still go wrong after the user's own steps, and opens that run.
+pub(crate) fn what_if() {
+    let _shared = crate::MACHINE.read();
+    let mut page = Page::blank(DESKTOP);
+    let ask_after = |page: &mut Page, actions: &[&str]| {
+        page.value("location.hash = '#/steps/0'");
+        for (taken, action) in actions.iter().enumerate() {
+            page.wait(&format!("app.selectedStep().pathSteps().length === {}", taken + 2));
+            page.click(".main-flex-left > ul:last-child a", action);
+        }
+        page.wait(&format!("app.selectedStep().pathSteps().length === {}", actions.len() + 2));
+        page.click("#what-if", "");
+    };
+    for encoding in ["cluster", "actor"] {
+        let explorer = Explorer::start("lecture-311-concurrent --property regular", encoding);
+        explorer.show(&mut page, &explorer.link);
+        ask_after(&mut page, &["c1 asks", "c0 asks"]);
+        page.click("#ahead a", "Watch the run");
+        expect_violation(&mut page, "regular");
+        assert!(page.text("app.selectedStep().pathSteps()[2].action").starts_with("c1 asks"));
+        // Each get has ended, or will ask a node that has the write.
+        ask_after(
+            &mut page,
+            &["c0 asks", "c0 asks", "n0 -> n1 replicate", "n0 -> n2 replicate", "c0 asks"],
+        );
+        page.wait("inSight('#ahead')?.innerText.includes('regular holds from here')");
+
+        let explorer = Explorer::start("reap-livelock", encoding);
+        explorer.show(&mut page, &explorer.link);
+        ask_after(&mut page, &["c0 asks"]);
+        page.click("#ahead a", "Watch the run");
+        expect_violation(&mut page, "converges");
+    }
 }
 
 /// Opens the Explorer's start page for a scenario with a livelock, and checks that the page shows

@@ -3,9 +3,11 @@
 //! target `wasm32-unknown-unknown`. It compiles the checker again, so it runs only if `THOROUGH` is
 //! set, as in `.ci/thorough`.
 
+mod ask;
 mod chromium;
 mod explorer;
 mod offline;
+mod screens;
 mod served;
 mod tour;
 
@@ -43,6 +45,11 @@ fn main() {
         trial("the_explorer_shows_the_verdicts_of_the_cluster", explorer::cluster, has_browser),
         trial("the_explorer_shows_the_verdicts_of_the_actors", explorer::actors, has_browser),
         trial("an_edited_story_is_checked_again", served::editor, has_browser),
+        trial("the_homework_gets_the_verdicts_of_check", ask::homework, has_browser),
+        trial("a_long_search_shows_its_first_verdict_and_stops", ask::stop, has_browser),
+        trial("the_player_explains_a_run_on_one_screen", screens::player, has_browser),
+        trial("the_explorer_explains_a_run_on_one_screen", screens::explorer, has_browser),
+        trial("the_explorer_searches_on_from_a_branch", explorer::what_if, has_browser),
         trial("other_sites_cannot_ask", served::other_sites, true),
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",

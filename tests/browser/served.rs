@@ -8,13 +8,13 @@ use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
 /// A running `dynamo web`.
-struct Served {
+pub(crate) struct Served {
     _process: Serving,
-    address: String,
+    pub(crate) address: String,
 }
 
 impl Served {
-    fn start() -> Served {
+    pub(crate) fn start() -> Served {
         let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
         command.args(["web", "--port", "0", "--no-browser"]).stdout(Stdio::piped());
         let mut process = command.spawn().unwrap();

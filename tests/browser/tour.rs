@@ -1,6 +1,6 @@
 //! User interactions with the web page. The tests run them both with and without a server.
 
-use crate::chromium::{DESKTOP, Look, PHONE, Page};
+use crate::chromium::{DESKTOP, LAPTOP, Look, PHONE, Page};
 
 /// Tests the page of guarantees: lowers R until a guarantee breaks, and opens the counterexample.
 /// Then steps through that run, takes a different step, and reopens the new run from its link.
@@ -198,6 +198,7 @@ pub(crate) fn parts(page: &mut Page, address: &str) {
     page.go_to(address);
     page.value(&format!("{AXE}; 0"));
     for part in [
+        "check",
         "promises?n=3&r=2&w=2",
         "cluster",
         "lessons",
@@ -234,7 +235,7 @@ pub(crate) fn editor(page: &mut Page, address: &str) {
             "document.querySelector('[data-verdict={verdict}]')?.getBoundingClientRect().bottom < innerHeight"
         )
     };
-    page.look(Look { width: 1366, height: 768, is_dark: false });
+    page.look(LAPTOP);
     page.go_to(&format!("{address}#{}", dynamo_web::Query::new("run").with("text", story)));
     page.click(".player a", "Edit the scenario");
     page.wait(&shows("possible"));

@@ -1,0 +1,81 @@
+//! Tests that one screen explains a run, in the player and in the Explorer.
+
+use crate::ask::checked;
+use crate::chromium::{LAPTOP, Page};
+use crate::explorer::Explorer;
+use crate::served::Served;
+use dynamo_web::Query;
+
+/// Each scenario, with a part of the step that its cause names.
+const RUNS: [(&str, &str); 5] = [
+    ("tests/browser/runs/short.toml", "get cart"),
+    ("tests/browser/runs/partition.toml", "partition"),
+    ("tests/browser/runs/disk.toml", "disk"),
+    ("models/scenarios/deletes/reap-livelock.toml", "Step 19"),
+    ("tests/browser/runs/join.toml", "Step"),
+];
+
+/// `sees` says whether the middle of an element is in the window and in each box that scrolls it.
+/// `unreadable` lists the texts of the diagram that overlap, or are smaller than 11 pixels.
+const HELPERS: &str = "
+    window.sees = (selector) => [...document.querySelectorAll(selector)].some((it) => {
+        const { top, height } = it.getBoundingClientRect(), y = top + height / 2;
+        for (let up = it.parentElement; up; up = up.parentElement) {
+            const box = up.getBoundingClientRect();
+            if (getComputedStyle(up).overflowY !== 'visible' && (y < box.top || y > box.bottom)) return false;
+        }
+        return height > 0 && y > 0 && y < innerHeight;
+    });
+    window.unreadable = () => {
+        const texts = [...document.querySelectorAll('main svg text')];
+        const covers = (p, q) => p.x < q.x + q.width - 1 && q.x < p.x + p.width - 1
+            && p.y < q.y + q.height - 1 && q.y < p.y + p.height - 1;
+        return texts.filter((it) => parseFloat(getComputedStyle(it).fontSize) * it.getScreenCTM().d < 11
+            || texts.some((other) => other !== it && covers(it.getBBox(), other.getBBox())))
+            .map((it) => it.textContent).join();
+    }";
+
+/// `prefix` makes a selector of the name of a part of the caption.
+fn expect_caption(page: &mut Page, prefix: char, (file, step): (&str, &str)) {
+    let terminal = checked(file.as_ref());
+    for part in ["settings", "answer", "cause"] {
+        let selector = format!("'{prefix}caption {prefix}{part}'");
+        assert_eq!(page.value(&format!("sees({selector})")), true, "{file}: {part}");
+        let text = page.text(&format!("document.querySelector({selector}).innerText"));
+        let text = text.split(". Searches cover").next().unwrap();
+        assert!(!text.is_empty() && terminal.contains(text), "{text} is not in: {terminal}");
+    }
+    assert_eq!(page.text("unreadable()"), "", "{file}");
+    page.click(&format!("{prefix}caption button"), step);
+    page.wait("sees('svg .named')");
+}
+
+pub(crate) fn player() {
+    let _shared = crate::MACHINE.read();
+    let served = Served::start();
+    let mut page = Page::open(&served.address, LAPTOP);
+    page.value(HELPERS);
+    for run in RUNS {
+        let query = Query::new("check").with("text", std::fs::read_to_string(run.0).unwrap());
+        page.go_to(&format!("{}#{query}", served.address));
+        page.settle();
+        page.click("#checked a", "Watch the run");
+        page.click("[data-move=last]", "");
+        page.settle();
+        expect_caption(&mut page, '.', run);
+        page.press("End");
+        page.wait("['.row.now', '[aria-current] .jump', '.in-flight', '[data-fill]'].every(sees)");
+    }
+}
+
+pub(crate) fn explorer() {
+    let _shared = crate::MACHINE.read();
+    let mut page = Page::blank(LAPTOP);
+    for run in RUNS {
+        let explorer = Explorer::start(run.0, "cluster");
+        explorer.show(&mut page, &explorer.link);
+        page.value(HELPERS);
+        expect_caption(&mut page, '#', run);
+        page.wait("sees('#flying') && sees('#what-if')");
+    }
+}
