@@ -73,7 +73,7 @@ pub(crate) fn page(query: &Query) -> Result<Markup, Refusal> {
 }
 
 /// Renders the status of a search, and a button that ends it and shows `known`.
-fn searching(status: &str, known: Markup) -> Markup {
+pub(crate) fn searching(status: &str, known: Markup) -> Markup {
     html! {
         p.searching { button type="button" data-stop { "Stop" } " " span.waiting { (status) } }
         template { p.stopped { "Stopped." } (known) }
@@ -149,6 +149,7 @@ fn result(query: &Query, scenario: &Scenario, report: &Report, all: &[Conclusion
             @if scenario.reaches.len() > 1 && reaches_all {
                 p { a.go href={ "#" (reaching(run_link(query), &scenario.reaches)) } { "Search one run that reaches all of these" } }
             }
+            p { a href={ "#" (run_link(query).ask("why")) } { "Why? Try each single change" } }
             p.small {
                 "Checked only: " (settings_line(scenario)) "; " (bounds_of_runs(report)) ". "
                 (grouped(report.unique())) " states explored just now. "

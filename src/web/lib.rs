@@ -36,6 +36,7 @@ mod results;
 mod run;
 mod scenarios;
 mod staleness;
+mod why;
 
 pub use query::{Query, Refusal};
 pub use scenarios::{museum, suite};
@@ -83,6 +84,8 @@ pub fn answer(question: &str, work: &mut Work<'_>) -> String {
         "requests" => cluster::requests(&query, work.clusters).map(|text| file(&text)),
         "" | "check" => check::page(&query),
         "verdicts" => check::verdicts(&query, work),
+        "why" => why::page(&query),
+        "reasons" => why::reasons(&query, work),
         // The server ends the earlier searches of a page at each new query.
         "stop" => Ok(html! {}),
         "!start" => cluster::start(&query, work.clusters),
