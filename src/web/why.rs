@@ -1,11 +1,12 @@
 //! The reasons for the verdicts of a scenario, as `dynamo check --why` prints them.
 
 use crate::check::{searching, text};
-use crate::scenarios::bounded;
+use crate::scenarios::{bounded, run_link};
 use crate::{Query, Refusal, Work};
 use dynamo_models::check::Check;
-use dynamo_models::scenario::Scenario;
+use dynamo_models::check::internal::{conclusions, settings_line};
 use dynamo_models::scenario::internal::ask_openly;
+use dynamo_models::scenario::{Choice, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::why::Reason;
 use maud::{Markup, html};
@@ -23,13 +24,16 @@ pub(crate) fn reasons(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let scenario = scenario(query)?;
     let report = Check::new(&scenario).limits(work.limits).progress(&mut *work.report).run()?;
     let all = report.why(Limits { states: None, ..work.limits }, &mut |_| (), work.report);
+    let verdicts = conclusions(&report);
     Ok(html! {
+        p { (settings_line(&scenario)) }
         @for reasons in &all {
+            @if let Some(it) = verdicts.iter().find(|it| it.name == reasons.goal) { h2 { (it.answer()) } }
             ul.promises.answers {
                 @for reason in &reasons.found {
                     li.asked data-choice=(reason.choice) {
                         p { (reason) }
-                        @if let Some(link) = link(&scenario, reason) {
+                        @if let Some(link) = link(query, reason) {
                             p.next { a.go href={ "#" (link) } { "Watch the run" } }
                         }
                     }
@@ -45,12 +49,21 @@ fn scenario(query: &Query) -> Result<Scenario, Refusal> {
 }
 
 /// The address of the run that a removed protection allows.
-fn link(scenario: &Scenario, reason: &Reason) -> Option<Query> {
+fn link(query: &Query, reason: &Reason) -> Option<Query> {
     reason.run.as_ref()?;
-    let mut changed = reason.choice.applied_to(scenario).ok()?;
-    let line = scenario.outcomes().iter().find(|it| it.name == reason.goal);
+    Some(run_link(query).with("with", &reason.choice).with("goal", &reason.goal))
+}
+
+/// `scenario` with `choice`, and with `goal` as its only question.
+pub(crate) fn neighbour(
+    scenario: &Scenario,
+    choice: &str,
+    goal: &str,
+) -> Result<Scenario, Refusal> {
+    let mut changed = choice.parse::<Choice>()?.applied_to(scenario)?;
+    let line = scenario.outcomes().iter().find(|it| it.name == goal);
     changed.set_outcomes(line.map(|it| (it.outcome.clone(), false)));
-    changed.expect = reason.property.iter().map(|it| (*it, None)).collect();
+    changed.expect = if line.is_some() { Vec::new() } else { vec![(goal.parse()?, None)] };
     ask_openly(&mut changed);
-    Some(Query::new("run").with("text", changed.to_bare_toml()))
+    Ok(changed)
 }

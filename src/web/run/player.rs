@@ -85,6 +85,7 @@ fn caption(world: &World, run: &Trace) -> Markup {
                 (settings_line(&world.scenario))
                 @if let Some(delays) = world.scenario.delays() { ". Searches cover the runs " (with_delays(delays)) }
             }
+            @if let Some(remark) = world.remark_on_nodes() { p.settings { (remark) } }
             @if let Some(Caption { answer, cause, steps }) = Caption::of(run, world.outcome) {
                 p { b.answer { (answer) } " " span.cause { (cause) } }
                 p.buttons {

@@ -104,23 +104,35 @@ impl World {
         Some(world.link_to(&run, &places(&run)))
     }
 
+    /// The fields `with` and `goal` select a neighbour of `scenario`. The editor keeps the original.
+    fn written(query: &Query, scenario: Scenario, from: Origin) -> Result<World, Refusal> {
+        let (mut scenario, mut link) =
+            (scenarios::bounded(scenario, query)?, scenarios::run_link(query));
+        if let Some((choice, goal)) = query.get("with").zip(query.get("goal")) {
+            scenario = crate::why::neighbour(&scenario, choice, goal)?;
+            link = link.with("with", choice).with("goal", goal);
+        }
+        Ok(World::new(link, scenario, query.parsed("property")?, from).reaching(mechanisms(query)?))
+    }
+
+    /// Says which nodes of a large cluster the run has. A `case` has only those, so this reads the question.
+    pub(super) fn remark_on_nodes(&self) -> Option<String> {
+        dynamo_models::scenario::internal::remark_on_nodes(
+            &World::question(&self.link).ok()?.scenario,
+        )
+    }
+
     /// Returns the scenario that a query names. The query has one of four fields: `scenario` (a
     /// name in the suite), `text` (a whole scenario), `bug` (a museum id), or `promise` (together
     /// with a cluster's settings).
     fn question(query: &Query) -> Result<World, Refusal> {
         let run = Query::new("run");
         if let Some(name) = query.get("scenario") {
-            let scenario = scenarios::bounded(scenarios::find(name)?.clone(), query)?;
-            let property = query.parsed("property")?;
-            let world = World::new(scenarios::run_link(query), scenario, property, Origin::Suite);
-            return Ok(world.reaching(mechanisms(query)?));
+            return World::written(query, scenarios::find(name)?.clone(), Origin::Suite);
         }
         if let Some(text) = query.get("text") {
-            let scenario =
-                scenarios::bounded(Scenario::parse(text, "the scenario in this link")?, query)?;
-            let property = query.parsed("property")?;
-            let world = World::new(scenarios::run_link(query), scenario, property, Origin::Text);
-            return Ok(world.reaching(mechanisms(query)?));
+            let scenario = Scenario::parse(text, "the scenario in this link")?;
+            return World::written(query, scenario, Origin::Text);
         }
         if let Some(bug) = query.get("bug") {
             let (exhibit, link) = (scenarios::exhibit(bug)?, run.with("bug", bug));

@@ -193,14 +193,16 @@ fn choices(page: &str) -> Vec<Vec<(String, String)>> {
 fn the_verdicts_lead_to_their_reasons_and_those_to_a_run() {
     for goal in ["expect.regular", "outcomes.'c0.1 = stored, c0.2 = none'"] {
         let text = format!(
-            "format = 1\ncluster = {{ nodes = 2, n = 2, r = 1, w = 2, anti-entropy = 'off' }}
+            "format = 1\ncluster = {{ nodes = 9, n = 2, r = 1, w = 2, anti-entropy = 'off' }}
             client = [{{ steps = ['put k', 'get k'] }}]\n{goal} = '?'"
         );
-        let verdicts = ask(&Query::new("verdicts").with("text", text).to_string());
+        let verdicts = ask(&Query::new("verdicts").with("text", &text).to_string());
         let why = links(&verdicts).into_iter().find(|it| it.starts_with("why?")).unwrap();
         let reasons = ask(&asked(&ask(&why), "data-ask")[0]);
         assert!(reasons.contains("rests on w=2. With w=1,"), "{reasons}");
         let run = ask(&run_in(&reasons));
         assert!(run.contains("<svg") && run.contains("W=1"), "{run}");
+        assert!(run.contains("3 of the 9 nodes stand for all"), "{run}");
+        assert!(links(&run).contains(&Query::new("check").with("text", text).to_string()));
     }
 }

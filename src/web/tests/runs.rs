@@ -194,7 +194,8 @@ fn each_way_back_to_the_editor_has_the_text_as_it_was_typed() {
     let typed = Query::new("check").with("text", ANY_DOWN);
     for editor in [typed.clone(), typed.clone().with("delays", 1)] {
         assert!(ask(&editor.to_string()).contains("# My comment"));
-        let runs = links(&ask(&editor.ask("verdicts").to_string()));
+        let mut runs = links(&ask(&editor.ask("verdicts").to_string()));
+        runs.retain(|it| it.starts_with("run?"));
         assert_eq!(runs.len(), 3);
         for run in runs {
             let begin = Query::parse(&whole(&ask(&run))).without(&["seal"]).with("steps", "");
