@@ -107,7 +107,7 @@ fn ordinary_spellings_give_the_same_scenario() {
 #[test]
 fn an_error_names_its_line_and_cause() {
     for (cluster, rest, line, cause) in [
-        ("nodes = 9, n = 3, r = 2, w = 2", "", 3, "dynamo promises"),
+        ("nodes = 9, n = 3, r = 2, w = 2", "faults.partitions = 1", 3, "dynamo promises"),
         ("n = 3, N = 2, r = 2, w = 2", "", 3, "`N`"),
         (THREE, "setup = ['kill c0']", 4, "`recover 2`"),
         (THREE, "\u{201c}a = b\u{201d} = 1", 4, "curly quote"),

@@ -32,7 +32,7 @@ const RELATED: [([&str; 2], &str); 3] = [
 
 /// The common options of the verbs that have many. `--help` lists them first, and `-h` only them.
 const COMMON: [(&str, &str); 4] = [
-    ("check", "list n r w quorum anti-entropy faults property timeout print"),
+    ("check", "list n r w quorum anti-entropy faults property timeout why print"),
     ("explore", "n r w quorum anti-entropy faults property encoding port"),
     ("promises", "n r w quorum config like faults show json"),
     ("cluster", "nodes n r w quorum data port"),
@@ -43,10 +43,10 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Scenarios", "all seed with without"),
     (
         "Cluster",
-        "config nodes pr pw versioning clock-limit read-repair handoff anti-entropy durability reap",
+        "config nodes zones pr pw versioning clock-limit read-repair handoff anti-entropy durability reap",
     ),
     ("Ring", "strategy partitions tokens placement"),
-    ("Output", "print table json coverage every journal outcomes verbose unfold"),
+    ("Output", "print table json coverage every journal outcomes why verbose unfold"),
     ("Search", "delays encoding engine reductions search"),
     ("Limits", "quick timeout max-states max-memory jobs threads"),
     ("Large searches", "checkpoint spill workers worker shard"),

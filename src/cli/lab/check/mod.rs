@@ -71,7 +71,6 @@ first), 64 bad usage or input.
 Examples:
   dynamo check
   dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on --quick
-  dynamo check --n 3 --r 1 --w 1 --property regular --why
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
@@ -109,8 +108,8 @@ pub(crate) struct CheckArgs {
     /// List all answers that the clients of one scenario can get, and check no property
     #[arg(long, conflicts_with_all = ["property", "table", "coverage", "engine", "encoding", "checkpoint", "spill", "shard"])]
     outcomes: bool,
-    /// Also name the settings and protections that each verdict rests on, and the settings that
-    /// prevent each run. This takes a fixed effort, or --max-states for each other choice
+    /// Also say what each verdict rests on, or what would prevent a run. This tries each single change
+    /// of a setting or a protection, with a fixed effort, or with --max-states for each
     #[arg(long, conflicts_with_all = ["outcomes", "print", "engine", "encoding", "reductions", "checkpoint", "spill", "shard"])]
     why: bool,
     /// For one scenario, also print all its parts and limits, and how each verdict was reached
