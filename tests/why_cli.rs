@@ -1,8 +1,9 @@
 //! `dynamo check --why`, and the flags for an operator's own cluster.
 #![cfg(feature = "lab")]
 
-use crate::stories::is_possible;
 use crate::support::{Cluster, dynamo, dynamo_with, file, out, patient, refusal, wait_until};
+use dynamo_models::check::{Check, Status};
+use dynamo_models::scenario::Scenario;
 use dynamo_node::client::{Key, Read};
 use dynamo_node::local::Plan;
 use dynamo_node::wire::status::Digests;
@@ -66,6 +67,15 @@ fn the_table_of_promises_counts_the_nodes_that_may_be_down() {
     assert!(row.trim_end().ends_with("0 of 3*  2 of 3*"), "{table}");
 }
 
+fn a_put_can_fail(cluster: &str, down: &[usize]) -> bool {
+    let text = format!(
+        "format = 1\ncluster = {{ {cluster} }}\nclient = [{{ steps = ['put k'] }}]
+        faults.down = {down:?}\noutcomes.'c0.1 = failed' = '?'"
+    );
+    let report = Check::new(&Scenario::parse(&text, "a test").unwrap()).run().unwrap();
+    report.outcomes()[0].finding.status != Status::Unreachable
+}
+
 /// Whether a put fails on real nodes after the last of `down` is killed too. Each stored value must be readable.
 fn a_real_put_fails(cluster: &mut Cluster, down: &[usize]) -> bool {
     cluster.kill(*down.last().unwrap());
@@ -98,8 +108,7 @@ fn real_clusters_of_nine_and_twelve_nodes_agree_with_the_checker() {
         let text =
             format!("nodes = {nodes}, n = 3, r = 2, w = 2, quorum = 'strict', zones = {zones:?}");
         for down in (1..=spare + 1).map(|count| Vec::from_iter(0..count)) {
-            let checked =
-                is_possible(&text, "put k", &format!("faults.down = {down:?}"), "c0.1 = failed");
+            let checked = a_put_can_fail(&text, &down);
             assert_eq!(
                 [checked, a_real_put_fails(&mut cluster, &down)],
                 [down.len() > spare; 2],

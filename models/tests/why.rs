@@ -101,7 +101,7 @@ fn each_wrong_choice_of_the_museum_has_words_and_a_bug_that_makes_it() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn the_reasons_name_the_choice_of_each_bug_of_the_museum() {
-    let (mut asked, mut named) = (0, 0);
+    let mut not_known = Vec::new();
     for exhibit in museum().worlds.iter().step_by(if is_whole() { 1 } else { 10 }) {
         let [(key, value)] = &exhibit.changes[..] else { continue };
         let (choice, is_named) = (Choice::new(key, value), Cell::new(false));
@@ -116,8 +116,7 @@ fn the_reasons_name_the_choice_of_each_bug_of_the_museum() {
             if is_named.get() { "named" } else { "not known" }
         );
         assert!(is_named.get() || is_open, "{all}");
-        asked += 1;
-        named += usize::from(is_named.get());
+        not_known.extend((!is_named.get()).then(|| exhibit.bug.clone()));
     }
-    assert!(asked > 0 && 10 * named >= 9 * asked, "{named} of {asked}");
+    assert_eq!(not_known, ["A4"], "only its run lies beyond the fixed effort");
 }

@@ -191,7 +191,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let print = (is_from_flags && !args.outcomes).then(|| commands::this_and("--print > my.toml"));
     lines.truncate(if args.verbose { MAX_NEXT - print.iter().len() } else { 1 });
     lines.extend(print);
-    if !args.outcomes && args.shard.is_none() {
+    // A file that refutes a property on purpose shows a known cause, and needs no remedy.
+    let is_on_purpose = report.judgements.iter().fold(Tally::default(), Tally::with).on_purpose > 0;
+    if !args.outcomes && args.shard.is_none() && !is_on_purpose {
         lines.push(commands::by_default_and("--why"));
     }
     (!lines.is_empty()).then(|| format!("Next: {}", lines.join("\n      ")))
