@@ -105,6 +105,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a request fails or waits although it could succeed",
         &[
+            "a-new-disk-refuses-every-session",
             "a-put-that-comes-home-is-refused",
             "who-has-caught-up-is-not-asked-again",
             "news-of-a-proposal-asks-nobody-again",
