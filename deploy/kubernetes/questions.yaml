@@ -26,7 +26,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: questions
-          image: dynamo-lab:0.1.3
+          image: dynamo-lab:0.1.4
           imagePullPolicy: IfNotPresent
           # Exit codes 1 (unexpected verdict) and 2 (inconclusive) are results, not failures of the job.
           command: ["/bin/sh", "-c"]

@@ -117,7 +117,7 @@ impl Client {
     fn ask(&mut self, node: SocketAddr, gets: &mut Gets<'_>) -> io::Result<Watch> {
         self.current = node;
         self.poll_members(node)?;
-        let mut sent = Vec::new();
+        let mut sent = Vec::with_capacity(gets.missing);
         for (place, key) in gets.keys.iter().enumerate() {
             if !is_result(&gets.answers[place]) {
                 let request = self.get_request(key);
@@ -127,7 +127,7 @@ impl Client {
                 sent.push(frame);
             }
         }
-        Ok(self.watch(node, sent))
+        Ok(self.send_and_watch(node, sent))
     }
 
     fn take(&mut self, gets: &mut Gets<'_>, id: RequestId, answer: Answer) {

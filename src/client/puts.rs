@@ -161,7 +161,7 @@ impl Client {
         open: &mut BTreeMap<RequestId, usize>,
     ) -> io::Result<Vec<Frame>> {
         self.poll_members(node)?;
-        let mut sent = Vec::new();
+        let mut sent = Vec::with_capacity(puts.len());
         let addressee = self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
         self.caller.address_puts(node, *addressee);
         while self.sessions.len() < puts.len() {
@@ -198,7 +198,7 @@ impl Client {
         outcomes: &mut [Outcome],
         open: &mut BTreeMap<RequestId, usize>,
     ) -> io::Result<()> {
-        let mut watch = [self.watch(self.current, sent)];
+        let mut watch = [self.send_and_watch(self.current, sent)];
         while !open.is_empty() {
             let end = watch[0].began + self.timeout;
             let silent_since = watch[0].silent_since.filter(|_| has_choice);

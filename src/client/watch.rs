@@ -80,9 +80,10 @@ impl Watch {
 }
 
 impl Client {
-    /// Starts to monitor `node`, to which the client has just sent requests.
-    pub(super) fn watch(&self, node: SocketAddr, requests: Vec<Frame>) -> Watch {
+    /// Sends the `requests` that are queued for `node`, and starts to monitor it.
+    pub(super) fn send_and_watch(&mut self, node: SocketAddr, requests: Vec<Frame>) -> Watch {
         let watch = Watch::new(node, PING_AFTER + 2 * self.usual);
+        self.caller.send_queued();
         let is_put =
             |it: &Frame| matches!(it, Frame::Request(it) if it.operation != Operation::Get);
         let addressee = self.identities.get(&node).copied().filter(|_| requests.iter().any(is_put));

@@ -9,9 +9,10 @@ use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
 use dynamo_shell::internal;
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
-use mio::{Events, Interest, Poll, Token};
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::Errno;
 use std::collections::VecDeque;
-use std::io::{Error, ErrorKind, Result};
+use std::io::{Error, Result};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
@@ -28,8 +29,8 @@ pub struct Caller {
     sockets: Vec<(IpAddr, Socket)>,
     /// Whether to open another socket when no existing socket can reach a node.
     can_open: bool,
-    poll: Poll,
-    events: Events,
+    /// Whether all queued frames were just sent. No answer is there yet, so `receive` waits before it reads.
+    has_just_sent: bool,
     started: Instant,
     /// Received frames that were not returned yet. One datagram can carry several.
     frames: VecDeque<(SocketAddr, Frame)>,
@@ -49,8 +50,7 @@ impl Caller {
             endpoint: Endpoint::new(rand::random(), QUEUE_BYTES),
             sockets: Vec::new(),
             can_open: false,
-            poll: Poll::new()?,
-            events: Events::with_capacity(4),
+            has_just_sent: false,
             started: Instant::now(),
             frames: VecDeque::new(),
         };
@@ -60,9 +60,7 @@ impl Caller {
 
     /// Opens a further socket, and returns its index.
     fn open(&mut self, address: SocketAddr) -> Result<usize> {
-        let mut socket = Socket::bind(address)?;
-        self.poll.registry().register(&mut socket.udp, Token(0), Interest::READABLE)?;
-        self.sockets.push((address.ip(), socket));
+        self.sockets.push((address.ip(), Socket::bind(address)?));
         Ok(self.sockets.len() - 1)
     }
 
@@ -160,13 +158,20 @@ impl Caller {
     /// keeps calling [`Caller::receive`].
     pub fn send(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         self.queue(node, frame)?;
-        self.flush();
+        self.send_queued();
         Ok(())
+    }
+
+    /// Sends the queued frames without waiting.
+    pub(crate) fn send_queued(&mut self) {
+        self.flush();
+        self.has_just_sent = true;
     }
 
     /// Queues a frame. The queued frames are sent together when [`Caller::receive`] next has to
     /// wait. One `Caller` can thus send the requests of many sessions at the same time.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
+        self.has_just_sent = false;
         match self.endpoint.queue(node, frame, self.started.elapsed()) {
             None => Ok(()),
             Some(Refused::QueueFull) => Err(Error::other("earlier requests still wait to be sent")),
@@ -230,6 +235,9 @@ impl Caller {
             if let Some(found) = self.frames.pop_front() {
                 return Ok(Some(found));
             }
+            if std::mem::take(&mut self.has_just_sent) {
+                self.sleep(deadline)?;
+            }
             let (place, received) = self.read()?;
             let now = self.started.elapsed();
             if let Received::From(from, length) = received {
@@ -250,18 +258,23 @@ impl Caller {
                 }
             }
             self.flush();
-            let left = deadline.saturating_duration_since(Instant::now());
-            if left.is_zero() {
+            if Instant::now() >= deadline {
                 return Ok(None);
             }
             if matches!(received, Received::Drained) {
-                let next = self.endpoint.next_deadline().map(|next| next.saturating_sub(now));
-                let wait = next.map_or(left, |next| next.min(left));
-                match self.poll.poll(&mut self.events, Some(wait)) {
-                    Err(error) if error.kind() != ErrorKind::Interrupted => return Err(error),
-                    _ => {}
-                }
+                self.sleep(deadline)?;
             }
+        }
+    }
+
+    /// Blocks until a socket has a datagram, the endpoint has work, or `deadline`.
+    fn sleep(&self, deadline: Instant) -> Result<()> {
+        let work = self.endpoint.next_deadline().map_or(deadline, |next| self.started + next);
+        let left = work.min(deadline).saturating_duration_since(Instant::now());
+        let sockets = self.sockets.iter().map(|(_, it)| PollFd::new(&it.udp, PollFlags::IN));
+        match poll(&mut Vec::from_iter(sockets), left.try_into().ok().as_ref()) {
+            Ok(_) | Err(Errno::INTR) => Ok(()),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -311,5 +324,15 @@ mod tests {
         let mut caller = Caller::towards(nobody).unwrap();
         assert_eq!(caller.ping(nobody, Duration::from_millis(1)).unwrap(), None);
         assert_eq!(caller.endpoint.counters.get("send-failed"), 1);
+    }
+
+    #[test]
+    fn a_frame_that_is_queued_after_a_sent_one_leaves_before_the_wait() {
+        let nobody: SocketAddr = (Ipv4Addr::LOCALHOST, 0).into();
+        let mut caller = Caller::towards(nobody).unwrap();
+        caller.send(nobody, &Frame::Ping { nonce: 1 }).unwrap();
+        caller.queue(caller.address().unwrap(), &Frame::Ping { nonce: 2 }).unwrap();
+        let received = caller.receive(Instant::now() + Duration::from_secs(20)).unwrap();
+        assert!(matches!(received, Some((_, Frame::Ping { nonce: 2 }))));
     }
 }
