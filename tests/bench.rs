@@ -42,6 +42,30 @@ fn each_workload_has_its_operations() {
 }
 
 #[test]
+fn the_clients_are_spread_over_the_nodes_that_answer() {
+    let cluster = Cluster::start_plan(&patient(3));
+    let silent = [(); 2].map(|()| std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
+    let nodes = silent.iter().map(|it| it.local_addr().unwrap()).chain(cluster.addresses());
+    let nodes = Vec::from_iter(nodes.map(|it| it.to_string())).join(",");
+    wait_until("each node has coordinated puts in one run", || {
+        let puts = || [0, 1, 2].map(|node| cluster.counter(node, "fresh-epoch"));
+        let before = puts();
+        cluster
+            .succeeds(&format!("bench --workload insert --clients 3 --seconds 0.2 --node {nodes}"));
+        puts().iter().zip(before).all(|(after, before)| *after > before)
+    });
+}
+
+#[test]
+#[ignore = "needs jq and a Redis server"]
+fn installed_redis_is_compared() {
+    let short = [("CLIENTS", "2"), ("ROUNDS", "1"), ("TURN", "0.2")];
+    let output = Command::new("benches/redis.sh").arg(DYNAMO).envs(short).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && said.contains("2 clients: "), "{output:?}");
+}
+
+#[test]
 #[ignore = "needs etcd"]
 fn installed_etcd_is_measured() {
     let (cluster, address) = (Cluster::start(1, 1, 1, 1), free_tcp_address());

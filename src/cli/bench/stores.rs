@@ -86,11 +86,13 @@ pub struct Remote<P> {
     timeout: Duration,
     fresh: P,
     open: Option<(TcpStream, P, Vec<u8>)>,
+    /// Kept between requests. Clearing it each time would count against the measured store.
+    buffer: Vec<u8>,
 }
 
 impl<P: Protocol> Remote<P> {
     pub fn new(address: SocketAddr, timeout: Duration, fresh: P) -> Remote<P> {
-        Remote { address, timeout, fresh, open: None }
+        Remote { address, timeout, fresh, open: None, buffer: vec![0; 16 << 10] }
     }
 
     fn connect(&self) -> Result<(TcpStream, P, Vec<u8>)> {
@@ -106,9 +108,9 @@ impl<P: Protocol> Remote<P> {
         let (mut socket, mut protocol, mut input) =
             self.open.take().map_or_else(|| self.connect(), Ok)?;
         socket.write_all(&protocol.request(key, request)?)?;
-        let (mut buffer, mut is_answered) = ([0; 16 << 10], false);
+        let (buffer, mut is_answered) = (&mut self.buffer, false);
         while !is_answered {
-            let (length, mut reply) = (socket.read(&mut buffer).context("no answer")?, Vec::new());
+            let (length, mut reply) = (socket.read(buffer).context("no answer")?, Vec::new());
             ensure!(length > 0, "{} has closed the connection", self.address);
             input.extend_from_slice(&buffer[..length]);
             is_answered = protocol.hear(&mut input, &mut reply)?;

@@ -1,16 +1,18 @@
 //! `dynamo bench`: throughput and latency of a running store.
 
-use super::connect::{Contact, Found};
-use super::{allow_many_files, fail, say, table, tell, write};
+use super::connect::{Contact, Found, NOBODY};
+use super::{allow_many_clients, fail, say, table, tell, write};
 use crate::bench::etcd::{self, Etcd};
 use crate::bench::redis::Redis;
 use crate::bench::stores::{Dynamo, Remote, Store};
 use crate::bench::{Bench, Load, Outcome, Tally, Workload, plot};
 use crate::{INTERRUPTED, heed_interruptions};
 use anyhow::{Context as _, Result, ensure};
-use dynamo_node::client::internal::Host;
+use dynamo_node::client::internal::{Host, ask_until};
+use dynamo_node::wire::caller::PING_TIMEOUT;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -37,7 +39,7 @@ pub(crate) struct BenchArgs {
     #[arg(long)]
     no_fill: bool,
     /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each
-    /// client always uses the same node
+    /// client always uses the same node, and the given nodes that answer get equal shares of the clients
     #[arg(long, conflicts_with_all = ["redis", "etcd"])]
     partition_aware: bool,
     /// Measure the Redis server or `dynamo resp` gateway at this address
@@ -71,7 +73,7 @@ pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
         args.etcd.is_empty() || value_bytes <= most,
         "for etcd, use --value-bytes up to {most}"
     );
-    allow_many_files();
+    allow_many_clients();
     heed_interruptions()?;
     let is_dynamo = args.redis.is_none() && args.etcd.is_empty();
     let nodes = if is_dynamo { args.contact.find()? } else { Found::default() };
@@ -95,8 +97,7 @@ pub(crate) fn run(args: BenchArgs) -> Result<ExitCode> {
 }
 
 fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
-    let clients = (0..args.load.clients.into()).map(|number| client(args, found, number));
-    let mut clients: Vec<_> = clients.collect::<Result<_>>()?;
+    let mut clients = clients(args, found)?;
     let style = ProgressStyle::with_template("{msg}: {human_pos}  {elapsed}")?;
     let progress = &ProgressBar::new_spinner().with_style(style).with_message("keys written");
     let bench = Bench { load: &args.load, stop: &INTERRUPTED, progress };
@@ -109,19 +110,34 @@ fn measure(args: &BenchArgs, found: &Found) -> Result<Outcome> {
     Ok(bench.measure(&mut clients))
 }
 
-fn client(args: &BenchArgs, found: &Found, number: usize) -> Result<Box<dyn Store>> {
+fn clients(args: &BenchArgs, found: &Found) -> Result<Vec<Box<dyn Store>>> {
     let contact @ Contact { timeout, .. } = &args.contact;
-    if let Some(host) = &args.redis {
-        return Ok(Box::new(Remote::new(host.addresses()?[0], *timeout, Redis::new(args.wait))));
+    // The clients of dead nodes would all move to one live node.
+    let caller = &mut contact.sealing.caller(NOBODY)?;
+    let live = ask_until(caller, &found.nodes, *timeout, |_| Some(PING_TIMEOUT));
+    let mut all: Vec<Box<dyn Store>> = Vec::new();
+    for number in 0..args.load.clients.into() {
+        if let Some(host) = &args.redis {
+            all.push(Box::new(Remote::new(host.addresses()?[0], *timeout, Redis::new(args.wait))));
+        } else if let Some(host) = args.etcd.iter().cycle().nth(number) {
+            all.push(Box::new(Remote::new(host.addresses()?[0], *timeout, Etcd::default())));
+        } else {
+            let nodes = found.nodes.iter().filter(|it| live.contains_key(it));
+            all.push(Box::new(dynamo(args, found, nodes.cycle().nth(number))?));
+        }
     }
-    if let Some(host) = args.etcd.iter().cycle().nth(number) {
-        return Ok(Box::new(Remote::new(host.addresses()?[0], *timeout, Etcd::default())));
+    Ok(all)
+}
+
+/// A client that prefers `node`, which is one of `found`.
+fn dynamo(args: &BenchArgs, found: &Found, node: Option<&SocketAddr>) -> Result<Dynamo> {
+    let mut client = args.contact.client(found)?;
+    while node.is_some_and(|it| *it != client.node()) {
+        client.next_node();
     }
-    let mut client = contact.client(found)?;
-    (0..number.checked_rem(found.nodes.len()).unwrap_or(0)).for_each(|_| client.next_node());
     let client = if args.partition_aware { client.partition_aware() } else { client };
-    let bulk = (args.load.workload == Workload::E).then(|| contact.bulk(found)).transpose()?;
-    Ok(Box::new(Dynamo { client, bulk }))
+    let bulk = (args.load.workload == Workload::E).then(|| args.contact.bulk(found)).transpose()?;
+    Ok(Dynamo { client, bulk })
 }
 
 fn succeeded(tally: &Tally) -> u64 {

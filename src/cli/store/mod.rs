@@ -38,6 +38,15 @@ fn promises(founding: &Settings, now: Replication, nodes: usize, file: &Path) ->
     format!("{promises}\nto see why: dynamo promises --config {}{flags}", file.display())
 }
 
+/// Prepares the process for one thread for each client.
+fn allow_many_clients() {
+    allow_many_files();
+    // Each thread uses a small part of its own heap. With huge pages, the kernel clears and keeps all
+    // of that heap, which is over 1 MB. A failure costs only that memory.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::thread::disable_transparent_huge_pages(true);
+}
+
 /// Raises the limit on open files to the maximum. The default is often only 1,024, and each client
 /// needs several file descriptors.
 fn allow_many_files() {

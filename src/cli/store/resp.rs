@@ -1,7 +1,7 @@
 //! `dynamo resp`: a gateway for the clients of Redis.
 
 use super::connect::{Contact, NOBODY, milliseconds};
-use super::{allow_many_files, fail, tell};
+use super::{allow_many_clients, fail, tell};
 use anyhow::{Context as _, Result, ensure};
 use dynamo_node::client::internal::Host;
 use dynamo_resp::Settings;
@@ -81,7 +81,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
             );
         }
     };
-    allow_many_files();
+    allow_many_clients();
     crate::signals::on_stop(|| std::process::exit(0))?;
     tell(format_args!("Redis clients can connect to {}", listener.local_addr()?));
     gateway.serve(&listener)
