@@ -17,10 +17,11 @@ const AS_REDIS: &str = "7.0.0";
 const MAX_NAME_BYTES: usize = 256;
 
 /// Each supported command as `(name, arguments, summary)`.
-const COMMANDS: [(&str, &str, &str); 21] = [
+const COMMANDS: [(&str, &str, &str); 22] = [
     ("get", "key", "The value of a key; of siblings, the latest."),
     ("mget", "key [key ...]", "The values of keys. They are not read at one instant."),
     ("exists", "key [key ...]", "How many of the keys have a value."),
+    ("type", "key", "`string` if the key has a value, or else `none`."),
     ("set", "key value", "Replace what this connection has read, or else what is there."),
     ("del", "key [key ...]", "Delete keys."),
     ("unlink", "key [key ...]", "The same as DEL."),
@@ -127,6 +128,10 @@ impl<'a> Connection<'a> {
             ("exec" | "discard", _) => Err(format!("ERR {} without MULTI", name.to_uppercase())),
             ("mget", [_, ..]) => self.store()?.each(arguments, Action::Get).map(Reply::List),
             ("exists", [_, ..]) => self.store()?.count(arguments, Action::Exists),
+            ("type", [_]) => {
+                let found = self.store()?.count(arguments, Action::Exists)?;
+                Ok(Reply::Status(if matches!(found, Reply::Number(0)) { "none" } else { "string" }))
+            }
             ("del" | "unlink", [_, ..]) => self.store()?.count(arguments, Action::Delete),
             ("scan", [cursor, options @ ..]) => {
                 self.check_database()?;
@@ -303,6 +308,9 @@ pub(crate) fn usage(name: &str) -> String {
 fn action(words: &[Vec<u8>]) -> Option<Action<'_>> {
     match words {
         [name, _, value] if is(name, "set") => Some(Action::Set(value)),
+        [name, _, value, option] if is(name, "set") && is(option, "keepttl") => {
+            Some(Action::Set(value))
+        }
         [name, _] if is(name, "get") => Some(Action::Get),
         [name, _] if is(name, "exists") => Some(Action::Exists),
         [name, _] if is(name, "del") || is(name, "unlink") => Some(Action::Delete),

@@ -41,7 +41,7 @@ pub(crate) fn refusal(name: &str, arguments: &[&[u8]]) -> String {
                 if has(options, "ex px exat pxat") { "keys cannot expire here, and " } else { "" };
             format!("ERR {expiry}{NOT_ATOMIC}")
         }
-        ("set", [_, _, options @ ..]) if has(options, "ex px exat pxat keepttl") => {
+        ("set", [_, _, options @ ..]) if has(options, "ex px exat pxat") => {
             format!("ERR {NO_EXPIRY}")
         }
         ("client", [what, ..]) if has(&[what], "tracking caching") => {
