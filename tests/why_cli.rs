@@ -1,7 +1,9 @@
 //! `dynamo check --why`, and the flags for an operator's own cluster.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, dynamo, dynamo_with, file, out, patient, refusal, wait_until};
+use crate::support::{
+    Cluster, DYNAMO, dynamo, dynamo_with, file, out, patient, refusal, wait_until,
+};
 use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::Scenario;
 use dynamo_node::client::{Key, Read};
@@ -36,9 +38,17 @@ fn each_printed_command_shows_its_run() {
 }
 
 #[test]
+fn the_scenario_may_come_from_a_pipe() {
+    let line = "\"$0\" check --n 1 --property regular --print | \"$0\" check /dev/stdin --why";
+    let said = std::process::Command::new("sh").args(["-c", line, DYNAMO]).output().unwrap();
+    assert!(out(&said).contains("\nWhy:\n"), "{said:?}");
+}
+
+#[test]
 fn wrong_uses_are_refused() {
     for (line, words) in [
         ("check --why", "needs one scenario"),
+        ("check generated --why", "needs one scenario"),
         ("check hint --with r=9", "r is 9"),
         ("check hint --with c7.1=all", "not a setting, a decision or a request"),
         ("check --n 3 --faults down=east", "the nodes have no zones"),
@@ -73,7 +83,9 @@ fn a_put_can_fail(cluster: &str, down: &[usize]) -> bool {
         faults.down = {down:?}\noutcomes.'c0.1 = failed' = '?'"
     );
     let report = Check::new(&Scenario::parse(&text, "a test").unwrap()).run().unwrap();
-    report.outcomes()[0].finding.status != Status::Unreachable
+    let status = report.outcomes()[0].finding.status;
+    assert_ne!(status, Status::Inconclusive);
+    status == Status::Reached
 }
 
 /// Whether a put fails on real nodes after the last of `down` is killed too. Each stored value must be readable.

@@ -5,6 +5,7 @@ use super::find::Found;
 use super::monitor::broken_in;
 use super::word::conclusion::Conclusion;
 use super::{Check, CheckError, Deadline, Encoding, Outcome, Report, Status};
+use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::{Action, ModelError};
 use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
 use crate::search::{Limits, Marks, Progress};
@@ -187,8 +188,7 @@ fn found(report: &Report) -> Result<Found, ModelError> {
         let is_open = findings.iter().any(|it| it.status == Status::Inconclusive);
         return Ok(if is_open { Found::Inconclusive } else { Found::Holds });
     };
-    let actions =
-        Vec::from_iter(run.steps[run.model.setup().len()..].iter().map(|it| it.action.clone()));
+    let actions = actions_after_setup(run);
     let mut plain =
         Trace::new(&model_for(run.model.scenario(), run.property)?, run.property, &actions);
     plain.may_be_longer = run.may_be_longer;

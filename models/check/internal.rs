@@ -60,8 +60,14 @@ pub fn gaps_of(report: &Report, property: crate::scenario::Property) -> impl Ite
     Gap::of(report.model.scenario()).filter(move |gap| report.leaves_open(*gap, property))
 }
 
+/// One short sentence on the gaps of `report`, if it has any.
+pub fn brief_gaps(report: &Report) -> Option<String> {
+    let names = Vec::from_iter(report.open_gaps().filter_map(short_name));
+    (!names.is_empty()).then(|| format!("Not fully checked: {}.", names.join(", ")))
+}
+
 /// The name of `gap` in a list, if a setting can close it.
-pub fn short_name(gap: Gap) -> Option<&'static str> {
+fn short_name(gap: Gap) -> Option<&'static str> {
     Some(match gap {
         Gap::Heartbeats => "heartbeats",
         Gap::LateMessages => "early timeouts",

@@ -25,6 +25,11 @@ pub use crate::space::FALSE_REFUSAL;
 pub use crate::trace::explain::{Explanation, unnoticed_crash};
 pub use crate::waits::waits_for_a_change;
 
+/// The actions with which [`Trace::new`] repeats `run`.
+pub fn actions_after_setup(run: &Trace) -> Vec<Action> {
+    run.steps.iter().skip(run.model.setup().len()).map(|it| it.action.clone()).collect()
+}
+
 /// The model of `scenario`, which may differ from that of `model` only in its placement, its clocks and
 /// what it asks. The two share their rings, which take long to build. Symmetry and history are off.
 pub fn model_like(model: &ClusterModel, scenario: &Scenario) -> Result<ClusterModel, ModelError> {

@@ -61,6 +61,10 @@ pub fn remark(scenario: &Scenario) -> Option<String> {
         return Some(format!("This is only for {few} nodes, which do not stand for all {all}."));
     }
     let mut text = format!("{few} of the {all} nodes stand for all with these faults");
+    // Without zones, the placements count the lists that the ring lacks.
+    if !scenario.placement.zones.is_empty() {
+        text += ", in the placements of their own ring";
+    }
     if !kept(members).into_iter().eq(0..few) {
         let names = listed(kept(members).iter().map(|it| format!("n{it}")), " and ");
         text += &format!(": n0 to n{} are your {names}", few - 1);
@@ -111,7 +115,7 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
     let (faults, keys) = (&scenario.faults, scenario.keys());
     let partitions = faults[Fault::Partition] + faults[Fault::OneWayPartition];
     let has_placements = tries_keys_anywhere(scenario) || !scenario.placement.zones.is_empty();
-    let has_every_list = matches!(
+    let has_many_lists = matches!(
         scenario.cluster.strategy,
         Strategy::EqualPartitions { partitions } | Strategy::EvenZones { partitions }
             if partitions >= DEFAULT_PARTITIONS
@@ -122,7 +126,7 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
         (scenario.membership.is_some(), "[membership]"),
         (!scenario.setup.is_empty(), "a setup"),
         (!scenario.placement.weights.is_empty(), "weights"),
-        (has_placements && !has_every_list, "this ring"),
+        (has_placements && !has_many_lists, "this ring"),
         (scenario.cluster.reap, "reaping"),
         (faults.skewed_clocks, "skewed clocks"),
         (faults.unnoticed || faults.has(FaultMode::DiskCheck), "disk checks"),

@@ -182,7 +182,7 @@ fn cluster<'t>(
         }
     };
     let cluster = Cluster { nodes, settings, policy: policy(root, above)? };
-    // These have a value for each node, and are read before a large cluster is made smaller.
+    // `clocks` and `[past]` have a value for each node, and are read before a large cluster is made smaller.
     let has_clocks = root.table("[search]")?.is_some_and(|it| it.get("clocks").is_some());
     if nodes <= MAX_NODES || has_clocks || root.get("past").is_some() {
         cluster.check().map_err(|problem| table.problem(problem))?;

@@ -60,7 +60,9 @@ fn the_smaller_cluster_has_the_verdicts_of_the_whole_one() {
         (false, false) => 12,
     };
     let (mut compared, mut with_run) = (0, 0);
-    for (seed, (whole, smaller)) in (0..).filter_map(|seed| Some((seed, drawn(seed)?))) {
+    for (seed, (whole, smaller)) in
+        (0..10 * wanted as u64).filter_map(|seed| Some((seed, drawn(seed)?)))
+    {
         let Some(few) = verdicts(&smaller) else { continue };
         let Some(all) = verdicts(&whole) else { continue };
         assert_eq!(few, all, "{}\n{}", whole.to_bare_toml(), smaller.to_bare_toml());
@@ -71,21 +73,25 @@ fn the_smaller_cluster_has_the_verdicts_of_the_whole_one() {
             break;
         }
     }
+    assert_eq!(compared, wanted, "too many verdicts are open");
     assert!((wanted / 6..wanted).contains(&with_run));
 }
 
 #[test]
 fn too_few_nodes_give_another_verdict() {
-    let with = |nodes| {
-        let rest = "faults.down = 2\noutcomes.'c0.1 = stored' = '?'";
-        verdicts(&scenario(
-            &format!("nodes={nodes}, n=2, r=1, w=2, quorum='strict'"),
-            "put k",
-            rest,
-        ))
-    };
-    assert_eq!(with(12), Some(vec![Status::Reached]));
-    assert_eq!(with(3), Some(vec![Status::Unreachable]));
+    for (quorum, steps, rest) in [
+        ("strict", "put k", "faults.down = 2\noutcomes.'c0.1 = stored' = '?'"),
+        ("sloppy", "put k", "faults.down = 2\noutcomes.'c0.1 = failed' = '?'"),
+        ("sloppy", "put k", "f = 2\nexpect.available-writes = '?'"),
+        ("sloppy", "put k, get k", "faults.timeouts = 1\nexpect.regular = '?'"),
+    ] {
+        let [few, whole, reduced] = [3, 7, 12].map(|nodes| {
+            let cluster =
+                format!("nodes={nodes}, n=2, r=2, w=2, quorum='{quorum}', anti-entropy='off'");
+            verdicts(&scenario(&cluster, steps, rest)).unwrap()
+        });
+        assert!(reduced == whole && few != whole, "{rest}: {few:?} {whole:?} {reduced:?}");
+    }
 }
 
 #[test]
@@ -94,7 +100,10 @@ fn a_put_survives_one_rack_but_not_two() {
         let rest = format!("faults.down = {down}\noutcomes.'c0.1 = failed' = '?'");
         let asked = scenario(&format!("{RACKS}, quorum='strict'"), "put k", &rest);
         assert_eq!(verdicts(&asked), Some(vec![status]), "{down}");
-        assert!(remarks(&asked)[0].contains("of the 9 nodes stand for all"));
+        assert!(
+            remarks(&asked)[0]
+                .contains("9 nodes stand for all with these faults, in the placements")
+        );
         assert_eq!(Scenario::parse(&asked.to_toml(), "printed").unwrap(), asked);
     }
 }

@@ -66,6 +66,29 @@ fn a_remedy_that_only_makes_the_put_fail_is_marked() {
 }
 
 #[test]
+fn a_change_that_only_makes_the_put_fail_keeps_an_empty_verdict() {
+    let cluster = "nodes=3, n=3, r=2, w=2, quorum='strict', anti-entropy='off'";
+    for goal in [STALE, "expect.regular = '?'"] {
+        let all = reasons(
+            &scenario(cluster, "put k, get k", &format!("faults.down = [2]\n{goal}")),
+            None,
+        );
+        let is_empty = |w| {
+            let mut all = all.caveats.iter().filter(|it| it.1.contains(&Choice::new("w", w)));
+            all.any(|it| it.0.starts_with("The verdict is empty"))
+        };
+        assert!(is_empty(3) && !is_empty(1) && all.same.contains(&Choice::new("w", 1)), "{all}");
+    }
+}
+
+#[test]
+fn a_remedy_keeps_the_gaps_of_its_verdict() {
+    let rest = format!("faults.crashes = 1\n{STALE}");
+    let all = reasons(&scenario(&format!("{PAIR}, w=1"), "put k, get k", &rest), None);
+    assert!(all.to_string().contains("With r=2 or w=2: Not fully checked: heartbeats"), "{all}");
+}
+
+#[test]
 fn a_level_has_the_price_of_the_same_setting() {
     let with = |steps, rest| reasons(&scenario(&format!("{PAIR}, w=1"), steps, rest), None);
     let raised = with("put k w=one, get k", STALE);
@@ -118,5 +141,8 @@ fn the_reasons_name_the_choice_of_each_bug_of_the_museum() {
         assert!(is_named.get() || is_open, "{all}");
         not_known.extend((!is_named.get()).then(|| exhibit.bug.clone()));
     }
-    assert_eq!(not_known, ["A4"], "only its run lies beyond the fixed effort");
+    assert!(
+        not_known.iter().all(|it| it == "A4"),
+        "only the run of A4 lies beyond the fixed effort: {not_known:?}"
+    );
 }

@@ -4,7 +4,7 @@ use crate::check::{searching, text};
 use crate::scenarios::{bounded, run_link};
 use crate::{Query, Refusal, Work};
 use dynamo_models::check::Check;
-use dynamo_models::check::internal::{conclusions, settings_line};
+use dynamo_models::check::internal::{bounds_of_runs, caveats, conclusions, settings_line};
 use dynamo_models::scenario::internal::ask_openly;
 use dynamo_models::scenario::{Choice, Scenario};
 use dynamo_models::search::Limits;
@@ -26,7 +26,8 @@ pub(crate) fn reasons(query: &Query, work: &mut Work<'_>) -> Result<Markup, Refu
     let all = report.why(Limits { states: None, ..work.limits }, &mut |_| (), work.report);
     let verdicts = conclusions(&report);
     Ok(html! {
-        p { (settings_line(&scenario)) }
+        p { "Checked only: " (settings_line(&scenario)) "; " (bounds_of_runs(&report)) "." }
+        @for caveat in caveats(&verdicts) { p.small { (caveat) } }
         @for reasons in &all {
             @if let Some(it) = verdicts.iter().find(|it| it.name == reasons.goal) { h2 { (it.answer()) } }
             ul.promises.answers {

@@ -25,6 +25,7 @@ use crate::check::internal::Conclusion;
 use crate::scenario::{Choice, Property};
 use crate::search::{Limits, Progress};
 use crate::trace::Trace;
+use std::collections::BTreeMap;
 
 /// One choice that reverses one verdict. It prints as a paragraph.
 #[derive(Clone)]
@@ -57,6 +58,8 @@ pub struct Reasons {
     pub found: Vec<Reason>,
     /// The choices that keep it. Missed heartbeats get a shorter search than in a plain check.
     pub same: Vec<Choice>,
+    /// Sentences that limit the verdicts of neighbours, each with the choices that it concerns.
+    pub caveats: BTreeMap<String, Vec<Choice>>,
     /// The choices whose check has ended at its budget, or does not fit the scenario.
     pub unknown: Vec<Choice>,
     /// The wrong choices that were not checked, because they changed no step of a search.

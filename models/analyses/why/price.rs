@@ -6,6 +6,7 @@ use crate::analyses::promises::{
 use crate::check::internal::Conclusion;
 use crate::check::run::shorten::states_of;
 use crate::cluster_model::ClusterModel;
+use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Choice, Cluster, Property, Quorum, Scenario, Step};
 use crate::trace::Trace;
@@ -119,8 +120,7 @@ fn broken_by(run: &Trace) -> Option<Vec<Property>> {
     let mut scenario = run.model.scenario().clone();
     scenario.set_outcomes([]);
     scenario.expect = all.iter().map(|it| (*it, None)).collect();
-    let steps = run.steps[run.model.setup().len()..].iter();
-    let actions = Vec::from_iter(steps.map(|it| it.action.clone()));
+    let actions = actions_after_setup(run);
     let states = states_of(&ClusterModel::new(&scenario).ok()?, &actions)?;
     all.retain(|property| states.iter().any(|it| it.violated.has(*property)));
     Some(all)

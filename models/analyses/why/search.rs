@@ -6,7 +6,7 @@ use super::{Reason, Reasons};
 use crate::check::choose::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, THOROUGH_STATES, effort,
 };
-use crate::check::internal::{Conclusion, conclusion_of_line, conclusion_on, searches};
+use crate::check::internal::{Conclusion, brief_gaps, conclusion_of_line, conclusion_on, searches};
 use crate::check::{Check, Deadline, Report, Status};
 use crate::cluster_model::Variant;
 use crate::scenario::{Choice, Scenario};
@@ -89,15 +89,24 @@ impl<'a> Search<'a> {
         let whole = self.check_neighbour(choice, is_remedy, states, THOROUGH_STATES);
         for goal in self.goals.iter_mut().filter(|it| is_open(it)) {
             let report = if is_remedy(goal) { whole.as_ref()? } else { &brief };
-            match status_in(report, goal) {
+            let caveats = match status_in(report, goal) {
                 Status::Inconclusive => continue,
-                status if status == goal.verdict.status => goal.same.push(choice.clone()),
+                status if status == goal.verdict.status => {
+                    goal.same.push(choice.clone());
+                    vec![newly_empty(report, goal)]
+                }
                 _ => {
-                    let after = (report.model.scenario(), &verdict_on(report, &goal.goal)?);
+                    let verdict = verdict_on(report, &goal.goal)?;
+                    let after = (report.model.scenario(), &verdict);
                     let reason = Reason::new(choice, (scenario, &goal.verdict), after);
                     found(&reason);
                     goal.found.push(reason);
+                    let gaps = brief_gaps(report).filter(|_| verdict.run.is_none());
+                    vec![verdict.about_siblings(), verdict.placement, gaps]
                 }
+            };
+            for caveat in caveats.into_iter().flatten() {
+                goal.caveats.entry(caveat).or_default().push(choice.clone());
             }
             goal.unknown.retain(|it| it != choice);
         }
@@ -160,12 +169,22 @@ fn untried(scenario: &Scenario, verdict: Conclusion) -> Reasons {
         status if status.has_no_run() => [settings(scenario), wrong_choices(scenario)].concat(),
         _ => settings(scenario),
     };
-    let (goal, (found, same, skipped)) = (verdict.name.clone(), Default::default());
-    Reasons { goal, found, same, unknown, skipped, has_seen_all_steps: false, verdict }
+    let (goal, (found, same, caveats, skipped)) = (verdict.name.clone(), Default::default());
+    Reasons { goal, found, same, caveats, unknown, skipped, has_seen_all_steps: false, verdict }
 }
 
 fn status_in(report: &Report, goal: &Reasons) -> Status {
     report.finding(&goal.goal).map_or(Status::Inconclusive, |it| it.status)
+}
+
+/// A sentence if the verdict is empty in a neighbour's `report`, and not in the scenario itself.
+fn newly_empty(report: &Report, goal: &Reasons) -> Option<String> {
+    if goal.verdict.empty.is_some() {
+        return None;
+    }
+    let line = report.outcomes().iter().find(|it| it.claim.name == goal.goal);
+    let why = line.map_or(report, |it| &it.search.report).why_empty(goal.verdict.goal.flag())?;
+    Some(format!("The verdict is empty: {why}."))
 }
 
 /// The caveats of a verdict need further searches, so only one verdict is worded.

@@ -84,10 +84,13 @@ impl Reasons {
     /// The entry of `why` in `dynamo check --why --json`.
     pub fn json(&self) -> Value {
         let names = |all: &[Choice]| Vec::from_iter(all.iter().map(ToString::to_string));
+        let caveats =
+            self.caveats.iter().map(|(it, with)| json!({ "choices": names(with), "sentence": it }));
         json!({
             "name": self.goal,
             "found": Vec::from_iter(self.found.iter().map(Reason::json)),
             "same": names(&self.same),
+            "caveats": Vec::from_iter(caveats),
             "not-known": names(&self.unknown),
             "skipped": names(&self.skipped),
             "sentence": self.to_string(),
@@ -125,6 +128,9 @@ impl fmt::Display for Reasons {
         }
         if !unknown.is_empty() {
             write!(f, " Not known: {}.", listed(unknown, " and "))?;
+        }
+        for (caveat, choices) in &self.caveats {
+            write!(f, " With {}: {caveat}", listed(choices, " or "))?;
         }
         Ok(())
     }

@@ -3,8 +3,8 @@
 use super::conclusion::Conclusion;
 use crate::check::choose::question::Goal;
 use crate::check::monitor::{broken_in, outcomes_of};
-use crate::check::{Finding, Report, Status};
-use crate::cluster_model::internal::model_like;
+use crate::check::{Report, Status};
+use crate::cluster_model::internal::{actions_after_setup, model_like};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{OPEN, brief_line};
 use crate::scenario::{Scenario, Sought};
@@ -54,10 +54,8 @@ fn conclusion(run: &Trace, line: Option<usize>) -> Option<Conclusion> {
             (Goal::Violation(run.property?), Status::Refuted, run.model.clone(), run)
         }
     };
-    let finding =
-        Finding { name: goal.name(scenario), status, trace: Some(run), cleared: Vec::new() };
     let report = Report::of(&model, [None, None], Vec::new(), Vec::new());
-    Some(report.conclusion(goal, finding, status.outcome()))
+    Some(report.conclude(goal, status, Some(run)))
 }
 
 /// A user's own steps may break another property than the one that the run was recorded for.
@@ -68,8 +66,7 @@ fn counterexample(run: &Trace) -> Option<Trace> {
     let property = Some(*broken_in(run, run.steps.len()).first()?);
     let model =
         varied_model_for(run.model.scenario(), run.model.variant().clone(), property).ok()?;
-    let actions = run.steps[run.model.setup().len()..].iter().map(|it| it.action.clone());
-    Some(Trace::new(&model, property, &Vec::from_iter(actions)))
+    Some(Trace::new(&model, property, &actions_after_setup(run)))
 }
 
 /// Such as `3 nodes, N=3 R=1 W=2, strict quorum`.

@@ -311,6 +311,10 @@ impl Report {
         }
         if self.details.has_past {
             it.scope += " from here";
+            // The scenario expects "possible" of some run, not of each continuation.
+            if it.line.is_some() {
+                it.outcome = Outcome::AsExpected;
+            }
         }
         if self.placed.missed > 0 {
             it.scope += " in the searched placements";
@@ -327,10 +331,7 @@ impl Report {
             Elsewhere::Opposite(owners) => it.elsewhere = Some(owners),
         }
     }
-}
 
-#[cfg(feature = "stateright")]
-impl Report {
     /// The verdict on a goal that was searched outside this check.
     pub(crate) fn conclude(&self, goal: Goal, status: Status, trace: Option<Trace>) -> Conclusion {
         let finding =
@@ -338,6 +339,7 @@ impl Report {
         self.conclusion(goal, finding, status.outcome())
     }
 
+    #[cfg(feature = "stateright")]
     pub(crate) fn own_properties(&self) -> &crate::check::monitor::OwnProperties {
         &self.own.properties
     }

@@ -4,6 +4,7 @@
 use super::states::States;
 use super::{Encodes, indexes};
 use crate::check::internal::{Ahead, Conclusion, Finder, caveats, limits_left};
+use crate::cluster_model::internal::actions_after_setup;
 use crate::search::Limits;
 use crate::trace::{Trace, model_for};
 use serde_json::{Value, json};
@@ -41,8 +42,7 @@ impl<M: Encodes> States<'_, M> {
         let report = &self.explorer.report;
         let scenario = run.model.scenario().clone().asking_as(report.model.scenario());
         let model = model_for(&scenario, None).map_err(|it| it.to_string())?;
-        let steps = run.steps[run.model.setup().len()..].iter();
-        let actions = Vec::from_iter(steps.map(|it| it.action.clone()));
+        let actions = actions_after_setup(run);
         // The run of a user's property may deliver a message that the search has pruned.
         if indexes(&model.clone().with_heartbeats(), &actions).len() < actions.len() {
             return Err(

@@ -36,7 +36,7 @@ struct Position<M: Encodes> {
 
 pub(super) struct States<'a, M: Encodes> {
     pub(super) explorer: &'a Explorer<M>,
-    /// Those of `explorer`, and then the continued runs.
+    /// The runs at which a user can start: those of `explorer`, and then the continued ones.
     starts: Mutex<Vec<Arc<Start<M>>>>,
     /// The page asks for each prefix of a path in turn, so the last position is kept.
     last: Mutex<Option<Position<M>>>,

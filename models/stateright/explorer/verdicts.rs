@@ -14,6 +14,7 @@ use crate::check::word::caption::settings_line;
 use crate::check::word::conclusion::{Conclusion, caveats};
 use crate::check::{Report, Status};
 use crate::cluster_model::ClusterModel;
+use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::numbers::{counted, grouped};
 use crate::scenario::{Mechanism, Property};
 use crate::trace::{Found, Trace};
@@ -188,8 +189,7 @@ impl<M: Encodes> Explorer<M> {
         run: &Trace,
     ) -> Result<Start<M>, ExplorerError> {
         let model = (self.encode)(run.model.clone());
-        let steps = run.steps.iter().skip(run.model.setup().len());
-        let actions = Vec::from_iter(steps.map(|step| step.action.clone()));
+        let actions = actions_after_setup(run);
         let indexes = indexes(&crate::stateright::space(&model), &actions);
         if let Some(impossible) = actions.get(indexes.len()) {
             return Err(ExplorerError::Action(run.model.readable(&impossible.to_string())));

@@ -12,6 +12,7 @@ use crate::scenarios::reaching;
 use crate::{Query, Refusal, Work, scenarios};
 use dynamo_models::analyses::promises::{Promise, counterexample, smallest, words};
 use dynamo_models::check::internal::{Conclusion, Finder};
+use dynamo_models::cluster_model::internal::actions_after_setup;
 use dynamo_models::scenario::{Exhibit, Fault, FaultCounts, Faults, Mechanism, Property, Scenario};
 use dynamo_models::trace::{Found, Step, Trace, model_for};
 
@@ -99,8 +100,7 @@ impl World {
         let world = self.of_run(found).about(verdict.outcome_line());
         // The search may have used symmetry, which gives the actions other indexes.
         let model = model_for(&world.scenario, world.property).ok()?;
-        let actions = found.steps[found.model.setup().len()..].iter().map(|it| it.action.clone());
-        let run = Trace::new(&model, world.property, &Vec::from_iter(actions));
+        let run = Trace::new(&model, world.property, &actions_after_setup(found));
         Some(world.link_to(&run, &places(&run)))
     }
 

@@ -200,6 +200,7 @@ fn the_verdicts_lead_to_their_reasons_and_those_to_a_run() {
         let why = links(&verdicts).into_iter().find(|it| it.starts_with("why?")).unwrap();
         let reasons = ask(&asked(&ask(&why), "data-ask")[0]);
         assert!(reasons.contains("rests on w=2. With w=1,"), "{reasons}");
+        assert!(reasons.contains("3 of the 9 nodes stand for all"), "{reasons}");
         let run = ask(&run_in(&reasons));
         assert!(run.contains("<svg") && run.contains("W=1"), "{run}");
         assert!(run.contains("3 of the 9 nodes stand for all"), "{run}");

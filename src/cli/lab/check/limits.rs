@@ -3,11 +3,12 @@
 use super::CheckArgs;
 use crate::lab::columns::{hanging, paragraph};
 use dynamo_lab::report::suite::names;
-use dynamo_models::check::internal::{Label, bounds_of_runs, header_rows, open_gaps, short_name};
+use dynamo_models::check::internal::{
+    Label, bounds_of_runs, brief_gaps, header_rows, settings_line,
+};
 use dynamo_models::check::{Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
-use dynamo_models::cluster_model::numbers::counted;
-use dynamo_models::scenario::internal::{brief_line, has_lasting_faults};
+use dynamo_models::scenario::internal::has_lasting_faults;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Progress;
 
@@ -17,24 +18,16 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
 
 fn brief(args: &CheckArgs, report: &Report) -> String {
     let scenario = report.model.scenario();
-    let (nodes, rest) =
-        (counted(scenario.cluster.nodes.into(), "node"), bounds_of_runs(report).brief());
-    let mut text = format!(
-        "Checked only: {}{}; {rest}.",
-        brief_line(&scenario.cluster, &nodes),
-        scenario.placement.unusual()
-    );
+    let mut text =
+        format!("Checked only: {}; {}.", settings_line(scenario), bounds_of_runs(report).brief());
     if scenario.levels().next().is_some() && report.outcomes().is_empty() {
         text += " Requests set their own R or W.";
     }
     if scenario.delays().is_some() {
         text += " A delay is a late message or timer.";
     }
-    if !report.gaps().is_empty() {
-        text += &format!(
-            " Not fully checked: {}.",
-            Vec::from_iter(open_gaps(report).filter_map(short_name)).join(", ")
-        );
+    if let Some(gaps) = brief_gaps(report) {
+        text += &format!(" {gaps}");
     }
     let mut lines = vec![hanging("", &text)];
     lines.extend(rows(report, |label| match label {

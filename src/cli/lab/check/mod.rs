@@ -160,7 +160,6 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     args.refuse_what_an_engine_has_not()?;
-    why::check_usage(&args)?;
     if args.question.print {
         args.paths = args.question.file_to_print(&args.paths)?;
         for Named { mut scenario, .. } in args.scenarios()? {
@@ -171,7 +170,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     }
     heed_interruptions()?;
     match args.paths == [Path::new(generated::NAME)] && !args.paths[0].exists() {
-        true => generated::alone(&args),
+        true => why::check_usage(&args, 0).and_then(|()| generated::alone(&args)),
         false if args.outcomes => outcomes::list(&args),
         false => judge(&args),
     }
@@ -185,6 +184,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let name = |named: &Named| format!("{} {} {how}", named.name, named.scenario.content_hash());
     let share = shards::share(args.scenarios()?, args.shard, name);
     let (parts, scenarios): (Vec<_>, Vec<_>) = share.into_iter().unzip();
+    why::check_usage(args, scenarios.len())?;
     if scenarios.is_empty() {
         if !args.json {
             say("This shard has no scenario.\n")?;

@@ -118,7 +118,7 @@ impl Question {
         self.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
     }
 
-    /// Otherwise the owners of the worst key stand for the members of `--config`.
+    /// Whether the question names zones. If not, the owners of the worst key stand for the members of `--config`.
     fn needs_all_members(&self) -> bool {
         let has_flag = self.zones.nodes(None).is_ok_and(|it| it.is_some());
         has_flag || self.faults.as_ref().is_some_and(|it| !it.zones_down.is_empty())

@@ -10,9 +10,9 @@ use dynamo_models::why::{Reason, Reasons};
 use serde_json::Value;
 use std::cell::OnceCell;
 
-pub(super) fn check_usage(args: &CheckArgs) -> anyhow::Result<()> {
+pub(super) fn check_usage(args: &CheckArgs, scenarios: usize) -> anyhow::Result<()> {
     anyhow::ensure!(
-        !args.why || (!args.large.is_asked() && args.scenarios()?.len() == 1),
+        !args.why || (!args.large.is_asked() && scenarios == 1),
         "--why needs one scenario, in memory: name it, as in `dynamo check hint --why`, or add --n"
     );
     Ok(())
