@@ -51,9 +51,7 @@ pub(crate) struct RespArgs {
 }
 
 pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
-    // Each connection has a thread with its own heap, of which it uses far less than a huge page.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::thread::disable_transparent_huge_pages(true);
+    allow_many_clients();
     let listen = match args.listen.address() {
         Ok(listen) => listen,
         Err(error) => return fail(&anyhow::anyhow!("cannot listen: {error}"), false),
@@ -81,7 +79,6 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
             );
         }
     };
-    allow_many_clients();
     crate::signals::on_stop(|| std::process::exit(0))?;
     tell(format_args!("Redis clients can connect to {}", listener.local_addr()?));
     gateway.serve(&listener)
