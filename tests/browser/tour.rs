@@ -237,6 +237,7 @@ pub(crate) fn editor(page: &mut Page, address: &str) {
     };
     page.look(LAPTOP);
     page.go_to(&format!("{address}#{}", dynamo_web::Query::new("run").with("text", story)));
+    page.settle();
     page.click(".player a", "Edit the scenario");
     page.wait(&shows("possible"));
     page.fill("text", &story.replace("r = 1", "r = 3"));
