@@ -47,12 +47,15 @@ fn the_clients_are_spread_over_the_nodes_that_answer() {
     let silent = [(); 2].map(|()| std::net::UdpSocket::bind("127.0.0.1:0").unwrap());
     let nodes = silent.iter().map(|it| it.local_addr().unwrap()).chain(cluster.addresses());
     let nodes = Vec::from_iter(nodes.map(|it| it.to_string())).join(",");
-    wait_until("each node has coordinated puts in one run", || {
+    wait_until("the nodes coordinate similar shares of the puts", || {
         let puts = || [0, 1, 2].map(|node| cluster.counter(node, "fresh-epoch"));
         let before = puts();
         cluster
-            .succeeds(&format!("bench --workload insert --clients 3 --seconds 0.2 --node {nodes}"));
-        puts().iter().zip(before).all(|(after, before)| *after > before)
+            .succeeds(&format!("bench --workload insert --clients 15 --seconds 1 --node {nodes}"));
+        let after = puts();
+        let mut shares = [0, 1, 2].map(|node| after[node] - before[node]);
+        shares.sort_unstable();
+        2 * shares[2] < 3 * shares[0]
     });
 }
 
