@@ -64,6 +64,9 @@ impl World {
         if !self.has_load() || client < self.retired {
             return;
         }
+        if let Some(held) = &mut self.operator.runbook.held_clients {
+            return held.push(client);
+        }
         let (task, key) = self.draw_task();
         self.asked += 1;
         if self.requests.is_some_and(|most| self.asked >= most) {

@@ -315,6 +315,9 @@ impl World {
         Machine::new(self, node).release();
         let host = &mut self.hosts[node as usize];
         host.is_busy = false;
+        if host.shell.has_closed(host.inbox.is_empty()) {
+            return self.stop(node);
+        }
         match host.inbox.is_empty() {
             true => self.set_alarm(node),
             false => self.begin_turn(node),

@@ -3,6 +3,7 @@
 use super::id;
 use super::moves::listed;
 use crate::disk::Backup;
+use crate::driver::Machine;
 use crate::host::Host;
 use crate::places::Place;
 use crate::setup::Property;
@@ -11,15 +12,36 @@ use dynamo_protocol::config::Config;
 use dynamo_protocol::ring::{Layout, Member};
 use dynamo_protocol::settings::Settings;
 use dynamo_protocol::store::{Durability, Store as _};
+use dynamo_shell::driver::Driver as _;
 use std::sync::Arc;
 
 impl World {
     /// Stops a node until [`World::boot`]. Its buffered writes reach the disk first.
     pub(crate) fn stop(&mut self, node: u32) {
-        if !std::mem::replace(&mut self.hosts[node as usize].is_stopped, true) {
+        if !self.hosts[node as usize].is_stopped {
             self.flush(node);
+            self.kill(node);
+        }
+    }
+
+    pub(super) fn kill(&mut self, node: u32) {
+        if !std::mem::replace(&mut self.hosts[node as usize].is_stopped, true) {
             self.crash(node, false);
         }
+    }
+
+    /// Tells a node to stop cleanly. Returns whether it has stopped.
+    pub(super) fn close(&mut self, node: u32) -> bool {
+        let host = &mut self.hosts[node as usize];
+        if !host.is_up() {
+            self.stop(node);
+        } else if !std::mem::replace(&mut host.is_busy, true) {
+            let Ok(()) = Machine::new(self, node).iterate(|machine| {
+                machine.shell().close();
+                Ok(())
+            });
+        }
+        self.hosts[node as usize].is_stopped
     }
 
     /// Starts a stopped node, unless a fault keeps it down.

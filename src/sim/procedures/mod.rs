@@ -1,11 +1,12 @@
 //! The procedures of the operator's manual, each as a list of tasks (`tasks.rs`).
 //!
 //! As the manual demands, a procedure begins when the cluster is whole, and gives up at most one
-//! disk. The random faults go on meanwhile. The operator finishes a procedure even after the
+//! disk at a time. The random faults go on meanwhile. The operator finishes a procedure even after the
 //! clients have stopped.
 
 mod machines;
 mod moves;
+mod pairs;
 mod tasks;
 
 pub(super) use moves::Moves;
@@ -47,6 +48,10 @@ named! {
         MoveFounder = "move-founder",
         /// All members are restored on machines with new addresses.
         MoveAll = "move-all",
+        /// A member stops cleanly, as on SIGTERM, and starts again.
+        Restart = "restart",
+        /// Two routines in a row, on one member or on two. Half of the time, the clients pause.
+        Pair = "pair",
     }
 }
 
@@ -76,7 +81,7 @@ impl World {
         let node = self.draw(&members)?;
         let version = self.latest.version();
         let change = |steps| Task::Change { version, steps };
-        let may_lose_disk = self.ring.replication(self.config.settings()).w > 1;
+        let may_lose_disk = self.may_lose_disk();
         Some(match procedure {
             Procedure::ReplaceDead | Procedure::ReuseAddress => {
                 let spare = self.draw(&self.spares());
@@ -111,12 +116,9 @@ impl World {
                     false => vec![Stop(node), Erase(node), Boot(node), join],
                 }
             }
-            Procedure::WipeDisk | Procedure::RestoreBackup if !may_lose_disk => return None,
+            Procedure::WipeDisk if !may_lose_disk => return None,
             Procedure::WipeDisk => vec![Stop(node), Erase(node), Pause, Boot(node)],
-            // The manual forbids a backup from before a removed tombstone once `reap` is off.
-            Procedure::RestoreBackup if self.has_reaped && !self.config.settings().reap => {
-                return None;
-            }
+            Procedure::RestoreBackup if !self.may_restore() => return None,
             Procedure::RestoreBackup => {
                 let meanwhile = change(Vec::from_iter(self.any_step()));
                 vec![
@@ -134,7 +136,18 @@ impl World {
             }
             Procedure::SwitchReaping => self.with_restarts(vec![Task::SwitchReaping]),
             Procedure::MoveFounder | Procedure::MoveAll => self.begin_move(procedure, members)?,
+            Procedure::Restart => vec![Task::Close(node), Pause, Boot(node)],
+            Procedure::Pair => self.tasks_of_pair(node, &members)?,
         })
+    }
+
+    fn may_lose_disk(&self) -> bool {
+        self.ring.replication(self.config.settings()).w > 1
+    }
+
+    /// The manual forbids a backup from before a removed tombstone once `reap` is off.
+    fn may_restore(&self) -> bool {
+        self.may_lose_disk() && (!self.has_reaped || self.config.settings().reap)
     }
 
     fn begin_move(&mut self, procedure: Procedure, mut nodes: Vec<u32>) -> Option<Vec<Task>> {

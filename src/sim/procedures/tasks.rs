@@ -1,6 +1,7 @@
 //! Carries out the tasks of a procedure, at most one at each look of the operator.
 
 use super::id;
+use super::pairs::Routine;
 use crate::disk::Backup;
 use crate::host::Host;
 use crate::network::uniform;
@@ -11,7 +12,7 @@ use dynamo_protocol::membership::{Command, Step, plan};
 use dynamo_shell::admin::room::{Statuses, full_in_change, full_in_plan};
 use dynamo_shell::admin::survey::Survey;
 use dynamo_shell::wire::status::Digests;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// A pause lasts between one and three times this long.
@@ -24,8 +25,18 @@ pub(super) enum Task {
     /// Chooses the next procedure.
     Choose,
     Pause,
+    /// Stands for the tasks of this routine, which depend on the cluster at that time.
+    Routine(Routine, u32),
+    HoldClients,
+    ReleaseClients,
+    /// Sends SIGTERM, and waits until the node has exited.
+    Close(u32),
     Stop(u32),
+    /// Like `Stop`, but buffered writes are lost.
+    Kill(u32),
     Boot(u32),
+    /// Starts a node with `--restored`.
+    BootRestored(u32),
     /// Gives each of two stopped nodes the other's address.
     Swap(u32, u32),
     Erase(u32),
@@ -58,7 +69,9 @@ pub(crate) struct Runbook {
     pub(super) corrected: BTreeSet<u32>,
     resumes: Time,
     survey: Survey,
-    backup: Backup,
+    backups: BTreeMap<u32, Backup>,
+    /// While the clients pause: those whose next request is due.
+    pub(crate) held_clients: Option<Vec<u32>>,
 }
 
 impl Runbook {
@@ -92,14 +105,34 @@ impl World {
                 let factor = 1.0 + 2.0 * uniform(&mut self.random.changes);
                 runbook.resumes = self.now.after_ms(factor * PAUSE_MS);
             }
+            Task::Routine(routine, node) => {
+                for task in self.tasks_of_routine(routine, node).into_iter().flatten().rev() {
+                    self.operator.runbook.tasks.insert(1, task);
+                }
+            }
+            Task::HoldClients => runbook.held_clients = Some(Vec::new()),
+            Task::ReleaseClients => {
+                for client in runbook.held_clients.take().unwrap_or_default() {
+                    self.begin(client);
+                }
+            }
+            Task::Close(node) => return self.close(node),
             Task::Stop(node) => self.stop(node),
+            Task::Kill(node) => self.kill(node),
             Task::Boot(node) => self.boot(node),
+            Task::BootRestored(node) => {
+                self.moves.is_restoring = true;
+                self.boot(node);
+                self.moves.is_restoring = false;
+            }
             Task::Swap(one, other) => self.swap_addresses(one, other),
             Task::Erase(node) => self.erase(node),
             Task::BackUp(node) if self.hosts[node as usize].is_busy => return false,
-            Task::BackUp(node) => runbook.backup = self.hosts[node as usize].disk_mut().backup(),
+            Task::BackUp(node) => {
+                runbook.backups.insert(node, self.hosts[node as usize].disk_mut().backup());
+            }
             Task::Restore(node) => {
-                let backup = std::mem::take(&mut runbook.backup);
+                let backup = runbook.backups[&node].clone();
                 self.restore(node, backup);
             }
             Task::Fill(node) => self.set_full(node, true),

@@ -50,12 +50,46 @@ fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     for file in ["procedures.toml", "reaping.toml"] {
         // In `procedures.toml`, few runs have reaping on for long enough. The first twelve have none.
         let all = safe_runs(&read(file), sample(12..24, 0..500));
-        let procedures = Procedure::ALL.iter().map(|it| it.name());
+        let has_own_test = |name: &&str| ["pair", "restart"].contains(name);
+        let procedures = Procedure::ALL.iter().map(|it| it.name()).filter(|it| !has_own_test(it));
         for name in procedures.chain(["old-disks", "full-disks-named", "messages-for-other-nodes"])
         {
             assert!(all.counts[name] > 0, "{file}: {name}");
         }
         assert!(all.counts["reaped"] > 5 * all.runs, "{file}: {:?}", all.counts);
+    }
+}
+
+#[test]
+fn one_routine_after_another_loses_no_write() {
+    let all = safe_runs(&read("pairs.toml"), 0..sample(20, 2_000));
+    for name in ["pair", "old-disks", "changes-ended"] {
+        assert!(all.counts[name] > all.runs / 2, "{name}: {:?}", all.counts);
+    }
+}
+
+#[test]
+fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
+    let mut simulation = read("pairs.toml");
+    (simulation.setup.nodes, simulation.changes.as_mut().unwrap().spares) = (2, 0);
+    let vouches = [("forgotten-counter", "vouches")];
+    let seed = (0..500).find(|seed| loses(&simulation, *seed, &vouches)).unwrap();
+    println!("seed {seed}");
+    safe_runs(&simulation, seed..seed + 1);
+}
+
+#[test]
+fn a_clean_stop_leaves_no_forwarded_put_in_doubt() {
+    let mut simulation = read("pairs.toml");
+    let setup = &mut simulation.setup;
+    (setup.nodes, setup.load.clients, setup.load.keys) = (6, 20, 100);
+    setup.load.duration_ms = 15_000;
+    for (procedure, is_felt) in [(Procedure::Restart, false), (Procedure::WipeDisk, true)] {
+        let changes = simulation.changes.as_mut().unwrap();
+        (changes.spares, changes.procedures) = (0, vec![procedure]);
+        let counts = safe_runs(&simulation, 0..sample(2, 50)).counts;
+        assert!(counts[procedure.name()] > 2);
+        assert_eq!(counts.contains_key("timed-out"), is_felt, "{counts:?}");
     }
 }
 
