@@ -98,3 +98,45 @@ fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
     assert_eq!(statuses(&pair), [Status::Refuted; 3]);
     assert!((0..10).any(|seed| sample(&pair, seed).refuted.is_some()));
 }
+
+/// Whether a sloppy put with W=N can fail while n1 is dead and the operator gives `order`.
+fn fails_beside_a_dead_node(
+    (n, founders, order): (u8, u8, &str),
+    level: &str,
+    choice: &str,
+) -> bool {
+    let nodes = founders + u8::from(order.contains('J'));
+    let order = order.replace('J', &founders.to_string());
+    let text = format!(
+        "format = 1
+        cluster = {{ nodes = {nodes}, n = {n}, r = 2, w = {n}, anti-entropy = 'off', partitions = 8 }}
+        membership = {{ founders = {founders}, operators = [['{order}@0', 'down 1@0']] }}
+        client = [{{ steps = ['put k@0{level}'] }}]
+        faults.down = [1]
+        search.delays = 1
+        policy.moving-fallback = '{choice}'
+        outcomes = {{ 'c0.1 = failed' = 'never' }}"
+    );
+    let report = Check::new(&Scenario::parse(&text, "dead").unwrap()).run().unwrap();
+    assert!(report.judgements.is_empty(), "a premise is violated: {report}");
+    let finding = &report.outcomes()[0].finding;
+    assert_ne!(finding.status, Status::Inconclusive);
+    finding.trace.iter().for_each(|run| println!("{text}\n{run}"));
+    finding.trace.is_some()
+}
+
+#[test]
+fn a_sloppy_put_that_needs_all_replicas_succeeds_in_each_change_with_a_dead_node() {
+    let mut changes = vec![(2, 3, "leave 1"), (2, 3, "replace 1 J")];
+    if crate::is_thorough() {
+        changes.extend([(2, 4, "leave 1"), (2, 5, "leave 1"), (3, 4, "leave 1")]);
+        changes.extend([(2, 3, "join J"), (2, 3, "replace 2 J"), (2, 5, "leave 2")]);
+        changes.push((2, 4, "replication 3 2 3"));
+    }
+    for level in ["", " w=all"] {
+        let mut failing = changes.clone();
+        failing.retain(|change| fails_beside_a_dead_node(*change, level, "replaced"));
+        assert_eq!(failing, [], "{level}");
+        assert!(fails_beside_a_dead_node(changes[0], level, "dropped"));
+    }
+}

@@ -41,10 +41,17 @@ fn each_wrong_decision_is_shown() {
     let exhibits = museum().worlds;
     let chosen = exhibits.iter().flat_map(|exhibit| exhibit.broken.cluster.policy.unsafe_choices());
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
-    // These exist for the traces and journals of earlier releases. The last one is a planted mistake too.
+    // These exist for the traces and journals of earlier releases. The last two are planted mistakes too.
     for (decision, choices) in Policy::DECISIONS.iter().filter(|it| {
-        !["fetched-keys", "ended-cleanup", "new-disk-counter", "new-keys", "forgotten-counter"]
-            .contains(&it.0)
+        ![
+            "fetched-keys",
+            "ended-cleanup",
+            "new-disk-counter",
+            "new-keys",
+            "forgotten-counter",
+            "moving-fallback",
+        ]
+        .contains(&it.0)
     }) {
         for choice in &choices[1..] {
             assert!(chosen.contains(&(*decision, *choice)), "no exhibit has {decision} {choice}");

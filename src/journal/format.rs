@@ -57,11 +57,12 @@ pub(crate) const FULL: u8 = 6;
 pub(crate) const NAME: u8 = 7;
 
 /// The decisions that the headers of earlier versions lack, each with their choice.
-const LATER_DECISIONS: [(&str, &str); 4] = [
+const LATER_DECISIONS: [(&str, &str); 5] = [
     ("ended-cleanup", "repeated"),
     ("new-disk-counter", "next"),
     ("new-keys", "chased"),
     ("forgotten-counter", "vouches"),
+    ("moving-fallback", "dropped"),
 ];
 
 /// Identifies the node that wrote a journal, and holds its configuration.

@@ -20,7 +20,8 @@ pub struct Tally {
     silent: BTreeSet<NodeId>,
     yes: BTreeSet<NodeId>,
     no: BTreeSet<NodeId>,
-    /// Maps each fallback that was asked to the owner that it replaces.
+    /// Maps each fallback that was asked to the owner that it replaces. In a quorum of which the
+    /// fallback is an owner too, it counts for itself.
     homes: BTreeMap<NodeId, NodeId>,
 }
 
@@ -126,6 +127,22 @@ impl Tally {
         }
     }
 
+    /// Lets a node that was asked as an owner of one layout stand in for `home` in the other.
+    pub(crate) fn add_role(&mut self, node: NodeId, home: NodeId) {
+        if self.was_asked(node) && self.is_in_a_quorum(node) {
+            self.homes.entry(node).or_insert(home);
+        }
+    }
+
+    fn is_in_a_quorum(&self, node: NodeId) -> bool {
+        self.quorums.iter().any(|owners| owners.contains(&node))
+    }
+
+    /// The owner that `node` replaces in one quorum. `is_owner` says whether it belongs to that quorum.
+    fn home_in(&self, node: NodeId, is_owner: bool) -> Option<NodeId> {
+        if is_owner && self.is_in_a_quorum(node) { None } else { self.home(node) }
+    }
+
     /// Whether `node` was asked and has not answered.
     pub fn waits_for(&self, node: NodeId) -> bool {
         self.silent.contains(&node)
@@ -181,7 +198,8 @@ impl Tally {
         if self.homes.is_empty() && owners.is_none() {
             return nodes.count() as u8;
         }
-        let places: BTreeSet<NodeId> = nodes.map(|node| self.home(node).unwrap_or(node)).collect();
+        let home = |node| self.home_in(node, owners.is_some_and(|owners| owners.contains(&node)));
+        let places: BTreeSet<NodeId> = nodes.map(|node| home(node).unwrap_or(node)).collect();
         // The number of owners is a `u8`, so the count fits.
         owners.map_or(places.len(), |owners| owners.intersection(&places).count()) as u8
     }
@@ -195,10 +213,8 @@ impl Tally {
     /// Returns how close the tally is to `demand`, one condition of a request's consistency level.
     pub(crate) fn score_for(&self, demand: &Demand) -> Score {
         let answers = |nodes: &BTreeSet<NodeId>, owner: NodeId| {
-            // Count each node for only one owner. A node that was asked as a fallback counts for
-            // the owner that it replaced, even if a layout change has since made it an owner
-            // itself.
-            nodes.iter().any(|&node| match self.home(node) {
+            // Count each node for only one owner.
+            nodes.iter().any(|&node| match self.home_in(node, demand.owners.contains(&node)) {
                 Some(home) => demand.counts_fallbacks && home == owner,
                 None => node == owner,
             })

@@ -48,7 +48,7 @@ impl Step<'_> {
             });
             let stages = stages.chain(path.is_empty().then_some(fixed));
             let counted = stages.map(|stage| match answer {
-                Answer::Stored { .. } => self.count_votes(&stage, *id, key),
+                Answer::Stored { replicas } => self.count_votes(&stage, *id, key, replicas),
                 Answer::Found { replicas, .. } | Answer::NotFound { replicas, .. } => {
                     self.count_copies(&stage, *id, key, replicas)
                 }
@@ -59,22 +59,42 @@ impl Step<'_> {
         Ok(())
     }
 
-    fn count_votes(&self, stage: &Stage<'_>, id: RequestId, key: &Key) -> Followed {
+    fn count_votes(
+        &self,
+        stage: &Stage<'_>,
+        id: RequestId,
+        key: &Key,
+        named: &Replicas,
+    ) -> Followed {
         let me = self.node.id();
-        let is_owner = stage.rings.iter().any(|it| it.preference_list(key).contains_primary(me));
+        let [old, next] = stage.rings.map(|ring| ring.preference_list(key));
+        let is_owner = |node| old.contains_primary(node) || next.contains_primary(node);
+        let (voters, tally) = match stage.open {
+            Some(OpenRequest::Put { tally, .. }) => {
+                (BTreeSet::from_iter(tally.accepted().chain(self.replier(stage, id))), Some(tally))
+            }
+            _ => (BTreeSet::from([me]), None),
+        };
+        let votes_for = |voter, owner| match tally {
+            _ if is_owner(voter) => voter == owner,
+            Some(tally) => tally.home(voter) == Some(owner),
+            None => self.stored(Side::After, owner, key).is_some(),
+        };
         for ring in stage.rings {
-            let mut owners = ring.preference_list(key).primaries().iter().copied();
-            let votes = match stage.open {
-                Some(OpenRequest::Put { tally, .. }) => {
-                    let voters = || tally.accepted().chain(self.replier(stage, id));
-                    owners
-                        .filter(|owner| voters().any(|it| tally.home(it).unwrap_or(it) == *owner))
-                        .count()
-                }
-                _ if is_owner => owners.any(|it| it == me).into(),
-                _ => owners.any(|it| self.stored(Side::After, it, key).is_some()).into(),
-            };
-            self.demand(id, key, ring, (votes, ring.replication(self.settings).w))?;
+            let list = ring.preference_list(key);
+            let has_vote = |owner: &&NodeId| voters.iter().any(|voter| votes_for(*voter, **owner));
+            // A next owner keeps its copy, so it may be a fallback of the old layout. The answer says so.
+            let stands_in =
+                |node: &&NodeId| !list.contains_primary(**node) && named.fallbacks.contains(node);
+            let heirs =
+                voters.iter().filter(|voter| next.contains_primary(**voter)).filter(stands_in);
+            let votes = list.primaries().iter().filter(has_vote).count() + heirs.count();
+            self.demand(
+                id,
+                key,
+                ring,
+                (votes.min(voters.len()), ring.replication(self.settings).w),
+            )?;
         }
         Ok(())
     }

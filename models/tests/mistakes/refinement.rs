@@ -127,6 +127,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "who-has-refused-is-asked-again",
             "a-refilling-replica-cannot-confirm",
             "suspected-fallbacks-stand-in",
+            "a-next-owner-is-fallback-enough",
             "replaced-suspects-are-asked-as-well",
             "a-replaced-owner-is-replaced-again",
             "only-silent-owners-are-replaced",

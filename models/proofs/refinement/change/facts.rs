@@ -325,6 +325,9 @@ impl<'a> Facts<'a> {
     }
 
     fn voted(&mut self, writes: Writes, node: NodeId, home: Option<NodeId>, view: View) {
+        // A next owner votes for itself, even if it also stands in for an old one.
+        let voter = self.line.nodes.of(node);
+        let home = home.filter(|_| !self.line.is_owner(view.to, voter));
         let owner = self.line.nodes.of(home.unwrap_or(node));
         self.add(if home.is_some() { Handover } else { Both }, writes, "voted", &[owner, view.id]);
     }

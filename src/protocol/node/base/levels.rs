@@ -40,10 +40,11 @@ impl Base {
     pub(crate) fn can_meet(&self, request: &Request, access: Access) -> bool {
         let (key, quorum) = (&request.key, self.quorum(request));
         let Some(level) = quorum.level() else { return true };
-        let mut asked = match access {
+        let asked = match access {
             Access::Read => Tally::new(1, self.read_targets(key, quorum)),
             Access::Write => Tally::new(1, self.write_targets(key, quorum)),
         };
+        let mut asked = asked.in_each(self.several_quorums(key));
         if request.operation != Operation::Get {
             self.suspects.iter().for_each(|suspect| asked.refuse(*suspect));
         }

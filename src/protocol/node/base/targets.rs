@@ -7,7 +7,7 @@ use crate::door::{Delay, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::message::Request;
 use crate::node::museum::put_quorums;
-use crate::policy::Wrong;
+use crate::policy::{Flaw, Wrong};
 use crate::quorum::{Need, Tally, Target};
 use crate::ring::{PreferenceList, Replication};
 use alloc::collections::BTreeSet;
@@ -50,7 +50,44 @@ impl Base {
                 Some(other) => other.home = other.home.and(target.home),
             }
         }
+        let is_moving = self.rings.next.is_some();
+        if is_moving && quorum.is_sloppy() && !self.policy().has_flaw(Flaw::MovingFallbackDropped) {
+            self.add_missing_fallbacks(key, &mut targets);
+        }
         targets
+    }
+
+    /// A suspected owner has lost its fallback if that node has another role in the other layout. It
+    /// gets a node without a role. If there is none, the owner is asked itself, and a node that gains
+    /// the key stands in for it in the old quorum.
+    ///
+    /// A node that loses the key never stands in for a next owner: it keeps no hint, and drops its copy.
+    fn add_missing_fallbacks(&self, key: &Key, targets: &mut Vec<Target>) {
+        let old = self.rings.current.preference_list(key);
+        let next = self.rings.target().preference_list(key);
+        for &owner in next.primaries().iter().chain(old.primaries()) {
+            let home = Some(owner);
+            if !self.suspects.contains(&owner) || targets.iter().any(|other| other.home == home) {
+                continue;
+            }
+            targets.retain(|target| target.node != owner);
+            let is_free = |node: &NodeId| {
+                !self.suspects.contains(node) && targets.iter().all(|target| target.node != *node)
+            };
+            if let Some(node) = next.all().find(is_free) {
+                targets.push(Target { node, home });
+                continue;
+            }
+            // A cluster without fallbacks has quorums that intersect, and keeps them in a change.
+            if old.contains_primary(owner) && old.fallbacks().next().is_some() {
+                let gains = |node| !old.contains_primary(node) && !self.suspects.contains(&node);
+                let heir = targets.iter_mut().find(|one| one.home.is_none() && gains(one.node));
+                if let Some(heir) = heir {
+                    heir.home = home;
+                }
+            }
+            targets.push(Target { node: owner, home: None });
+        }
     }
 
     /// Returns the key's owners, as one set for each layout in use. A put needs W acknowledgements

@@ -99,7 +99,7 @@ impl Change {
         }
         let Some(first) = self.settling.take() else { return false };
         let again = self.settle_batch(base, &first, is_being_put).into_iter().next();
-        self.settling = again.map(RecordKey::Object).or(self.settling.take());
+        self.settling = again.or(self.settling.take());
         if self.settling.is_some() {
             base.set(Timer::Settle, Delay::Settle);
         }
@@ -116,8 +116,8 @@ impl Change {
         }
         for _ in 0..LAST_BATCHES {
             let Some(first) = self.settling.take() else { return };
-            for key in self.settle_batch(base, &first, &is_being_put) {
-                settle_object(base, &key);
+            for name in self.settle_batch(base, &first, &is_being_put) {
+                settle(base, &name);
             }
         }
         if self.settling.is_some() {
@@ -126,13 +126,13 @@ impl Change {
     }
 
     /// Cleans up one batch of records, starting at `first`, and remembers where the next batch
-    /// starts. Returns the keys that were skipped because a put on them is still open.
+    /// starts. Returns the records that were skipped because a put of their key is still open.
     fn settle_batch(
         &mut self,
         base: &mut Base,
         first: &RecordKey,
         is_being_put: impl Fn(&Key) -> bool,
-    ) -> Vec<Key> {
+    ) -> Vec<RecordKey> {
         let mut names =
             Vec::from_iter(names(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1));
         if names.len() > base.config.batch(limits::SETTLE_BATCH) {
@@ -146,13 +146,20 @@ impl Change {
                 self.settling = Some(name);
                 break;
             }
-            match name {
-                // Keep the object while a put to its key is open, because the put may have to
-                // resend it to a replica that has not answered.
-                RecordKey::Object(key) if !base.owns(&key) && is_being_put(&key) => again.push(key),
-                RecordKey::Object(key) => bytes += settle_object(base, &key),
-                RecordKey::Hint { home, key } => bytes += settle_hint(base, home, &key),
-                _ => {}
+            // An open put may have to resend its object to a replica that has not answered.
+            let is_needed = match &name {
+                RecordKey::Hint { .. } if base.policy().has_flaw(Flaw::MovingFallbackDropped) => {
+                    false
+                }
+                RecordKey::Object(key) | RecordKey::Hint { key, .. } => {
+                    !base.owns(key) && is_being_put(key)
+                }
+                _ => false,
+            };
+            if is_needed && is_leftover(base, &name) {
+                again.push(name);
+            } else {
+                bytes += settle(base, &name);
             }
         }
         again
@@ -197,6 +204,14 @@ fn is_leftover(base: &Base, name: &RecordKey) -> bool {
 }
 
 /// Returns the bytes of the values that it has read.
+fn settle(base: &mut Base, name: &RecordKey) -> usize {
+    match name {
+        RecordKey::Object(key) => settle_object(base, key),
+        RecordKey::Hint { home, key } => settle_hint(base, *home, key),
+        _ => 0,
+    }
+}
+
 fn settle_object(base: &mut Base, key: &Key) -> usize {
     let Some(entry) = base.entry(&RecordKey::Object(key.clone())) else { return 0 };
     if base.owns(key) {
@@ -226,7 +241,6 @@ fn settle_object(base: &mut Base, key: &Key) -> usize {
     bytes
 }
 
-/// Returns the bytes of the values that it has read.
 fn settle_hint(base: &mut Base, home: NodeId, key: &Key) -> usize {
     if owners_to_be(base, key).contains(&home) {
         return 0;

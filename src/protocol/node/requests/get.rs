@@ -10,7 +10,7 @@ use crate::message::{Answer, AnyLayout, Replicas, SameLayout};
 use crate::node::OpenRequest;
 use crate::node::base::levels::Access;
 use crate::node::base::{Base, Place};
-use crate::policy::Wrong;
+use crate::policy::{Flaw, Wrong};
 use crate::quorum::{Score, Standing, Tally, Target};
 use crate::ring::Replication;
 use crate::versions::Object;
@@ -210,10 +210,15 @@ impl Get {
         let nothing = base.config.versioning().empty_object();
         let result = self.merged().as_deref().unwrap_or(&nothing).clone();
         let mut asked: Vec<Target> = self.tally.asked().collect();
-        let quorums = base.several_quorums(&self.key);
+        let mut quorums = base.several_quorums(&self.key);
         if !quorums.is_empty() {
             let is_new = |target: &Target| !self.tally.was_asked(target.node);
             asked.extend(base.write_targets(&self.key, self.quorum).into_iter().filter(is_new));
+        }
+        if base.policy().has_flaw(Flaw::MovingFallbackDropped) {
+            for owners in &mut quorums {
+                owners.retain(|owner| self.tally.home(*owner).is_none());
+            }
         }
         // Wait for N-R+1 replicas, so that any later get of R replicas reads at least one of them.
         let need = base.need(|Replication { n, r, .. }| n - r + 1);

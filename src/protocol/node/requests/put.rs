@@ -198,6 +198,11 @@ impl Put {
     fn turn_to_others(&mut self, base: &mut Base, id: RequestId) -> bool {
         let key = self.quorum.is_sloppy().then_some(&self.key);
         let others = base.turn_to_others(&mut self.tally, key);
+        for Target { node, home } in base.write_targets(&self.key, self.quorum) {
+            if let Some(home) = home {
+                self.tally.add_role(node, home);
+            }
+        }
         let Some(object) = self.held_by(base, id) else { return false };
         send_replicas(base, id, others.iter().copied(), &self.key, &object);
         museum::stand_in_for_silent(base, &mut self.tally, &self.key, &object);
