@@ -73,7 +73,9 @@ fn an_inconclusive_check_shows_its_searches_and_advises_quick_first() {
     assert!(output.contains("complete; no run for regular"), "{output}");
     let (code, output, _) = ask("check", "--max-states 18000 --quick --json");
     let report: Value = serde_json::from_str(&output).unwrap();
-    let [first, .., last] = &report["searches"].as_array().unwrap()[..] else { panic!("{report}") };
+    let searches = report["searches"].as_array().unwrap().iter();
+    let searches = Vec::from_iter(searches.filter(|search| search["kind"] != "witnesses"));
+    let [first, .., last] = searches[..] else { panic!("{report}") };
     assert_eq!((&first["kind"], &first["end"]), (&"full".into(), &"budget".into()));
     assert_eq!((code, &last["end"]), (2, &report["limited-by"]));
 }

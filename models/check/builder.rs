@@ -4,14 +4,15 @@ use super::choose::budgets::{THOROUGH_STATES, first_states};
 use super::choose::placed::Placed;
 use super::choose::question::{Aim, Question};
 use super::choose::storage::Storage;
-use super::finder::Focus;
 use super::run::early::Early;
+use super::run::further::FollowUp;
 use super::run::reach::each_example;
 use super::run::rounds::Callbacks;
 use super::{
-    CheckError, Cleared, Deadline, Finding, Judgement, Method, Options, OutcomeVerdict, Report,
-    can_judge_depth_first, key,
+    CheckError, Cleared, Deadline, Encoding, Engine, Finding, Judgement, Method, Options,
+    OutcomeList, OutcomeVerdict, Report, Status, key,
 };
+use crate::cluster_model::internal::sample_outcomes;
 use crate::cluster_model::{Action, ClusterModel, Disk, Variant};
 use crate::scenario::internal::refit;
 use crate::scenario::{Property, Scenario, Sought, Switch};
@@ -20,61 +21,17 @@ use crate::search::{Exploration, Limits, Marks, Progress, Spill, Team};
 use crate::stateright::{self, Snapshot, UserProperty};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
+use std::collections::BTreeSet;
 use std::path::Path;
 
-/// The model that a [`Check`] searches. Both encodings have the same actions and the same verdicts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Encoding {
-    /// The hand-written cluster model. It is the faster encoding.
-    #[default]
-    Cluster,
-    /// Stateright actors: [`ActorCluster`](crate::stateright::ActorCluster).
-    #[cfg(feature = "stateright")]
-    Actor,
-}
-
-impl Encoding {
-    pub(super) fn usual_engine(self) -> Engine {
-        match self {
-            Encoding::Cluster => Engine::Dynamo,
-            #[cfg(feature = "stateright")]
-            Encoding::Actor => Engine::StaterightBfs,
-        }
-    }
-}
-
-/// The search that a [`Check`] runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Engine {
-    /// Our engine, breadth-first. The default for the cluster model.
-    Dynamo,
-    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and
-    /// `converges` is not checked.
-    DynamoDfs,
-    /// Stateright's breadth-first checker. The default for actors.
-    #[cfg(feature = "stateright")]
-    StaterightBfs,
-    /// Stateright's depth-first checker.
-    #[cfg(feature = "stateright")]
-    StaterightDfs,
-}
-
-impl Engine {
-    /// Whether this engine can check `property` on the given model (`encoding`). Always true for
-    /// the actor model, because our own engine then checks every property that Stateright cannot
-    /// check.
-    #[doc(hidden)]
-    pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
-        match self {
-            _ if encoding != Encoding::Cluster => true,
-            Engine::Dynamo => true,
-            Engine::DynamoDfs => can_judge_depth_first(property),
-            #[cfg(feature = "stateright")]
-            Engine::StaterightBfs | Engine::StaterightDfs => stateright::can_judge(property),
-        }
-    }
+/// The goals of a check that does not ask all.
+#[derive(Default)]
+pub(crate) struct Focus {
+    pub(super) properties: Vec<Property>,
+    pub(super) has_outcomes: bool,
+    pub(super) ends_at_first_run: bool,
+    /// See `Question::past`.
+    pub(super) past: Option<Vec<Action>>,
 }
 
 /// A builder that checks a scenario. By default, `Check::new(&scenario).run()` runs in memory and
@@ -91,8 +48,8 @@ pub struct Check<'a> {
     pub(super) examples: Vec<Marks>,
     pub(super) is_test: bool,
     pub(super) keeps_placement: bool,
-    /// See `Task::owed_states`.
-    pub(crate) owed_states: u64,
+    /// For a caller that needs only runs: a smaller budget for the extra searches.
+    pub(crate) brief_states: Option<u64>,
     encoding: Encoding,
     engine: Option<Engine>,
     pub(crate) variant: Variant,
@@ -117,7 +74,7 @@ impl<'a> Check<'a> {
             examples: Vec::new(),
             is_test: false,
             keeps_placement: false,
-            owed_states: THOROUGH_STATES,
+            brief_states: None,
             engine: None,
             variant: Variant::default(),
             #[cfg(feature = "stateright")]
@@ -289,7 +246,47 @@ impl<'a> Check<'a> {
             let (finding, search) = question.outcome(placed, Sought::Line(line))?;
             outcomes.push(OutcomeVerdict { claim, finding, search });
         }
-        Ok(Report { outcomes, own: question.own_results(), ..question.report(&placed) })
+        let mut report =
+            Report { outcomes, own: question.own_results(), ..question.report(&placed) };
+        let (tries_other_owners, progress) = (!self.keeps_placement, &mut self.progress);
+        FollowUp { question: &question, tries_other_owners, progress }.complete(&mut report);
+        Ok(report)
+    }
+
+    /// Lists all that the clients can see, in place of a check. The list always comes
+    /// from our breadth-first engine, in memory.
+    pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
+        let (deadline, reductions) =
+            (Deadline::start(self.options.limits), self.options.reductions);
+        let unlisted = |scenario: &_| {
+            Placed::of(scenario, &self.variant, reductions)?.seeking(Sought::Unlisted)
+        };
+        let scenario = self.fitted();
+        let mut listing = scenario.clone().seeking(Sought::Unlisted);
+        // Random runs find most outcomes, and each of them saves a search.
+        let goes_on = || reductions.is_on() && deadline.halved().met().is_none();
+        let models = unlisted(&listing)?.models.into_iter();
+        let mut outcomes =
+            BTreeSet::from_iter(models.flat_map(|it| sample_outcomes(&it, &goes_on)));
+        loop {
+            listing.set_outcomes(outcomes.iter().map(|it| (it.clone(), true)));
+            let (placed, mut question) = (unlisted(&listing)?, self.question(&scenario, deadline));
+            question.ask([&placed], &[]);
+            question.run(Callbacks {
+                progress: &mut self.progress,
+                engine: None,
+                observe: &mut |question, event| self.early.observe(question, event),
+            })?;
+            let (finding, mut search) = question.outcome(&placed, Sought::Unlisted)?;
+            let Some(run) = finding.trace else {
+                let is_complete = finding.status == Status::Unreachable && placed.missed == 0;
+                let (question, progress) = (&question, &mut self.progress);
+                FollowUp { question, tries_other_owners: false, progress }
+                    .complete(&mut search.report);
+                return Ok(OutcomeList { outcomes, is_complete, search });
+            };
+            assert!(outcomes.insert(run.outcome()), "it is unlisted");
+        }
     }
 
     /// Adds the goals. Returns the placements of the properties, and of each line of `[outcomes]`.
@@ -319,7 +316,9 @@ impl<'a> Check<'a> {
         }
         #[cfg(feature = "stateright")]
         let placed = question.ask_own(std::mem::take(&mut self.own), placed)?;
-        question.tasks.iter_mut().for_each(|it| it.owed_states = self.owed_states);
+        for task in &mut question.tasks {
+            task.extra_states = self.brief_states.unwrap_or(THOROUGH_STATES);
+        }
         if focus.ends_at_first_run {
             question.aim = Aim::FirstRun;
         }
@@ -345,7 +344,7 @@ impl<'a> Check<'a> {
             takes_shortcuts: self.options.reductions.is_on(),
             is_quick: self.is_quick,
             is_test: self.is_test,
-            keeps_placement: self.keeps_placement,
+            is_brief: self.brief_states.is_some(),
             first_states: first_states(scenario, self.is_test),
             ..Question::new(scenario, deadline)
         }

@@ -3,22 +3,11 @@
 
 use super::Encoding;
 use super::finder::Finder;
+pub use super::finder::Found;
 use crate::cluster_model::ModelError;
 use crate::scenario::{Mechanism, Property, Scenario};
 use crate::search::{Limits, Progress};
 use crate::trace::Trace;
-
-/// The result of a search for a counterexample or an example.
-#[derive(Clone)]
-pub enum Found {
-    /// A run was found.
-    Trace(Box<Trace>),
-    /// The scenario allows no such run. So the property holds, or no run uses the requested
-    /// mechanisms.
-    Holds,
-    /// A limit ended the search.
-    Inconclusive,
-}
 
 /// Searches for a counterexample of `property`, and stops at the first violation.
 ///

@@ -1,24 +1,26 @@
 //! The questions of the front ends that show one run. Each is a [`Check`] of some of the goals.
 
-use super::choose::question::marks;
-use super::find::Found;
+use super::builder::Focus;
+use super::choose::goal::marks;
 use super::monitor::broken_in;
 use super::word::conclusion::Conclusion;
 use super::{Check, CheckError, Deadline, Encoding, Outcome, Report, Status};
+use crate::cluster_model::ModelError;
 use crate::cluster_model::internal::actions_after_setup;
-use crate::cluster_model::{Action, ModelError};
 use crate::scenario::{Expectation, Fault, Mechanism, Property, Scenario};
 use crate::search::{Limits, Marks, Progress};
 use crate::trace::{Trace, model_for};
 
-/// The goals of a check that does not ask all.
-#[derive(Default)]
-pub(crate) struct Focus {
-    pub(super) properties: Vec<Property>,
-    pub(super) has_outcomes: bool,
-    pub(super) ends_at_first_run: bool,
-    /// See `Question::past`.
-    pub(super) past: Option<Vec<Action>>,
+/// The result of a search for a counterexample or an example.
+#[derive(Clone)]
+pub enum Found {
+    /// A run was found.
+    Trace(Box<Trace>),
+    /// The scenario allows no such run. So the property holds, or no run uses the requested
+    /// mechanisms.
+    Holds,
+    /// A limit ended the search.
+    Inconclusive,
 }
 
 /// Asks questions under one limit on time, and collects their verdicts.

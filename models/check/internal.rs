@@ -1,16 +1,15 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
-use super::choose::budgets::UNLIMITED;
-use super::choose::question::{Goal, Question, Task};
-use super::choose::record::{End, Record};
 use super::{Check, Gap, Report};
-use std::time::Duration;
 
 pub use super::ahead::Ahead;
+pub use super::choose::schedule::schedule;
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
 pub use super::proved::theorems_for;
+pub use super::run::decide::decide_with_searches;
+pub use super::run::summary::Searched;
 pub use super::word::caption::{Caption, settings_line};
 pub use super::word::conclusion::{
     Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
@@ -40,9 +39,9 @@ pub fn with_examples(mut check: Check<'_>) -> Check<'_> {
     check
 }
 
-/// Keeps the report of `check` from trying other placements of the key, which a large suite cannot afford.
-pub fn in_its_own_placements(mut check: Check<'_>) -> Check<'_> {
-    check.keeps_placement = true;
+/// Says whether `check` tries other placements of the key, which a large suite cannot afford.
+pub fn with_other_owners(mut check: Check<'_>, is_on: bool) -> Check<'_> {
+    check.keeps_placement = !is_on;
     check
 }
 
@@ -92,64 +91,12 @@ pub fn with_status<'a>(
 /// abstraction, which replaces the code of repair.
 pub fn as_test(mut check: Check<'_>) -> Check<'_> {
     check.is_test = true;
-    check
+    with_other_owners(check, false)
 }
 
 /// All searches of a check, in the order in which they ran.
 pub fn searches(report: &Report) -> &[Searched] {
     &report.details.searches
-}
-
-/// The record of one search, by names.
-#[derive(Clone, Debug)]
-pub struct Searched {
-    pub kind: &'static str,
-    pub delays: Option<u8>,
-    pub placement: Option<String>,
-    pub budget: Option<u64>,
-    /// For random walks, their steps.
-    pub states: u64,
-    pub probes: u64,
-    pub elapsed: Duration,
-    pub end: &'static str,
-    pub asked: Vec<&'static str>,
-    pub refuted: Vec<&'static str>,
-    pub cleared: Vec<&'static str>,
-}
-
-impl Searched {
-    pub(super) fn all(question: &Question<'_>) -> Vec<Searched> {
-        let all =
-            question.tasks.iter().flat_map(|task| task.records.iter().map(move |it| (task, it)));
-        let mut all = Vec::from_iter(all);
-        all.sort_by_key(|(_, record)| record.number);
-        all.into_iter().filter_map(|(task, record)| Searched::of(task, record)).collect()
-    }
-
-    fn of(task: &Task, record: &Record) -> Option<Searched> {
-        let (plan, name) = (record.plan, |goal: &Goal| goal.name(task.model.scenario()));
-        let steps = record.counts.progress.generated;
-        Some(Searched {
-            kind: plan.search.name(),
-            delays: plan.search.delays(),
-            placement: task.model.placement(),
-            budget: Some(plan.budget).filter(|it| *it != UNLIMITED),
-            states: if plan.search.is_random() { steps } else { record.states() },
-            probes: record.probes,
-            elapsed: record.time,
-            end: match record.end {
-                End::Refused => return None,
-                End::Complete => "complete",
-                End::AllFound => "all found",
-                End::Budget => "budget",
-                End::MovesToDisk => "moves to disk",
-                End::Limit(limit) => limit.reason(),
-            },
-            asked: record.asked.iter().map(name).collect(),
-            refuted: record.runs.iter().map(|it| name(&it.goal)).collect(),
-            cleared: record.cleared.iter().map(name).collect(),
-        })
-    }
 }
 
 /// The limits of the check, without the time that it has used.

@@ -15,6 +15,7 @@ mod builder;
 pub(crate) mod choose;
 mod deadline;
 mod delays;
+mod engine;
 pub mod find;
 mod finder;
 mod findings;
@@ -26,14 +27,15 @@ pub(crate) mod proved;
 pub(crate) mod run;
 pub(crate) mod word;
 
-pub use builder::{Check, Encoding, Engine};
+pub use builder::Check;
+pub use choose::verdicts::Method;
 pub(crate) use deadline::Deadline;
 #[doc(hidden)]
 pub use delays::with_delays;
 pub use delays::{Cleared, Runs};
+pub use engine::{Encoding, Engine};
 pub use findings::{Finding, Status};
 pub use gaps::Gap;
-pub use run::decide::Method;
 pub(crate) use run::decide::ways;
 #[doc(hidden)]
 pub use run::decide::{Decision, Strategy, decide};
@@ -49,7 +51,6 @@ use crate::search::{
     CheckpointError, Coverage, Exploration, Limits, Marks, Progress, SpillError, Stopped,
 };
 use std::path::PathBuf;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 #[doc(hidden)]
@@ -109,9 +110,7 @@ pub struct Report {
     details: run::summary::Details,
     own: run::own::OwnResults,
     outcomes: Vec<OutcomeVerdict>,
-    /// The demands without a witness, computed on first use.
-    unmet: OnceLock<word::empty::Missing>,
-    further: word::further::Further,
+    further: run::further::Further,
 }
 
 #[doc(hidden)]
@@ -244,8 +243,7 @@ impl Report {
             placed: choose::placed::Placed { models: vec![model.clone()], missed: 0 },
             own: run::own::OwnResults::default(),
             outcomes: Vec::new(),
-            unmet: OnceLock::new(),
-            further: word::further::Further::default(),
+            further: run::further::Further::default(),
             details: run::summary::Details::default(),
         }
     }

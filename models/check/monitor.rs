@@ -1,6 +1,6 @@
 //! Judges one goal in each state of a given run.
 
-use super::choose::question::Goal;
+use super::choose::goal::Goal;
 use crate::cluster_model::internal::model_like;
 use crate::cluster_model::{Action, Class, ClusterModel, State};
 use crate::scenario::{OutcomeClaim, Property, Scenario, Sought};

@@ -4,9 +4,9 @@
 //! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
 //! happen any number of times. `tests/falsifier/` and `tests/proved.rs` try to refute the rules.
 
-use super::Outside;
 use crate::scenario::internal::Down;
 use crate::scenario::{Cluster, Fault, Property, Quorum, Scenario, Settings};
+use dynamo_proofs::refinement::Outside;
 
 /// The theorems from which a guarantee follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,14 +2,11 @@
 
 use crate::search::{Exploration, Limits, Marks, Progress};
 use crate::trace::Trace;
-use crate::{
-    Action, Bounded, ClusterModel, DEVIATED, Demand, Handled, ModelError, Packed, State, Unmet,
-};
+use crate::{Action, Bounded, ClusterModel, DEVIATED, Handled, ModelError, Packed, State};
 use dynamo_judge::internal::notes;
 use dynamo_protocol::ids::{NodeId, Value};
 use dynamo_protocol::words::listed;
 use dynamo_scenario::{Property, Scenario};
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 pub use crate::demands::premises_of;
@@ -20,10 +17,12 @@ pub use crate::reductions::bounded::asked_within_bound;
 pub use crate::reductions::bounded::external::{
     BEYOND_THE_BOUND, DelayBound, Delayed, WithinBound,
 };
+pub use crate::reductions::last_put::{has_requests_before_last_put, walk_from_last_put};
 pub use crate::refinement::{check_comparable, uncompared};
 pub use crate::space::FALSE_REFUSAL;
 pub use crate::trace::explain::{Explanation, unnoticed_crash};
 pub use crate::waits::waits_for_a_change;
+pub use crate::witness::Witnesses;
 
 /// The actions with which [`Trace::new`] repeats `run`.
 pub fn actions_after_setup(run: &Trace) -> Vec<Action> {
@@ -81,18 +80,6 @@ pub fn violated_premises(packed: &Packed) -> Marks {
         u32::from(packed.has_deviated()) << DEVIATED
             | u32::from(has_false_refusal) << FALSE_REFUSAL,
     )
-}
-
-/// Like [`ClusterModel::unmet`], but gives up when `goes_on` returns false, and frees the caches.
-pub fn unmet_while(
-    model: &ClusterModel,
-    wanted: BTreeSet<Demand>,
-    goes_on: &dyn Fn() -> bool,
-) -> Vec<Unmet> {
-    let model = if model.seeks_outcome() { &model.clone().with_history() } else { model };
-    let unmet = model.unmet_while(wanted, goes_on);
-    model.forget_steps();
-    unmet
 }
 
 /// Like [`Bounded::search_for`], and returns the properties whose search came to its end.

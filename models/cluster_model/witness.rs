@@ -33,8 +33,11 @@ pub struct Unmet {
 
 impl std::fmt::Display for Unmet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.absence)?;
-        f.write_str(if self.is_certain { "" } else { ", as far as a bounded search can tell" })?;
+        match self.absence.strip_prefix("there is ") {
+            _ if self.is_certain => f.write_str(&self.absence)?,
+            Some(no_run) => write!(f, "an incomplete search has found {no_run}")?,
+            None => write!(f, "an incomplete search suggests that {}", self.absence)?,
+        }
         match Vec::from_iter(self.refusals.iter().cloned()).join("\" or \"").as_str() {
             "" => Ok(()),
             reasons => write!(f, ": it is always refused with \"{reasons}\""),
@@ -51,20 +54,53 @@ struct Search<'a> {
     model: &'a ClusterModel,
     open: BTreeMap<Demand, BTreeSet<String>>,
     goes_on: &'a dyn Fn() -> bool,
+    /// The states that it may still visit. Each step of a walk counts as one.
+    left: u64,
+}
+
+/// The searches for the witnesses of one check.
+pub struct Witnesses<'a> {
+    /// The runs that other searches have found. Each counts as far as it is possible in a model.
+    pub known: Vec<&'a [Action]>,
+    /// The states that were visited so far.
+    pub states: u64,
+    limit: u64,
+    goes_on: &'a dyn Fn() -> bool,
+}
+
+impl<'a> Witnesses<'a> {
+    /// `limit` counts the states of all these searches.
+    pub fn new(limit: Option<u64>, goes_on: &'a dyn Fn() -> bool) -> Witnesses<'a> {
+        Witnesses { known: Vec::new(), states: 0, limit: limit.unwrap_or(u64::MAX), goes_on }
+    }
+
+    /// The demands that have a witness in none of `models`.
+    pub fn unmet(&mut self, models: &[&ClusterModel], wanted: BTreeSet<Demand>) -> Vec<Unmet> {
+        let mut unmet = self.unmet_in(models[0], wanted);
+        for model in &models[1..] {
+            let still = self.unmet_in(model, unmet.iter().map(|one| one.demand).collect());
+            unmet.retain(|one| still.iter().any(|other| other.demand == one.demand));
+            unmet.iter_mut().zip(still).for_each(|(one, other)| one.is_certain &= other.is_certain);
+        }
+        unmet
+    }
+
+    fn unmet_in(&mut self, model: &ClusterModel, wanted: BTreeSet<Demand>) -> Vec<Unmet> {
+        let model = if model.seeks_outcome() { &model.clone().with_history() } else { model };
+        let unmet = model.unmet_by(wanted, self);
+        model.forget_steps();
+        unmet
+    }
 }
 
 impl ClusterModel {
     /// Returns the demands in `wanted` that have no witness.
     #[doc(hidden)]
     pub fn unmet(&self, wanted: BTreeSet<Demand>) -> Vec<Unmet> {
-        self.unmet_while(wanted, &|| true)
+        self.unmet_by(wanted, &mut Witnesses::new(None, &|| true))
     }
 
-    pub(crate) fn unmet_while(
-        &self,
-        wanted: BTreeSet<Demand>,
-        goes_on: &dyn Fn() -> bool,
-    ) -> Vec<Unmet> {
+    fn unmet_by(&self, wanted: BTreeSet<Demand>, all: &mut Witnesses<'_>) -> Vec<Unmet> {
         if wanted.is_empty() {
             return Vec::new();
         }
@@ -72,14 +108,17 @@ impl ClusterModel {
         let open = possible.map(|it| (*it, BTreeSet::new())).collect();
         let packed = self.scenario().delays().map(|it| (self.packed(), Bound::Delays(it)));
         let bounded = packed.as_ref().map(|(packed, bound)| (packed, Bounded::new(packed, *bound)));
+        let (goes_on, left) = (all.goes_on, all.limit - all.states);
         let (mut search, founded) =
-            (Search { model: self, bounded, open, goes_on }, self.founded());
+            (Search { model: self, bounded, open, goes_on, left }, self.founded());
         let first = self.setup().iter().fold(founded, |state, action| search.step(&state, action));
+        all.known.iter().for_each(|run| search.replay(first.clone(), run));
         let first = (first, bounded.map(|(_, space)| space.initial()));
         let is_whole = search.depth_first(&first);
         (0..WALKS)
             .take_while(|_| !is_whole && goes_on())
             .for_each(|seed| search.walk(&first, seed));
+        all.states += left - search.left;
         // A command that never happens already explains why its change does not.
         if search.open.keys().any(|it| matches!(it, Demand::Order(..))) {
             search.open.retain(|it, _| it.mechanism() != Some(Mechanism::LayoutMoves));
@@ -108,14 +147,26 @@ impl ClusterModel {
 }
 
 impl Search<'_> {
+    fn replay(&mut self, mut state: State, run: &[Action]) {
+        let widest = self.model.clone().with_heartbeats();
+        for action in run {
+            if self.open.is_empty() || !widest.actions(&state).contains(action) {
+                return;
+            }
+            state = self.step(&state, action);
+        }
+    }
+
     /// Returns whether it has visited all states.
     fn depth_first(&mut self, first: &Position) -> bool {
         let (mut seen, mut stack) = (HashSet::new(), vec![first.clone()]);
         while !self.open.is_empty()
             && (self.goes_on)()
             && seen.len() < MOST_STATES
+            && self.left > 0
             && let Some(state) = stack.pop()
         {
+            self.left -= 1;
             let mut actions = self.moves(&state);
             // The last action is followed first: a calm run has most witnesses.
             actions.reverse();
@@ -131,6 +182,8 @@ impl Search<'_> {
     fn walk(&mut self, first: &Position, seed: usize) {
         let mut state = first.clone();
         for step in 0..if self.open.is_empty() { 0 } else { WALK_STEPS } {
+            let Some(left) = self.left.checked_sub(1) else { return };
+            self.left = left;
             // Faults come late, and last long.
             let weight = |(it, _): &Move| match Kind::of(it) {
                 Kind::Recover | Kind::Heal => 1,

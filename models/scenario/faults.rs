@@ -357,3 +357,13 @@ impl FromStr for Faults {
         Ok(faults)
     }
 }
+
+/// Turns `lasting` off.
+pub fn let_faults_end(faults: &mut Faults) {
+    faults.zones.scope.modes &= !(1 << FaultMode::Lasting as u32);
+}
+
+/// Whether `zone-loss` is set.
+pub fn loses_a_zone(faults: &Faults) -> bool {
+    faults.zones.lost.is_some()
+}

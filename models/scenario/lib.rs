@@ -98,7 +98,7 @@ pub mod internal {
     pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
     pub use crate::cluster::brief_line;
     pub use crate::down::{Down, nodes_of_zone, take_down};
-    pub use crate::faults::{has_lasting_faults, is_calm};
+    pub use crate::faults::{has_lasting_faults, is_calm, let_faults_end, loses_a_zone};
     pub use crate::large::{
         NodeNumbers, all_nodes, inherit_members, lack_of_nodes, reduce, reduce_or_sample, refit,
         remark as remark_on_nodes,

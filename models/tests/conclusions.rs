@@ -1,7 +1,7 @@
 //! The limits of a verdict, and the runs of a user's variant.
 
 use crate::verdicts::scenario;
-use dynamo_models::check::internal::{Finder, conclusions, in_its_own_placements, searches};
+use dynamo_models::check::internal::{Finder, conclusions, searches, with_other_owners};
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{ClusterModel, Disk};
@@ -13,7 +13,6 @@ use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::message::{Answer, Message, SameLayout};
 use dynamo_protocol::node::Node;
 use stateright::{Checker as _, Model as _};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 fn join(script: &str, rest: &str) -> Scenario {
     scenario(
@@ -34,7 +33,7 @@ fn a_verdict_names_the_owners_only_if_a_named_node_makes_them_a_choice() {
     ] {
         let rest = format!("[search] {search} [expect] no-lost-write='holds'");
         let asked = scenario("", &format!("nodes={nodes} n=2 r=1 w=2"), script, &rest);
-        let report = in_its_own_placements(Check::new(&asked)).run().unwrap();
+        let report = with_other_owners(Check::new(&asked), false).run().unwrap();
         let caveats = conclusions(&report)[0].caveats().concat();
         assert_eq!(
             caveats.contains("only with the owners n0 and n1"),
@@ -65,12 +64,11 @@ fn a_past_that_rules_out_other_owners_keeps_the_caveat() {
 
 #[test]
 fn other_owners_that_a_limit_has_cut_short_keep_the_caveat() {
-    static STOP: AtomicBool = AtomicBool::new(false);
     let asked = scenario("", "nodes=3 n=2 r=1 w=2", "put k@0", "[expect] no-lost-write='holds'");
-    let report =
-        Check::new(&asked).limits(Limits { stop: Some(&STOP), ..Limits::default() }).run().unwrap();
+    let whole = Check::new(&asked).run().unwrap();
+    assert!(conclusions(&whole)[0].placement.is_none());
+    let report = Check::new(&asked).progress(|now| now.unique <= whole.unique()).run().unwrap();
     assert_eq!(report.why_empty(Property::NoLostWrite), None);
-    STOP.store(true, Ordering::Relaxed);
     assert!(conclusions(&report)[0].placement.is_some());
 }
 

@@ -107,11 +107,14 @@ fn a_holds_names_what_real_nodes_do_beyond_it() {
     assert_eq!(gaps(""), "");
     assert!(gaps("faults.drops = 1").contains("duplicates = 1"));
     assert!(
-        ["suspicions = 1", "timeouts = 1", " delays): add disk-check"]
+        ["timeouts = 1", " delays): add disk-check"]
             .iter()
             .all(|it| gaps("faults.crashes = 1").contains(it))
     );
-    assert!(!gaps("faults = { crashes = 1, disk-check = 'on' }").contains("disk"));
+    // The coarse form covers missed heartbeats, but not with the check of the disk.
+    assert!(!gaps("faults.crashes = 1").contains("suspicions"));
+    let checking = gaps("faults = { crashes = 1, disk-check = 'on' }");
+    assert!(checking.contains("suspicions = 1") && !checking.contains("disk"));
 }
 
 #[test]

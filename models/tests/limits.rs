@@ -2,7 +2,8 @@
 
 use crate::false_holds::scenario;
 use crate::is_thorough;
-use dynamo_models::check::{Check, Report, Runs, Status};
+use dynamo_models::check::internal::gaps_of;
+use dynamo_models::check::{Check, Report, Runs, Status, Verdict};
 use dynamo_models::cluster_model::{Bound, Bounded};
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::{Limits, ProcessMemory};
@@ -115,6 +116,13 @@ fn stop_everywhere(scenario: &Scenario) -> usize {
                 assert!(!is_open || report.limited_by().is_some(), "{limit:?} at {share}: {now}");
                 effective.extend(is_open.then_some(limit));
             }
+            for one in report.judgements.iter().filter(|one| one.verdict == Verdict::Holds) {
+                let gaps = |report| BTreeSet::from_iter(gaps_of(report, one.property));
+                assert!(
+                    gaps(&whole).is_subset(&gaps(&report)),
+                    "{limit:?} at {share} closes a gap"
+                );
+            }
             assert!(bounds.iter().all(|it| it.1 != Runs::All), "{limit:?} at {share}");
             claimed.extend(bounds.iter().filter_map(|it| Some((it.0, it.1.delays()?))));
         }
@@ -140,6 +148,18 @@ fn fallback(rest: &str) -> Scenario {
 #[test]
 fn no_limit_changes_a_verdict_of_the_full_model() {
     stop_everywhere(&fallback(""));
+}
+
+/// The full model decides first, and with a limit on states the coarse form does.
+#[test]
+fn no_limit_closes_a_gap() {
+    let rest = "faults.crashes = 1\nexpect.no-lost-write = 'holds'";
+    let put = scenario("nodes = 3, n = 3, r = 2, w = 2, anti-entropy = 'off'", "put k@0", rest);
+    let [plain, limited] = [None, Some(600)].map(|states| {
+        Check::new(&put).limits(Limits { states, ..Limits::default() }).run().unwrap()
+    });
+    assert_ne!(plain.methods, limited.methods);
+    assert!(gaps_of(&plain, Property::NoLostWrite).eq(gaps_of(&limited, Property::NoLostWrite)));
 }
 
 #[test]

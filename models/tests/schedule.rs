@@ -2,8 +2,8 @@
 
 use crate::false_holds::scenario;
 use crate::named;
-use dynamo_models::check::internal::{as_test, searches, with_status};
-use dynamo_models::check::{Check, Engine, Method, Report, Status};
+use dynamo_models::check::internal::{as_test, conclusions, schedule, searches, with_status};
+use dynamo_models::check::{Check, Engine, Method, Report, Status, Verdict, refutes};
 use dynamo_models::scenario::{Batches, Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_models::trace::{Found, counterexample};
@@ -145,7 +145,7 @@ fn a_hard_line_starves_no_other() {
     let both = Scenario { f: 2, ..both };
     let check = Check::new(&both).engine(Engine::StaterightBfs).progress(|it| it.unique < 100_000);
     let report = check.run().unwrap();
-    let asked = Vec::from_iter(searches(&report).iter().map(|it| it.asked[0]));
+    let asked = Vec::from_iter(searches(&report).iter().filter_map(|it| it.asked.first().copied()));
     assert!(asked.contains(&"durable-f") && asked.last() == Some(&"c1.2 = failed"), "{asked:?}");
 }
 
@@ -173,11 +173,65 @@ fn an_expected_verdict_changes_no_search() {
 }
 
 #[test]
-fn the_first_search_leaves_half_of_the_limit() {
+fn the_first_search_leaves_a_part_of_the_limit() {
     let cart = asking(cart(""), Property::NoLostWrite);
-    let report = Check::new(&cart).limits(up_to(20_000)).run().unwrap();
-    assert_eq!(searches(&report)[0].budget, Some(10_000));
-    assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction));
+    for limit in [1_000, 2_000, 3_000, 5_000, 20_000] {
+        let report = Check::new(&cart).limits(up_to(limit)).run().unwrap();
+        assert!(searches(&report)[0].states < limit * 3 / 4, "{:?}", searches(&report));
+        assert_eq!(report.method(Property::NoLostWrite), Some(Method::Abstraction), "{limit}");
+    }
+}
+
+#[test]
+fn the_manual_has_the_table() {
+    let letters = |text: &str| text.to_lowercase().replace(|it: char| !it.is_alphabetic(), "");
+    let manual = include_str!("../../docs/search.md");
+    let lines = manual.lines().skip_while(|line| !line.starts_with("| row |")).skip(2);
+    let rows = lines.take_while(|line| !line.is_empty()).map(|line| {
+        let line =
+            line.replace("| all |", "| usual, suite, saved, bounded, unreduced, other engine |");
+        letters(&String::from_iter(line.split('|').take(5)))
+    });
+    assert_eq!(Vec::from_iter(rows), Vec::from_iter(schedule().iter().map(|row| letters(row))));
+}
+
+#[test]
+fn the_last_put_refutes_what_the_whole_scenario_hides() {
+    let lost =
+        scenario("nodes = 6, n = 3, r = 2, w = 2", "get k; get k, put k", "faults.disk-losses = 1");
+    let report = Check::new(&asking(lost, Property::Regular)).limits(up_to(100_000)).run().unwrap();
+    let search = searches(&report).iter().find(|search| search.refuted == ["regular"]).unwrap();
+    assert_eq!(search.row, "last-put");
+    let Verdict::Refuted(run) = &report.judgements[0].verdict else { panic!("{report}") };
+    assert!(refutes(&report.model, Property::Regular, run));
+}
+
+#[test]
+fn the_search_for_other_owners_has_a_record_and_keeps_to_the_limit() {
+    let cluster = "nodes = 4, n = 3, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let named = asking(scenario(cluster, "put k@0, get k@1, put k@2", ""), Property::Regular);
+    for (limit, fits) in [(600, false), (100_000, true)] {
+        let report = Check::new(&named).limits(up_to(limit)).run().unwrap();
+        assert!(
+            (1..limit).contains(&states_of(&report, &["other-owners"])),
+            "{:?}",
+            searches(&report)
+        );
+        assert_eq!(conclusions(&report)[0].placement.is_none(), fits);
+    }
+}
+
+#[test]
+fn a_run_of_another_search_is_a_witness() {
+    let cluster = "nodes = 3, n = 3, r = 1, w = 2, quorum = 'strict', read-repair = 'blocking', anti-entropy = 'off'";
+    let why_empty = |other_line: &str| {
+        let never = "'c0.1 = timed-out, c0.2 = v1, c0.3 = none' = 'never'";
+        let rest = format!("faults.crashes = 2\n[outcomes]\n{never}\n{other_line}");
+        let report = Check::new(&scenario(cluster, "put k, get k, get k", &rest)).run().unwrap();
+        conclusions(&report).into_iter().find_map(|verdict| verdict.empty)
+    };
+    assert_eq!(why_empty("'c0.1 = timed-out, c0.2 = v1, c0.3 = v1' = 'possible'"), None);
+    assert!(why_empty("").unwrap().starts_with("an incomplete search has found no run"));
 }
 
 #[test]

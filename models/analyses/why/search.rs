@@ -4,7 +4,7 @@ use super::idle::IdleChoices;
 use super::neighbours::{settings, wrong_choices};
 use super::{Reason, Reasons};
 use crate::check::choose::budgets::{
-    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, THOROUGH_STATES, effort,
+    BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, effort,
 };
 use crate::check::internal::{Conclusion, brief_gaps, conclusion_of_line, conclusion_on, searches};
 use crate::check::{Check, Deadline, Report, Status};
@@ -65,8 +65,12 @@ impl<'a> Search<'a> {
         // With one thread, a search that ends at its limit has always met the same steps.
         let limits = Limits { threads: NonZero::new(1), ..self.limits(states) };
         let holds = |it: &Reasons| it.verdict.status.has_no_run();
-        let report =
-            self.check(&self.asking(scenario, holds)?, variant, limits, states / BOUND_SHARE)?;
+        let report = self.check(
+            &self.asking(scenario, holds)?,
+            variant,
+            limits,
+            Some(states / BOUND_SHARE),
+        )?;
         let idle = idle.all();
         for goal in &mut self.goals {
             goal.skipped = goal.unknown.extract_if(.., |it| idle.contains(it)).collect();
@@ -83,11 +87,11 @@ impl<'a> Search<'a> {
     ) -> Option<()> {
         let scenario = self.report.model.scenario();
         let is_open = |it: &Reasons| it.unknown.contains(choice);
-        let brief = self.check_neighbour(choice, is_open, states, states / BOUND_SHARE)?;
+        let brief = self.check_neighbour(choice, is_open, states, Some(states / BOUND_SHARE))?;
         // For a protection, a run is enough. A remedy needs all the searches of a plain check.
         let is_remedy =
             |it: &Reasons| it.verdict.run.is_some() && status_in(&brief, it).has_no_run();
-        let whole = self.check_neighbour(choice, is_remedy, states, THOROUGH_STATES);
+        let whole = self.check_neighbour(choice, is_remedy, states, None);
         for goal in self.goals.iter_mut().filter(|it| is_open(it)) {
             let report = if is_remedy(goal) { whole.as_ref()? } else { &brief };
             let caveats = match status_in(report, goal) {
@@ -120,11 +124,11 @@ impl<'a> Search<'a> {
         choice: &Choice,
         wanted: impl Fn(&Reasons) -> bool,
         states: u64,
-        owed_states: u64,
+        brief_states: Option<u64>,
     ) -> Option<Report> {
         let model = &self.report.model;
         let neighbour = choice.applied_to(&self.asking(model.scenario(), wanted)?).ok()?;
-        self.check(&neighbour, model.variant().clone(), self.limits(states), owed_states)
+        self.check(&neighbour, model.variant().clone(), self.limits(states), brief_states)
     }
 
     /// `scenario` with only the goals that are `wanted`. `None` if there is none.
@@ -148,7 +152,7 @@ impl<'a> Search<'a> {
         scenario: &Scenario,
         variant: Variant,
         limits: Limits,
-        owed_states: u64,
+        brief_states: Option<u64>,
     ) -> Option<Report> {
         if self.is_stopped || self.deadline.met().is_some() {
             return None;
@@ -157,7 +161,7 @@ impl<'a> Search<'a> {
             self.is_stopped |= !(self.progress)(now);
             !self.is_stopped
         });
-        (check.variant, check.owed_states) = (variant, owed_states);
+        (check.variant, check.brief_states) = (variant, brief_states);
         let report = check.run().ok()?;
         self.effort += effort(searches(&report).iter().map(|it| it.states + it.probes).sum());
         Some(report)

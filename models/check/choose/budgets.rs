@@ -5,16 +5,12 @@ use super::record::Search::{self, Delays, Heartbeats};
 use crate::cluster_model::placements::has_changes;
 use crate::scenario::Scenario;
 
-/// The opening takes about a tenth of a second in each placement.
-pub(crate) const OPENING_BUDGET: u64 = FIRST_BUDGET / GROWTH;
 /// The first round takes about a second in each placement.
 pub(crate) const FIRST_BUDGET: u64 = 40_000;
 /// Searches start again in each round. With this factor, all earlier tries cost a third of the last.
 pub(crate) const GROWTH: u64 = 4;
 /// The last round of a quick check. It fits one placement of a default join with one delay.
 pub(crate) const QUICK_BUDGET: u64 = FIRST_BUDGET * GROWTH.pow(3);
-/// The last round with a budget. Its bounded searches fill several gigabytes.
-pub(crate) const LAST_BUDGET: u64 = FIRST_BUDGET * GROWTH.pow(5);
 pub(crate) const UNLIMITED: u64 = u64::MAX;
 
 /// A bounded search gets this part of a budget, because each of its states stands for several steps.
@@ -25,10 +21,6 @@ pub(crate) const LARGE_BOUND_SHARE: u64 = 2;
 pub(crate) const SAMPLE_SHARE: u64 = 16;
 /// The first search of the full model. Without anti-entropy it takes under a second.
 pub(crate) const FIRST_STATES: u64 = 250_000;
-/// The second search of the full model, for a shortest counterexample.
-pub(crate) const SHORTEST_STATES: u64 = FIRST_BUDGET * GROWTH;
-/// The second search goes up to this many steps deeper than the first.
-pub(crate) const SHORTEST_LEVELS: usize = 3;
 /// The most that one search spends to make a "holds" stronger. The suite's largest model fits.
 pub(crate) const THOROUGH_STATES: u64 = 640_000;
 

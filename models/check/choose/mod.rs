@@ -1,16 +1,16 @@
-//! Chooses the next search. The choice and the verdicts are functions of the records so far.
+//! Chooses the next search. Each file uses only those above it.
 //!
 //! | file | job |
 //! |---|---|
-//! | `question.rs`, `placed.rs` | the input: goals, and a model for each placement |
-//! | `record.rs`, `verdicts.rs` | what a search leaves, and the verdicts that follow |
-//! | `schedule.rs` | the order of the searches |
-//! | `opening.rs`, `rows.rs`, `owed.rs` | when each search is due |
-//! | `budgets.rs`, `tries.rs`, `storage.rs` | what a search may spend, what it has spent, and where it keeps its states |
+//! | `goal.rs`, `record.rs` | what a search seeks, and what it leaves |
+//! | `budgets.rs`, `storage.rs` | what it may spend, and where it keeps its states |
+//! | `placed.rs`, `question.rs` | the input: a task for each placement |
+//! | `tries.rs`, `extra.rs`, `verdicts.rs` | what the records say, what a "holds" still needs, and the verdicts |
+//! | `turn.rs`, `rows.rs`, `schedule.rs` | when each search is due, and the table of their order |
 
 pub(crate) mod budgets;
-pub(crate) mod opening;
-pub(crate) mod owed;
+pub(crate) mod extra;
+pub(crate) mod goal;
 pub(crate) mod placed;
 pub(crate) mod question;
 pub(crate) mod record;
@@ -18,4 +18,5 @@ pub(crate) mod rows;
 pub(crate) mod schedule;
 pub(crate) mod storage;
 pub(crate) mod tries;
+pub(crate) mod turn;
 pub(crate) mod verdicts;

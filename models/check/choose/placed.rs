@@ -3,6 +3,7 @@
 use crate::cluster_model::internal::{kind_of_placement, model_like};
 use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
+use crate::scenario::internal::Down;
 use crate::scenario::{Scenario, Sought, Switch};
 use std::collections::BTreeSet;
 
@@ -60,6 +61,19 @@ impl Placed {
             .into_iter()
             .partition(|it| kind_of_placement(it).is_none_or(|kind| kinds.insert(kind)));
         [first, similar].concat()
+    }
+
+    /// The placements for each choice of the nodes that are down. Most scenarios have one choice.
+    pub(crate) fn choices(&self) -> Vec<(Down, Vec<&ClusterModel>)> {
+        let mut choices: Vec<(Down, Vec<_>)> = Vec::new();
+        for model in &self.models {
+            let down = Down::of(&model.scenario().faults).chosen();
+            match choices.iter_mut().find(|it| it.0 == down) {
+                Some((_, models)) => models.push(model),
+                None => choices.push((down, vec![model])),
+            }
+        }
+        choices
     }
 
     /// The owners of the keys in each placement.

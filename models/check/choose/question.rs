@@ -1,29 +1,15 @@
 //! The input of the loop. Every verb and the library turn their arguments into a [`Question`].
 
 use super::budgets::{THOROUGH_STATES, first_states};
+use super::goal::Goal;
 use super::placed::Placed;
 use super::record::Record;
 use super::storage::Storage;
 use crate::check::deadline::Deadline;
 use crate::check::monitor::OwnProperties;
-use crate::cluster_model::{Action, Class, ClusterModel, internal::dropping_hopeless};
-use crate::scenario::{Mechanism, Property, Scenario, Sought};
+use crate::cluster_model::{Action, ClusterModel, internal::dropping_hopeless};
+use crate::scenario::{Property, Scenario, Sought};
 use crate::search::Marks;
-
-/// The loop finds a run for each goal, or shows that there is none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Goal {
-    Violation(Property),
-    Outcome(Sought),
-    /// One run that uses all these mechanisms.
-    Example(Marks),
-    /// A state that violates a user's invariant, or that meets a user's wanted condition.
-    #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
-    Own {
-        name: &'static str,
-        is_wanted: bool,
-    },
-}
 
 /// Goals that one model can judge together. Each pass has its own count for the limit on states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +33,8 @@ pub(crate) struct Task {
     pub(crate) records: Vec<Record>,
     /// Whether an earlier task asks the same properties in another placement.
     pub(crate) is_further_placement: bool,
-    /// The largest budget of a search in `owed.rs`.
-    pub(crate) owed_states: u64,
+    /// The largest budget of a search in `extra.rs`.
+    pub(crate) extra_states: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,49 +63,11 @@ pub(crate) struct Question<'a> {
     /// Whether the abstraction and parts of the model may be searched before the full model.
     pub(crate) takes_shortcuts: bool,
     pub(crate) is_quick: bool,
+    /// Whether the caller shows no gaps of a "holds", so that nothing needs to close them.
+    pub(crate) is_brief: bool,
     /// Whether the search with heartbeats adds the check of the disk. Its runs then have their own model.
     pub(crate) checks_disks: bool,
     pub(crate) reports_premises: bool,
-    /// Whether the report tries no other placement than those of the scenario.
-    pub(crate) keeps_placement: bool,
-}
-
-impl Goal {
-    /// The flag that the model sets in a state that meets this goal. The released types of the model
-    /// have no flag for an outcome, see [`Scenario::seeking`].
-    pub(crate) fn flag(self) -> Property {
-        match self {
-            Goal::Violation(property) => property,
-            Goal::Outcome(_) => Property::Linearizable,
-            Goal::Own { .. } | Goal::Example(_) => unreachable!("the model has no flag for it"),
-        }
-    }
-
-    pub(crate) fn class(self) -> Class {
-        if let Goal::Violation(property) = self { Class::of(property) } else { Class::Safety }
-    }
-
-    pub(crate) fn has_flag(self) -> bool {
-        matches!(self, Goal::Violation(_) | Goal::Outcome(_))
-    }
-
-    pub(crate) fn name(self, scenario: &Scenario) -> &'static str {
-        match self {
-            Goal::Violation(property) => property.name(),
-            Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
-            Goal::Outcome(_) => "another outcome",
-            Goal::Example(marks) => mechanisms(marks).first().map_or("a run", |it| it.name()),
-            Goal::Own { name, .. } => name,
-        }
-    }
-}
-
-pub(crate) fn marks(mechanisms: &[Mechanism]) -> Marks {
-    Marks(mechanisms.iter().fold(0, |all, it| all | 1 << *it as u32))
-}
-
-pub(crate) fn mechanisms(marks: Marks) -> Vec<Mechanism> {
-    Mechanism::ALL.iter().copied().filter(|it| marks.has(*it as u32)).collect()
 }
 
 impl Task {
@@ -134,8 +82,8 @@ impl Task {
     }
 
     pub(crate) fn with_goals(pass: Pass, model: ClusterModel, goals: Vec<Goal>) -> Task {
-        let (records, owed_states) = (Vec::new(), THOROUGH_STATES);
-        Task { pass, model, goals, records, is_further_placement: false, owed_states }
+        let (records, extra_states) = (Vec::new(), THOROUGH_STATES);
+        Task { pass, model, goals, records, is_further_placement: false, extra_states }
     }
 }
 
@@ -154,9 +102,9 @@ impl<'a> Question<'a> {
             is_test: false,
             takes_shortcuts: true,
             is_quick: false,
+            is_brief: false,
             checks_disks: true,
             reports_premises: false,
-            keeps_placement: false,
         }
     }
 
@@ -182,11 +130,6 @@ impl<'a> Question<'a> {
         }
     }
 
-    /// A test keeps to the full model, and a search for every way cannot end at its first run.
-    pub(crate) fn wants_early_verdicts(&self) -> bool {
-        !self.is_test && self.aim != Aim::EveryWay
-    }
-
     /// Lets all runs begin with `past`.
     pub(crate) fn continue_after(&mut self, past: Vec<Action>) {
         for Task { model, .. } in &mut self.tasks {
@@ -194,6 +137,10 @@ impl<'a> Question<'a> {
             *model = model.clone().continued(&state);
         }
         self.past = Some(past);
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = &Record> {
+        self.tasks.iter().flat_map(|task| &task.records)
     }
 
     pub(crate) fn tasks_in(&self, pass: Pass) -> impl Iterator<Item = &Task> + Clone {

@@ -1,6 +1,6 @@
 //! Each search leaves one [`Record`]. The verdicts read nothing else.
 
-use super::question::Goal;
+use super::goal::Goal;
 use crate::cluster_model::internal::RealPuts;
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{FaultCounts, Property};
@@ -12,17 +12,16 @@ use std::time::Duration;
 pub(crate) enum Search {
     Full,
     Coarse(RealPuts),
-    /// The runs with the contacts of an alarm of the coarse form.
-    Alarm(Property),
-    AlarmWalks(Property),
     Abstraction,
     /// The runs with the contacts and faults of a [`Candidate`].
-    Candidate(Property, FaultCounts),
-    CandidateWalks(FaultCounts),
+    Candidate(Property, Option<FaultCounts>),
+    CandidateWalks(Property, Option<FaultCounts>),
     Delays(u8),
     Heartbeats(u8),
     Selected,
     Walks,
+    /// Walks in which the requests before the last put have ended without a fault.
+    LastPutWalks,
     Livelocks,
     Races,
     /// The runs that were found for other goals.
@@ -35,9 +34,11 @@ pub(crate) struct Plan {
     pub(crate) search: Search,
     /// The most states and probes together; for random walks, the steps.
     pub(crate) budget: u64,
-    /// Whether only this kind of search is still missing for a "holds". It is outside the limit on
-    /// states, so that a limit of the model's size gives a verdict.
-    pub(crate) is_owed: bool,
+    /// Whether the search only widens a "holds". It is outside the limit on states, so that a limit of
+    /// the model's size gives a verdict.
+    pub(crate) is_extra: bool,
+    /// The name of its row in the schedule.
+    pub(crate) row: &'static str,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +74,8 @@ impl Run {
 pub(crate) struct Candidate {
     pub(crate) goal: Goal,
     pub(crate) outline: Vec<Action>,
-    pub(crate) faults: FaultCounts,
+    /// `None` for any faults, because a request that the coarse form guesses spends none.
+    pub(crate) faults: Option<FaultCounts>,
 }
 
 pub(crate) struct Record {
@@ -89,8 +91,6 @@ pub(crate) struct Record {
     pub(crate) time: Duration,
     pub(crate) runs: Vec<Run>,
     pub(crate) candidates: Vec<Candidate>,
-    /// The counterexamples of the coarse form.
-    pub(crate) alarms: Vec<Candidate>,
     /// The goals for which this set has nothing beyond `runs` and `candidates`.
     pub(crate) cleared: Vec<Goal>,
     /// Why the abstraction has not decided everything.
@@ -103,12 +103,12 @@ impl Search {
             Search::Full => "full",
             Search::Coarse(_) => "coarse",
             Search::Abstraction => "abstraction",
-            Search::Alarm(_) | Search::Candidate(..) => "candidate",
-            Search::AlarmWalks(_) | Search::CandidateWalks(_) => "candidate-walks",
+            Search::Candidate(..) => "candidate",
+            Search::CandidateWalks(..) => "candidate-walks",
             Search::Delays(_) => "delays",
             Search::Heartbeats(_) => "heartbeats",
             Search::Selected => "selected",
-            Search::Walks => "walks",
+            Search::Walks | Search::LastPutWalks => "walks",
             Search::Livelocks => "livelocks",
             Search::Races => "races",
             Search::OtherRuns => "other-runs",
@@ -125,34 +125,29 @@ impl Search {
     }
 
     pub(crate) fn is_random(self) -> bool {
-        matches!(self, Search::AlarmWalks(_) | Search::CandidateWalks(_) | Search::Walks)
+        matches!(self, Search::CandidateWalks(..) | Search::Walks | Search::LastPutWalks)
     }
 
     pub(crate) fn adds_heartbeats(self) -> bool {
-        matches!(
-            self,
-            Search::AlarmWalks(_) | Search::Heartbeats(_) | Search::Selected | Search::Walks
-        )
+        use Search::{CandidateWalks, Heartbeats, LastPutWalks, Selected, Walks};
+        matches!(self, CandidateWalks(_, None) | Heartbeats(_) | Selected | Walks | LastPutWalks)
     }
 }
 
 impl Record {
     pub(crate) fn new(number: usize, plan: Plan, asked: Vec<Goal>) -> Record {
-        let (probes, time, runs, candidates, alarms, cleared, doubt) = Default::default();
-        let (end, counts) = (End::Refused, Exploration::empty());
         Record {
             number,
             plan,
             asked,
-            end,
-            counts,
-            probes,
-            time,
-            runs,
-            candidates,
-            alarms,
-            cleared,
-            doubt,
+            end: End::Refused,
+            counts: Exploration::empty(),
+            probes: 0,
+            time: Duration::ZERO,
+            runs: Vec::new(),
+            candidates: Vec::new(),
+            cleared: Vec::new(),
+            doubt: None,
         }
     }
 
@@ -168,6 +163,6 @@ impl Record {
     pub(crate) fn has_finished(&self, goal: Goal) -> bool {
         matches!(self.end, End::Complete | End::AllFound | End::Refused)
             || self.cleared.contains(&goal)
-            || self.alarms.iter().any(|it| it.goal == goal)
+            || self.candidates.iter().any(|one| one.goal == goal && one.faults.is_none())
     }
 }

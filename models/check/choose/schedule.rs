@@ -1,138 +1,105 @@
-//! Chooses the next search from the records so far. `docs/search.md` explains the order.
+//! Chooses the next search from the records so far: that of the first row of [`TABLE`] that has one.
 //!
-//! Each mode of a check has a table of rows, and the first row that has a search to do runs next.
 //! Budgets count states, so without a limit on time the choice is the same on every machine.
 
-use super::budgets::{
-    FIRST_BUDGET, GROWTH, LAST_BUDGET, OPENING_BUDGET, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, cost,
-    effort,
-};
-use super::question::{Goal, Question, Task};
+use super::budgets::{FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, cost, effort};
+use super::goal::Goal;
+use super::question::{Aim, Question, Task};
 use super::record::Plan;
-use super::rows::{self, Turn};
 use super::storage::Storage;
-use super::{opening, owed};
-use Row::{Found, Open, Owed};
+use super::turn::Mode::{self, Bounded, OtherEngine, Saved, Suite, Unreduced, Usual};
+use super::turn::Phase::{self, Last, Opening, Rounds};
+use super::turn::Turn;
+use super::{extra, rows};
+use crate::cluster_model::internal::kind_of_placement;
+use Goals::{Covered, Found, Open};
 use std::collections::BTreeMap;
 
-#[derive(Clone, Copy)]
-enum Row {
-    /// For a goal whose runs no search has covered yet.
-    Open(fn(&Turn<'_>) -> Option<Plan>),
-    /// For a goal that has a run.
-    Found(fn(&Turn<'_>) -> Option<Plan>),
-    /// For a goal that lacks only the searches with heartbeats.
-    Owed(fn(&Task, Goal) -> Option<Plan>),
+/// A goal is found if it has a run. It is covered if a search has covered the scenario as it is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Goals {
+    Found,
+    Open,
+    Covered,
 }
 
-const OPENING: &[Row] = &[
-    Found(rows::shortest),
-    Open(opening::full),
-    Open(opening::no_delay),
-    Open(opening::walks),
-    Open(opening::coarse),
-    Open(rows::alarm),
-    Open(opening::one_delay),
-    Open(opening::coarse_for_all),
+type Row = (&'static str, Goals, &'static [Phase], &'static [Mode], fn(&Turn<'_>) -> Option<Plan>);
+
+const ALL_MODES: &[Mode] = &[Usual, Suite, Saved, Bounded, Unreduced, OtherEngine];
+
+#[rustfmt::skip]
+const TABLE: &[Row] = &[
+    ("shortest",         Found,   &[Opening, Rounds],       &[Usual],                           rows::shortest),
+    ("first",            Open,    &[Opening, Rounds],       &[Usual, Suite, Saved, Unreduced],  rows::first),
+    ("no-delay",         Open,    &[Opening],               &[Usual, Bounded],                  rows::no_delay),
+    ("first-walks",      Open,    &[Opening],               &[Usual],                           rows::first_walks),
+    ("candidates",       Open,    &[Opening, Rounds, Last], &[Usual, Suite, Saved],             rows::candidates),
+    ("coarse",           Open,    &[Opening, Rounds, Last], &[Usual],                           rows::coarse),
+    ("last-put",         Open,    &[Opening],               &[Usual],                           rows::last_put),
+    ("abstraction",      Open,    &[Rounds, Last],          &[Usual, Suite, Saved],             rows::abstraction),
+    ("delays",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::delays),
+    ("within-bound",     Open,    &[Rounds, Last],          &[Bounded],                         rows::within_bound),
+    ("heartbeats",       Open,    &[Rounds],                &[Usual, Suite, Saved, Bounded],    rows::heartbeats),
+    ("extra-heartbeats", Covered, &[Rounds, Last],          ALL_MODES,                          |turn| extra::heartbeats(turn.task, turn.goal)),
+    ("extra-coarse",     Covered, &[Rounds, Last],          &[Usual],                           rows::extra_coarse),
+    ("full",             Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Unreduced, OtherEngine], rows::full),
+    ("samples",          Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::samples),
+    ("extra-samples",    Covered, &[Rounds, Last],          ALL_MODES,                          |turn| extra::samples(turn.task, turn.goal)),
+    ("probes",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::probes),
+    ("livelocks",        Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::livelocks),
+    ("races",            Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::races),
 ];
 
-const BOUNDED_OPENING: &[Row] = &[Open(opening::no_delay)];
+/// The name, the goals, the phases and the modes of each row, for the test of `docs/search.md`.
+pub fn schedule() -> Vec<String> {
+    TABLE.iter().map(|row| format!("{} {:?} {:?} {:?}", row.0, row.1, row.2, row.3)).collect()
+}
 
-const USUAL: &[Row] = &[
-    Found(rows::shortest),
-    Open(rows::first_in_half_the_limit),
-    Open(rows::rest_of_first),
-    Open(rows::alarm),
-    Open(rows::coarse),
-    Open(rows::abstraction),
-    Open(rows::candidates),
-    Open(rows::delays),
-    Open(rows::heartbeats),
-    Owed(owed::heartbeats),
-    Open(rows::full_or_higher_bound),
-    Open(rows::samples),
-    Owed(owed::samples),
-    Open(rows::probes),
-    Open(rows::livelocks),
-    Open(rows::races),
-];
-
-/// The full model waits for the last round, because it has its own files.
-const SAVED: &[Row] = &[
-    Open(rows::first),
-    Open(rows::abstraction),
-    Open(rows::candidates),
-    Open(rows::delays),
-    Open(rows::heartbeats_if_saved),
-    Owed(owed::heartbeats),
-    Open(rows::samples_if_saved),
-    Owed(owed::samples),
-    Open(rows::probes),
-    Open(rows::livelocks),
-    Open(rows::races),
-];
-
-/// The last round of both tables above.
-const WITHOUT_BUDGET: &[Row] = &[
-    Open(rows::coarse),
-    Open(rows::abstraction),
-    Open(rows::candidates),
-    Owed(owed::heartbeats),
-    Open(rows::full),
-    Owed(owed::samples),
-];
-
-const WITHOUT_SHORTCUTS: &[Row] =
-    &[Open(rows::first), Owed(owed::heartbeats), Open(rows::full), Owed(owed::samples)];
-
-const BOUNDED: &[Row] = &[
-    Open(rows::within_bound),
-    Open(rows::heartbeats),
-    Owed(owed::heartbeats),
-    Owed(owed::samples),
-];
-
-const OTHER_ENGINE: &[Row] =
-    &[Open(rows::full_at_once), Owed(owed::heartbeats), Owed(owed::samples)];
+/// A phase, and the budget in states.
+pub(crate) type Round = (Phase, u64);
 
 impl Question<'_> {
-    fn table(&self, task: &Task, round: u64) -> &'static [Row] {
+    fn mode(&self, task: &Task) -> Mode {
         let storage = self.storage_of(task);
         // A saved check keeps half of its time for the search that it can resume.
         let is_late = storage.is_saved() && self.deadline.halved().met().is_some();
-        if round == OPENING_BUDGET {
-            match self.scenario.delays() {
-                _ if !self.has_opening(task) => &[],
-                Some(_) => BOUNDED_OPENING,
-                None => OPENING,
-            }
-        } else if self.scenario.delays().is_some() {
-            BOUNDED
-        } else if storage == Storage::OtherEngine {
-            OTHER_ENGINE
-        } else if !self.takes_shortcuts || is_late {
-            WITHOUT_SHORTCUTS
-        } else if round == UNLIMITED {
-            WITHOUT_BUDGET
-        } else if storage.is_saved() {
-            SAVED
-        } else {
-            USUAL
+        match storage {
+            _ if self.scenario.delays().is_some() => Bounded,
+            Storage::OtherEngine => OtherEngine,
+            _ if !self.takes_shortcuts || is_late => Unreduced,
+            Storage::Kept(_) | Storage::Spilled(_) => Saved,
+            _ if self.is_thorough() => Suite,
+            Storage::Memory(_) => Usual,
         }
     }
 
-    /// The budget of each round.
-    pub(crate) fn rounds(&self) -> Vec<u64> {
-        let is_brief = self.is_quick || !self.takes_shortcuts || self.storage.is_saved();
-        let last = if is_brief { QUICK_BUDGET } else { LAST_BUDGET };
-        let mut rounds = vec![OPENING_BUDGET];
-        let mut budget = FIRST_BUDGET;
-        while budget <= last {
-            rounds.push(budget);
-            budget *= GROWTH;
+    /// A test keeps to the full model, and a search for every way cannot end at its first run.
+    fn is_thorough(&self) -> bool {
+        self.is_test || self.aim == Aim::EveryWay
+    }
+
+    /// In a change, one placement of each kind is enough.
+    fn has_opening(&self, task: &Task) -> bool {
+        if !self.takes_shortcuts
+            || self.is_thorough()
+            || !matches!(self.storage, Storage::Memory(_))
+        {
+            return false;
         }
+        let Some(kind) = kind_of_placement(&task.model) else { return true };
+        let first = self.tasks_in(task.pass).find(|it| kind_of_placement(&it.model) == Some(kind));
+        first.is_some_and(|first| std::ptr::eq(first, task))
+    }
+
+    /// The bounded searches of the largest round fill several gigabytes.
+    pub(crate) fn rounds(&self) -> Vec<Round> {
+        let has_few = self.is_quick || !self.takes_shortcuts || self.storage.is_saved();
+        let most = if has_few { QUICK_BUDGET } else { QUICK_BUDGET * GROWTH * GROWTH };
+        let budgets = (0..).map(|round| FIRST_BUDGET * GROWTH.pow(round));
+        let mut rounds = vec![(Opening, FIRST_BUDGET / GROWTH)];
+        rounds.extend(budgets.take_while(|budget| *budget <= most).map(|budget| (Rounds, budget)));
         if !self.is_quick {
-            rounds.push(UNLIMITED);
+            rounds.push((Last, UNLIMITED));
         }
         rounds
     }
@@ -142,21 +109,25 @@ impl Question<'_> {
         self.tasks.iter().map(states).map(effort).sum::<u64>() >= QUICK_EFFORT
     }
 
-    /// The next search of `task` in the round with this budget, and the goals that want it.
-    pub(crate) fn next(&self, task: &Task, round: u64) -> Option<(Plan, Vec<Goal>)> {
-        let has_ended = self.ended_by(task.pass).is_some();
-        let (found, open): (Vec<_>, Vec<_>) = task.goals.iter().partition(|it| self.is_found(**it));
-        for &row in self.table(task, round) {
+    /// The next search of `task` in this round, and the goals that want it.
+    pub(crate) fn next(&self, task: &Task, (phase, budget): Round) -> Option<(Plan, Vec<Goal>)> {
+        if phase == Opening && !self.has_opening(task) {
+            return None;
+        }
+        let mode = self.mode(task);
+        let kinds = Vec::from_iter(task.goals.iter().map(|goal| (*goal, self.kind(task, *goal))));
+        for &(row, goals, phases, modes, due) in TABLE {
+            if !phases.contains(&phase) || !modes.contains(&mode) {
+                continue;
+            }
             let mut wanted: BTreeMap<Plan, Vec<Goal>> = BTreeMap::new();
-            for &goal in if let Found(_) = row { &found } else { &open } {
-                let plan = match (row, self.covering_search(task, goal)) {
-                    (Open(row) | Found(row), None) if !has_ended => {
-                        row(&Turn { question: self, task, goal, round })
-                    }
-                    (Owed(row), Some(_)) if !task.is_cut_short(goal) => row(task, goal),
-                    _ => None,
-                };
-                if let Some(plan) = plan {
+            for &(goal, _) in kinds.iter().filter(|(_, kind)| *kind == Some(goals)) {
+                let turn = Turn { question: self, task, goal, mode, phase, budget };
+                // A saved check skips rows when time is short, and that must not change a verdict.
+                if let Some(plan) = due(&turn)
+                    && (mode != Saved || extra::includes(task, goal, plan))
+                {
+                    let plan = Plan { row, is_extra: goals == Covered, ..plan };
                     wanted.entry(plan).or_default().push(goal);
                 }
             }
@@ -167,9 +138,17 @@ impl Question<'_> {
         None
     }
 
+    /// `None` if `task` has nothing more to do for `goal`.
+    fn kind(&self, task: &Task, goal: Goal) -> Option<Goals> {
+        if self.covering_search(task, goal).is_some() {
+            return (!self.is_found(goal) && !task.is_cut_short(goal)).then_some(Covered);
+        }
+        self.ended_by(task.pass).is_none().then(|| if self.is_found(goal) { Found } else { Open })
+    }
+
     /// Whether a larger budget would give `task` another search.
     pub(crate) fn is_paused(&self, task: &Task) -> bool {
-        if self.next(task, UNLIMITED).is_some() {
+        if self.next(task, (Last, UNLIMITED)).is_some() {
             return true;
         }
         let had_one_try = self.is_quick && self.storage_of(task) == Storage::OtherEngine;

@@ -1,9 +1,12 @@
-//! A task's earlier tries of a search: whether one has finished, and which budget was too small.
+//! What the records of one task say: which searches have finished, and which budgets were too small.
 
 use super::budgets::UNLIMITED;
-use super::question::{Goal, Task};
+use super::goal::Goal;
+use super::question::Task;
 use super::record::{End, Plan, Record, Search};
 use crate::cluster_model::Class;
+use crate::search::Marks;
+use std::collections::BTreeMap;
 
 impl Task {
     /// The plan for `search`, if it can get further with `budget` than before.
@@ -11,7 +14,7 @@ impl Task {
         if self.has_finished(search, goal) || self.spent(search, goal) >= budget {
             return None;
         }
-        Some(Plan { search, budget, is_owed: false })
+        Some(Plan { search, budget, is_extra: false, row: "" })
     }
 
     pub(crate) fn complete(&self, search: Search) -> Option<&Record> {
@@ -53,5 +56,36 @@ impl Task {
             });
         }
         most
+    }
+
+    pub(super) fn searches_that_cleared(&self, goal: Goal) -> impl Iterator<Item = Search> {
+        self.records.iter().filter(move |it| it.cleared.contains(&goal)).map(|it| it.plan.search)
+    }
+
+    /// Whether a search has covered all runs with missed heartbeats too.
+    pub(crate) fn covers_heartbeats(&self, goal: Goal) -> bool {
+        self.searches_that_cleared(goal).any(|it| matches!(it, Search::Coarse(_)))
+    }
+
+    /// The most delays with which this kind of search has cleared `goal`.
+    pub(crate) fn bound(&self, kind: fn(u8) -> Search, goal: Goal) -> Option<u8> {
+        self.searches_that_cleared(goal)
+            .filter_map(|it| it.delays().filter(|delays| kind(*delays) == it))
+            .max()
+    }
+
+    /// The largest try of each search, so that a restart counts no state twice.
+    pub(crate) fn counted(&self) -> impl Iterator<Item = &Record> {
+        let mut all = Vec::from_iter(self.records.iter().filter(|it| !it.plan.is_extra));
+        all.sort_by_key(|it| (it.states(), it.counts.progress.generated));
+        BTreeMap::from_iter(all.into_iter().map(|it| (it.plan.search, it))).into_values().rev()
+    }
+
+    pub(crate) fn marks(&self) -> Marks {
+        self.records.iter().fold(Marks::default(), |all, it| all.with(it.counts.marks))
+    }
+
+    pub(crate) fn has_reached_all(&self) -> bool {
+        self.marks().include(self.model.wanted())
     }
 }

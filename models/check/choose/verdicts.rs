@@ -3,12 +3,41 @@
 //! A goal has no run if each placement has a search that covers all runs, and owes no search with
 //! heartbeats. A limit can only take records away, so it can only make a verdict inconclusive.
 
-use super::question::{Aim, Goal, Pass, Question, Task};
+use super::goal::Goal;
+use super::question::{Aim, Pass, Question, Task};
 use super::record::{Candidate, Record, Run, Search};
-use crate::check::{Method, Runs, Verdict};
+use crate::check::{Runs, Verdict};
 use crate::scenario::FaultCounts;
-use crate::search::{Marks, Stopped};
-use std::collections::BTreeMap;
+use crate::search::Stopped;
+
+/// The search that gave a verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Method {
+    /// An exhaustive search of the whole model.
+    Exhaustive,
+    /// A search of an over-approximation, which allows all runs of the model and more. It can only
+    /// give `holds`.
+    Abstraction,
+    /// A search of a subset of the model's runs. It can only give `refuted`, and a shorter
+    /// counterexample may exist.
+    Narrowed,
+    /// A search of all runs within the scenario's [bound on delays](crate::scenario::Scenario::delays). It gives
+    /// `holds` for these runs only.
+    Bounded,
+}
+
+impl Method {
+    /// The name in reports and JSON, such as `exhaustive`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Method::Exhaustive => "exhaustive",
+            Method::Abstraction => "abstraction",
+            Method::Narrowed => "narrowed",
+            Method::Bounded => "bounded",
+        }
+    }
+}
 
 impl Question<'_> {
     pub(crate) fn verdict(&self, goal: Goal) -> (Verdict, Option<Method>) {
@@ -65,9 +94,7 @@ impl Question<'_> {
         task.searches_that_cleared(goal).find_map(|search| match search {
             Search::Full => Some(Method::Exhaustive),
             Search::Coarse(_) => Some(Method::Abstraction),
-            Search::Abstraction if self.unconfirmed(task, goal).next().is_none() => {
-                Some(Method::Abstraction)
-            }
+            Search::Abstraction if !self.is_in_doubt(task, goal) => Some(Method::Abstraction),
             Search::Delays(delays) if self.scenario.delays() == Some(delays) => {
                 Some(Method::Bounded)
             }
@@ -82,7 +109,14 @@ impl Question<'_> {
         goal: Goal,
     ) -> impl Iterator<Item = &'t Candidate> {
         let all = task.records.iter().flat_map(|it| &it.candidates);
-        all.filter(move |it| it.goal == goal && !self.is_covered(goal, it.faults))
+        all.filter(move |it| {
+            it.goal == goal && !self.is_covered(goal, it.faults.unwrap_or_default())
+        })
+    }
+
+    /// Whether the usual form of the abstraction has a candidate without a real run.
+    pub(crate) fn is_in_doubt(&self, task: &Task, goal: Goal) -> bool {
+        self.unconfirmed(task, goal).any(|candidate| candidate.faults.is_some())
     }
 
     /// The runs that do not meet `goal`. A bound counts only if it was searched with heartbeats too.
@@ -101,54 +135,10 @@ impl Question<'_> {
     }
 
     /// The limit that has ended `pass`. Memory and a probe's limit end only one kind of search. Each
-    /// worker of a team runs the owed searches by its own clock, so they must not end it either.
+    /// worker of a team runs the extra searches by its own clock, so they must not end it either.
     pub(crate) fn ended_by(&self, pass: Pass) -> Option<Stopped> {
-        let all = self.tasks_in(pass).flat_map(|task| &task.records).filter(|it| !it.plan.is_owed);
+        let all = self.tasks_in(pass).flat_map(|task| &task.records).filter(|it| !it.plan.is_extra);
         all.filter_map(Record::limit)
             .find(|it| ![Stopped::Memory, Stopped::StatesAhead].contains(it))
-    }
-}
-
-impl Task {
-    fn searches_that_cleared(&self, goal: Goal) -> impl Iterator<Item = Search> {
-        self.records.iter().filter(move |it| it.cleared.contains(&goal)).map(|it| it.plan.search)
-    }
-
-    pub(crate) fn alarm(&self, goal: Goal) -> Option<&Candidate> {
-        self.records.iter().flat_map(|it| &it.alarms).find(|it| it.goal == goal)
-    }
-
-    /// Whether a search has covered all runs with missed heartbeats too.
-    pub(crate) fn covers_heartbeats(&self, goal: Goal) -> bool {
-        self.searches_that_cleared(goal).any(|it| matches!(it, Search::Coarse(_)))
-    }
-
-    /// The most delays with which this kind of search has cleared `goal`.
-    pub(crate) fn bound(&self, kind: fn(u8) -> Search, goal: Goal) -> Option<u8> {
-        self.searches_that_cleared(goal)
-            .filter_map(|it| it.delays().filter(|delays| kind(*delays) == it))
-            .max()
-    }
-
-    /// Whether a limit has stopped a search with heartbeats. No other search makes up for that.
-    pub(crate) fn is_cut_short(&self, goal: Goal) -> bool {
-        let wider = self.records.iter().filter(|it| it.plan.search.adds_heartbeats());
-        let mut stopped = wider.filter(|it| it.limit().is_some() && it.asked.contains(&goal));
-        self.needs_heartbeats(goal) && stopped.any(|it| !it.has_finished(goal))
-    }
-
-    /// The largest try of each search, so that a restart counts no state twice.
-    pub(crate) fn counted(&self) -> impl Iterator<Item = &Record> {
-        let mut all = Vec::from_iter(self.records.iter().filter(|it| !it.plan.is_owed));
-        all.sort_by_key(|it| (it.states(), it.counts.progress.generated));
-        BTreeMap::from_iter(all.into_iter().map(|it| (it.plan.search, it))).into_values().rev()
-    }
-
-    pub(crate) fn marks(&self) -> Marks {
-        self.records.iter().fold(Marks::default(), |all, it| all.with(it.counts.marks))
-    }
-
-    pub(crate) fn has_reached_all(&self) -> bool {
-        self.marks().include(self.model.wanted())
     }
 }

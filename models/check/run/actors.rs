@@ -3,8 +3,9 @@
 use super::caches::Extras;
 use super::searches::Searcher;
 use crate::check::Engine;
+use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
-use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::{Run, Search};
 use crate::cluster_model::{Action, ClusterModel, ModelError};
 use crate::search::Progress;

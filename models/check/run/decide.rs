@@ -1,41 +1,13 @@
 //! Runs the loop on one model that the caller has built.
 
-use crate::check::Verdict;
+use super::summary::Searched;
 use crate::check::choose::budgets::FIRST_STATES;
 use crate::check::choose::question::{Aim, Question, Task};
 use crate::check::deadline::Deadline;
+use crate::check::{Method, Verdict};
 use crate::cluster_model::{Action, ClusterModel};
 use crate::scenario::{Property, Switch};
 use crate::search::{Exploration, Limits, Progress};
-
-/// The search that gave a verdict.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Method {
-    /// An exhaustive search of the whole model.
-    Exhaustive,
-    /// A search of an over-approximation, which allows all runs of the model and more. It can only
-    /// give `holds`.
-    Abstraction,
-    /// A search of a subset of the model's runs. It can only give `refuted`, and a shorter
-    /// counterexample may exist.
-    Narrowed,
-    /// A search of all runs within the scenario's [bound on delays](crate::scenario::Scenario::delays). It gives
-    /// `holds` for these runs only.
-    Bounded,
-}
-
-impl Method {
-    /// The name in reports and JSON, such as `exhaustive`.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Method::Exhaustive => "exhaustive",
-            Method::Abstraction => "abstraction",
-            Method::Narrowed => "narrowed",
-            Method::Bounded => "bounded",
-        }
-    }
-}
 
 /// The aim and the limits of the searches on one model.
 #[doc(hidden)]
@@ -94,9 +66,19 @@ pub fn decide(
     strategy: Strategy,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Decision {
+    decide_with_searches(model, asked, strategy, report).0
+}
+
+/// Like [`decide`], with the record of each search.
+pub fn decide_with_searches(
+    model: &ClusterModel,
+    asked: &[Property],
+    strategy: Strategy,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> (Decision, Vec<Searched>) {
     let mut question = Question { checks_disks: false, ..strategy.question(model, asked) };
     question.answer(report);
-    question.decision(question.tasks[0].pass, model)
+    (question.decision(question.tasks[0].pass, model), Searched::all(&question))
 }
 
 /// Like [`decide`], with the check of the disk. Also returns the model of each counterexample.
@@ -125,6 +107,7 @@ impl Strategy {
             tasks,
             aim,
             first_states,
+            is_brief: true,
             ..Question::new(model.scenario(), Deadline::start(limits))
         }
     }

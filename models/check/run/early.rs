@@ -1,7 +1,8 @@
 //! Announces results while a large scenario is still being searched.
 
 use super::rounds::Event;
-use crate::check::choose::question::{Goal, Question, Task};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::{Question, Task};
 use crate::check::choose::record::End;
 use crate::check::{Cleared, Finding, Judgement, Method, Runs};
 use crate::scenario::Property;
@@ -34,7 +35,7 @@ impl Early<'_> {
     /// Announces what the last search of `task` has added.
     fn announce(&mut self, question: &Question<'_>, task: &Task) {
         let Some(record) = task.records.last() else { return };
-        let is_large = !record.plan.is_owed
+        let is_large = !record.plan.is_extra
             && (record.end == End::Budget || record.plan.search.delays().is_some());
         let goals = match (self.is_large, is_large) {
             (false, false) => return,

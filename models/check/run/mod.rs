@@ -5,12 +5,14 @@
 //! | `rounds.rs` | the loop |
 //! | `searches.rs`, `actors.rs`, `reach.rs`, `other_runs.rs`, `premise.rs` | one search |
 //! | `summary.rs`, `outcomes.rs`, `own.rs`, `early.rs` | from the records to results |
+//! | `further.rs` | the searches after the verdicts |
 
 #[cfg(feature = "stateright")]
 pub(crate) mod actors;
 pub(crate) mod caches;
 pub(crate) mod decide;
 pub(crate) mod early;
+pub(crate) mod further;
 pub(crate) mod other_runs;
 pub(crate) mod outcomes;
 pub(crate) mod own;

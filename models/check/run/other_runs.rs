@@ -1,9 +1,10 @@
-//! Judges each run that was found against the goals that have none. A goal that stays open gets wider
+//! Replays each run against the other goals, in case it meets them too. A goal that stays open gets wider
 //! searches than one that is decided early, and their verdicts must not contradict each other.
 
 use super::shorten::states_of;
 use crate::check::choose::budgets::UNLIMITED;
-use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::{End, Plan, Record, Run, Search};
 use crate::check::monitor::{Monitor, asking_all};
 
@@ -16,9 +17,9 @@ impl Question<'_> {
         for index in 0..self.tasks.len() {
             for goal in self.tasks[index].goals.clone() {
                 let Some(run) = self.other_run(&self.tasks[index], goal) else { continue };
-                let number = self.tasks.iter().map(|it| it.records.len()).sum();
-                let plan = Plan { search: Search::OtherRuns, budget: UNLIMITED, is_owed: true };
-                let record = Record::new(number, plan, vec![goal]);
+                let search = Search::OtherRuns;
+                let plan = Plan { search, budget: UNLIMITED, is_extra: true, row: search.name() };
+                let record = Record::new(self.records().count(), plan, vec![goal]);
                 self.tasks[index].records.push(Record {
                     end: End::AllFound,
                     runs: vec![run],
@@ -33,7 +34,7 @@ impl Question<'_> {
             return None;
         }
         let placed = task.model.scenario();
-        for run in self.tasks.iter().flat_map(|it| &it.records).flat_map(|it| &it.runs) {
+        for run in self.records().flat_map(|record| &record.runs) {
             let its = run.model.scenario();
             if (&its.clients, its.clocks()) != (&placed.clients, placed.clocks()) {
                 continue;

@@ -1,14 +1,12 @@
 //! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is a goal of the
 //! loop, so a "never" has the bounds and gaps of a "holds".
 
-use super::rounds::Callbacks;
+use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
-use crate::check::choose::question::{Goal, Question};
-use crate::check::{
-    Check, CheckError, Deadline, Finding, Method, Outcome, Report, Status, Verdict,
-};
+use crate::check::choose::question::Question;
+use crate::check::{Finding, Method, Outcome, Report, Status, Verdict};
 use crate::cluster_model::ModelError;
-use crate::cluster_model::internal::{model_like, sample_outcomes};
+use crate::cluster_model::internal::model_like;
 use crate::scenario::internal::OPEN;
 use crate::scenario::{ClientOutcome, OutcomeClaim, Sought};
 use crate::trace::Trace;
@@ -102,41 +100,6 @@ impl Question<'_> {
             Finding { name: goal.name(self.scenario), status, trace, cleared: search.cleared() },
             search,
         ))
-    }
-}
-
-impl Check<'_> {
-    /// Lists all that the clients can see, in place of a check. The list always comes
-    /// from our breadth-first engine, in memory.
-    pub fn outcomes(mut self) -> Result<OutcomeList, CheckError> {
-        let (deadline, reductions) =
-            (Deadline::start(self.options.limits), self.options.reductions);
-        let unlisted = |scenario: &_| {
-            Placed::of(scenario, &self.variant, reductions)?.seeking(Sought::Unlisted)
-        };
-        let scenario = self.fitted();
-        let mut listing = scenario.clone().seeking(Sought::Unlisted);
-        // Random runs find most outcomes, and each of them saves a search.
-        let goes_on = || reductions.is_on() && deadline.halved().met().is_none();
-        let models = unlisted(&listing)?.models.into_iter();
-        let mut outcomes =
-            BTreeSet::from_iter(models.flat_map(|it| sample_outcomes(&it, &goes_on)));
-        loop {
-            listing.set_outcomes(outcomes.iter().map(|it| (it.clone(), true)));
-            let (placed, mut question) = (unlisted(&listing)?, self.question(&scenario, deadline));
-            question.ask([&placed], &[]);
-            question.run(Callbacks {
-                progress: &mut self.progress,
-                engine: None,
-                observe: &mut |question, event| self.early.observe(question, event),
-            })?;
-            let (finding, search) = question.outcome(&placed, Sought::Unlisted)?;
-            let Some(run) = finding.trace else {
-                let is_complete = finding.status == Status::Unreachable && placed.missed == 0;
-                return Ok(OutcomeList { outcomes, is_complete, search });
-            };
-            assert!(outcomes.insert(run.outcome()), "it is unlisted");
-        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The results for a user's properties and goals, and for the examples of mechanisms.
 
-use crate::check::choose::question::{Goal, Pass, Question};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::{Pass, Question};
 use crate::check::monitor::OwnProperties;
 use crate::check::{Finding, Method, Status, Verdict};
 use crate::cluster_model::{Action, internal::refuting};
@@ -68,7 +69,7 @@ impl Question<'_> {
             trace.may_be_longer = method != Method::Exhaustive;
             match goal {
                 Goal::Example(marks) => {
-                    trace.reaching(&crate::check::choose::question::mechanisms(marks))
+                    trace.reaching(&crate::check::choose::goal::mechanisms(marks))
                 }
                 Goal::Own { name, is_wanted: false } => refuting(trace, name),
                 _ => trace,

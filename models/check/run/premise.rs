@@ -4,7 +4,8 @@
 //! theorems in `models/proofs/` apply to the code only if that is true. `no-false-failure` says that
 //! a refused put has no effect; the client library sends such a put again.
 
-use crate::check::choose::question::{Goal, Pass, Question, Task};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::Record;
 use crate::check::proved::theorems_for;
 use crate::check::{Method, Report};

@@ -6,8 +6,9 @@
 //! scenario's `setup` do not count.
 
 use super::searches::Searcher;
+use crate::check::choose::goal::{Goal, marks};
 use crate::check::choose::placed::Placed;
-use crate::check::choose::question::{Goal, Pass, Question, Task, marks};
+use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::Run;
 use crate::cluster_model::{Bound, Bounded, Violated};
 use crate::scenario::{Property, Scenario};

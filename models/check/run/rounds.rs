@@ -4,9 +4,12 @@ use super::caches::Caches;
 use super::searches::Searcher;
 use crate::check::CheckError;
 use crate::check::choose::budgets::UNLIMITED;
-use crate::check::choose::question::{Aim, Goal, Pass, Question, Task};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::{Aim, Pass, Question, Task};
 use crate::check::choose::record::{End, Plan, Record, Search};
+use crate::check::choose::schedule::Round;
 use crate::check::choose::storage::{OtherEngine, Storage};
+use crate::check::choose::turn::Phase;
 use crate::check::deadline::Deadline;
 use crate::clock::Instant;
 use crate::cluster_model::internal::from_the_start;
@@ -37,7 +40,7 @@ impl Question<'_> {
         let mut caches = Caches::default();
         for round in self.rounds() {
             let mut turns = VecDeque::from_iter(0..self.tasks.len());
-            let is_last = round == UNLIMITED || self.storage == Storage::OtherEngine;
+            let is_last = round.0 == Phase::Last || self.storage == Storage::OtherEngine;
             if is_last && self.aim != Aim::FirstRun {
                 // The other passes usually end early, and leave their share of the time to the main one.
                 turns.make_contiguous().sort_by_key(|it| self.tasks[*it].pass == Pass::Main);
@@ -62,7 +65,7 @@ impl Question<'_> {
     }
 
     /// Whether `task` has a run, and no search for a shorter one is due.
-    fn has_final_run(&self, task: &Task, round: u64) -> bool {
+    fn has_final_run(&self, task: &Task, round: Round) -> bool {
         task.records.iter().any(|it| !it.runs.is_empty())
             && !self.next(task, round).is_some_and(|(_, goals)| self.is_found(goals[0]))
     }
@@ -75,14 +78,13 @@ impl Question<'_> {
         Callbacks { progress, engine, observe }: &mut Callbacks<'_>,
     ) -> Result<Record, CheckError> {
         let began = Instant::now();
-        let records = self.tasks.iter().flat_map(|it| &it.records);
-        let mut record = Record::new(records.clone().count(), plan, goals);
+        let mut record = Record::new(self.records().count(), plan, goals);
         let before = self.counts_beside(task, plan.search);
         let deadline = Deadline::start(self.limits(task, plan, before.unique));
         let is_other = plan.search == Search::Full
             && self.actors.is_none()
             && self.storage_of(task) == Storage::OtherEngine;
-        let stop = records.filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
+        let stop = self.records().filter_map(Record::limit).find(|it| *it == Stopped::Interrupted);
         let spent = (deadline.limits.states == Some(0)).then_some(Stopped::States);
         let progress = &mut |now: &Progress| {
             observe(self, Event::Searching);
@@ -119,7 +121,7 @@ impl Question<'_> {
 
     /// A resumed check repeats such a search, so half of the time is kept for the saved one.
     fn precedes_saved(&self, task: &Task, plan: Plan) -> bool {
-        self.storage_of(task).is_saved() && plan.search != Search::Full && !plan.is_owed
+        self.storage_of(task).is_saved() && plan.search != Search::Full && !plan.is_extra
     }
 
     /// The part of the caller's limits that this search may use.
@@ -127,7 +129,7 @@ impl Question<'_> {
         let mut limits = self.deadline.left();
         let half = self.deadline.halved();
         limits.states =
-            limits.states.filter(|_| !plan.is_owed).map(|it| it.saturating_sub(counted));
+            limits.states.filter(|_| !plan.is_extra).map(|it| it.saturating_sub(counted));
         if self.precedes_saved(task, plan) {
             limits.time = half.left().time;
         } else if plan.budget == UNLIMITED && (plan.search == Search::Full || self.actors.is_some())

@@ -3,12 +3,13 @@
 use super::caches::{Caches, Extras, Space};
 use super::shorten::{confirmed, shortened};
 use crate::check::choose::budgets::UNLIMITED;
-use crate::check::choose::question::{Aim, Goal, Pass, Question, Task};
-use crate::check::choose::record::{Candidate, End, Record, Run, Search};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::{Aim, Pass, Question, Task};
+use crate::check::choose::record::{Candidate, End, Plan, Record, Run, Search};
 use crate::check::choose::storage::{OtherEngine, explore};
 use crate::check::{CheckError, Deadline, Gap};
 use crate::cluster_model::internal::{
-    coarse, premise_marks, probes, search_each, violated_premises,
+    coarse, premise_marks, probes, search_each, violated_premises, walk_from_last_put,
 };
 use crate::cluster_model::{
     Abstraction, Action, Bound, Bounded, ClusterModel, Narrowed, Orders, Packed, PremiseError,
@@ -125,26 +126,27 @@ impl<'a> Searcher<'a> {
                 return false;
             }
             is_spent = probed() > 0 && now.unique + probed() >= plan.budget;
+            is_spent |= !is_saved && would_take_all(plan, now, self.deadline.limits);
             !is_spent
         };
         let mut all = task.model.scenario().faults.budgets;
         all[Fault::Suspicion] = u8::MAX;
         let part = |calls, faults| Narrowed { whole, orders: Orders::Prompt, calls, faults };
-        // A guessed request spends no fault, so only the contacts of an alarm guide the search.
-        let alarm = task.alarm(self.record.asked[0]).map(|it| &it.outline[..]);
+        let contacts = |faults| {
+            let mut candidates = self.question.unconfirmed(task, self.record.asked[0]);
+            candidates.find(|one| one.faults == faults).map(|one| &one.outline[..])
+        };
         let steps = plan.budget;
         let packed = match plan.search {
             Search::Full if is_saved => Some(storage.resume(whole, model, limits, report)?),
             Search::Full => Some(explore((whole, disk), &flags, every_way, limits, report)),
             Search::Candidate(_, faults) => {
-                let mut candidates = self.question.unconfirmed(task, self.record.asked[0]);
-                let calls = candidates.find(|it| it.faults == faults).map(|it| &it.outline[..]);
-                Some(part(calls, faults).in_memory(&flags, false, limits, report))
+                let guided = part(contacts(faults), faults.unwrap_or(all));
+                Some(guided.in_memory(&flags, false, limits, report))
             }
-            Search::Alarm(_) => Some(part(alarm, all).in_memory(&flags, false, limits, report)),
-            Search::AlarmWalks(_) => Some(part(alarm, all).walk(&flags, steps, limits, report)),
-            Search::CandidateWalks(its) => {
-                Some(part(None, its).walk(&flags, steps, limits, report))
+            Search::CandidateWalks(_, faults) => {
+                let guided = faults.map_or(part(contacts(None), all), |faults| part(None, faults));
+                Some(guided.walk(&flags, steps, limits, report))
             }
             Search::Selected => Some(part(None, all).in_memory(&flags, every_way, limits, report)),
             Search::Walks => Some(part(None, all).walk(&flags, steps, limits, report)),
@@ -152,6 +154,9 @@ impl<'a> Searcher<'a> {
         };
         let (found, ended) = match packed {
             Some(found) => (whole.unpacked(found), None),
+            None if plan.search == Search::LastPutWalks => {
+                (walk_from_last_put(&part(None, all), &flags, steps, limits, report), None)
+            }
             None => {
                 let space = Bounded::new(whole, bound(plan.search));
                 let (found, ended) = search_each(space, &flags, every_way, limits, report);
@@ -227,9 +232,8 @@ impl<'a> Searcher<'a> {
             let stand_in = Abstraction::stand_in(goal.flag());
             for (_, steps) in found.refuted.iter().filter(|it| it.0 == stand_in) {
                 let (outline, faults) = space.outline(steps);
-                let Record { candidates, alarms, .. } = self.record;
-                let list = if search == Search::Abstraction { candidates } else { alarms };
-                list.push(Candidate { goal, outline, faults });
+                let faults = (search == Search::Abstraction).then_some(faults);
+                self.record.candidates.push(Candidate { goal, outline, faults });
             }
             let is_open = every_way || found.trace(stand_in).is_none();
             if found.stopped.is_none() && is_open {
@@ -300,6 +304,15 @@ impl<'a> Searcher<'a> {
         tries.find(|it| it.end == End::MovesToDisk)?;
         self.question.storage_of(self.task).overflow(search)
     }
+}
+
+/// The engine looks at its limits after a batch of up to 1,024 states. Their successors can
+/// spend most of a small limit, of which `plan` should get only half.
+fn would_take_all(plan: Plan, now: &Progress, limits: Limits) -> bool {
+    let successors = now.queue.min(1024) * now.unique / now.unique.saturating_sub(now.queue).max(1);
+    let is_taken =
+        |all: u64| plan.budget <= all.div_ceil(2) && now.unique + successors > all - all / 4;
+    plan.search == Search::Full && limits.states.is_some_and(is_taken)
 }
 
 fn bound(search: Search) -> Bound {

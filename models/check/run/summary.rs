@@ -1,13 +1,15 @@
 //! Converts the records to the released types [`Report`] and [`Decision`].
 
+use crate::check::choose::budgets::UNLIMITED;
+use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
-use crate::check::choose::question::{Goal, Pass, Question, Task};
-use crate::check::choose::record::{Record, Search};
-use crate::check::internal::Searched;
+use crate::check::choose::question::{Pass, Question, Task};
+use crate::check::choose::record::{End, Record, Search};
 use crate::check::{Cleared, Decision, Judgement, Method, Report, Runs};
 use crate::cluster_model::{Action, Class, ClusterModel};
 use crate::scenario::{Expectation, Property};
 use crate::search::{Exploration, Limits, Stopped};
+use std::time::Duration;
 
 /// The private part of a report.
 #[derive(Clone, Debug, Default)]
@@ -28,8 +30,6 @@ pub(crate) struct Details {
     /// Whether only the continuations of one run were searched.
     pub(crate) has_past: bool,
     pub(crate) limits_left: Limits,
-    /// Whether no verdict is tried in other placements, even if that is cheap.
-    pub(crate) keeps_placement: bool,
 }
 
 impl Question<'_> {
@@ -68,7 +68,6 @@ impl Question<'_> {
         let mut details = Details {
             is_paused,
             has_past: self.past.is_some(),
-            keeps_placement: self.keeps_placement,
             extent,
             followed_steps: self.followed_steps(),
             limits_left,
@@ -169,7 +168,7 @@ impl Question<'_> {
     }
 
     fn doubt<'t>(&self, task: &'t Task) -> Option<&'t str> {
-        let is_unreal = task.goals.iter().any(|it| self.unconfirmed(task, *it).next().is_some());
+        let is_unreal = task.goals.iter().any(|it| self.is_in_doubt(task, *it));
         let has_bounds = task.records.iter().any(|it| it.plan.search == Search::Delays(0));
         let is_skipped = has_bounds && self.scenario.delays().is_none() && !task.has_reached_all();
         let unreal = is_unreal.then_some("it has a counterexample for which no real run was found");
@@ -184,5 +183,60 @@ impl Report {
     #[doc(hidden)]
     pub fn extent(&self) -> Option<(u32, u64)> {
         self.details.extent
+    }
+}
+
+/// The record of one search, by names. `docs/search.md` explains the fields.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct Searched {
+    pub kind: &'static str,
+    pub row: &'static str,
+    pub delays: Option<u8>,
+    pub placement: Option<String>,
+    pub budget: Option<u64>,
+    /// For random walks, their steps.
+    pub states: u64,
+    pub probes: u64,
+    pub elapsed: Duration,
+    pub end: &'static str,
+    pub asked: Vec<&'static str>,
+    pub refuted: Vec<&'static str>,
+    pub cleared: Vec<&'static str>,
+}
+
+impl Searched {
+    pub(super) fn all(question: &Question<'_>) -> Vec<Searched> {
+        let all =
+            question.tasks.iter().flat_map(|task| task.records.iter().map(move |it| (task, it)));
+        let mut all = Vec::from_iter(all);
+        all.sort_by_key(|(_, record)| record.number);
+        all.into_iter().filter_map(|(task, record)| Searched::of(task, record)).collect()
+    }
+
+    fn of(task: &Task, record: &Record) -> Option<Searched> {
+        let (plan, name) = (record.plan, |goal: &Goal| goal.name(task.model.scenario()));
+        let steps = record.counts.progress.generated;
+        Some(Searched {
+            kind: plan.search.name(),
+            row: plan.row,
+            delays: plan.search.delays(),
+            placement: task.model.placement(),
+            budget: Some(plan.budget).filter(|it| *it != UNLIMITED),
+            states: if plan.search.is_random() { steps } else { record.states() },
+            probes: record.probes,
+            elapsed: record.time,
+            end: match record.end {
+                End::Refused => return None,
+                End::Complete => "complete",
+                End::AllFound => "all found",
+                End::Budget => "budget",
+                End::MovesToDisk => "moves to disk",
+                End::Limit(limit) => limit.reason(),
+            },
+            asked: record.asked.iter().map(name).collect(),
+            refuted: record.runs.iter().map(|it| name(&it.goal)).collect(),
+            cleared: record.cleared.iter().map(name).collect(),
+        })
     }
 }

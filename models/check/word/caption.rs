@@ -1,7 +1,7 @@
 //! The lines above a run in the Explorer and in the web page. They have the words of `dynamo check`.
 
 use super::conclusion::Conclusion;
-use crate::check::choose::question::Goal;
+use crate::check::choose::goal::Goal;
 use crate::check::monitor::{broken_in, outcomes_of};
 use crate::check::{Report, Status};
 use crate::cluster_model::internal::{actions_after_setup, model_like};

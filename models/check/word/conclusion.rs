@@ -1,8 +1,8 @@
 //! The verdict on one goal, with all that limits it. Front ends show this value, and derive none.
 
-use super::further::Elsewhere;
 use super::known::{Theorem, searched};
-use crate::check::choose::question::{Goal, mechanisms};
+use crate::check::choose::goal::{Goal, mechanisms};
+use crate::check::run::further::Elsewhere;
 use crate::check::{
     Finding, Judgement, Outcome, OutcomeList, OutcomeVerdict, Report, Status, with_delays,
 };
@@ -334,14 +334,14 @@ impl Report {
             it.empty = self.why_own_is_empty();
             return;
         }
-        (it.empty, it.larger) = (self.why_empty(it.goal.flag()), self.larger());
+        (it.empty, it.larger) = (self.why_empty(it.goal.flag()), self.further.larger.clone());
         if let (Some(property), None) = (it.property(), &it.empty) {
             it.untried.extend(super::clients::reservation(self.model.scenario(), property));
         }
-        match self.elsewhere(it.goal.flag()) {
-            Elsewhere::Unknown => {}
-            Elsewhere::Same => it.placement = None,
-            Elsewhere::Opposite(owners) => it.elsewhere = Some(owners),
+        match self.further.elsewhere.get(&it.goal.flag()) {
+            None => {}
+            Some(Elsewhere::Same) => it.placement = None,
+            Some(Elsewhere::Opposite(owners)) => it.elsewhere = Some(owners.clone()),
         }
     }
 

@@ -4,21 +4,12 @@
 //! A witness in any placement of the keys is enough. But `down = 1` claims something about each choice
 //! of the node, so each choice needs its own witness.
 
-use crate::check::{Deadline, Method, Report};
-use crate::clock::Instant;
-use crate::cluster_model::internal::{decided_by_setup, premises_of, unmet_while};
+use crate::check::Report;
+use crate::cluster_model::internal::{decided_by_setup, premises_of};
 use crate::cluster_model::placements::has_changes;
-use crate::cluster_model::{ClusterModel, Demand, Unmet};
+use crate::cluster_model::{ClusterModel, Demand};
 use crate::scenario::internal::Down;
 use crate::scenario::{Property, Versioning};
-use std::collections::BTreeSet;
-use std::time::Duration;
-
-/// The demands without a witness, each with the choice of `down` that lacks it.
-pub(crate) type Missing = Vec<(Down, Unmet)>;
-
-/// The time for witnesses after a check's deadline. Most take milliseconds.
-const GRACE: Duration = Duration::from_millis(300);
 
 impl Report {
     /// If `property` holds only because nothing can break it, returns the reasons, such as "no
@@ -47,7 +38,7 @@ impl Report {
             Some((*down, decided_by_setup(models, property)?.to_string()))
         };
         let unmet = || premises_of(model, property).into_iter().find_map(|it| self.unmet(it));
-        self.naming_the_choice(self.choices().iter().filter_map(decided).collect())
+        self.naming_the_choice(self.placed.choices().iter().filter_map(decided).collect())
             .or_else(unmet)
             .or_else(|| self.lack_of_overlap(property))
     }
@@ -77,8 +68,7 @@ impl Report {
 
     /// Says that `demand` has no witness.
     fn unmet(&self, demand: Demand) -> Option<String> {
-        let all = self.unmet.get_or_init(|| self.look_for_witnesses()).iter();
-        let its = all.filter(|(_, it)| it.demand == demand);
+        let its = self.further.unmet.iter().filter(|(_, it)| it.demand == demand);
         self.naming_the_choice(its.map(|(down, it)| (*down, it.to_string())).collect())
     }
 
@@ -86,70 +76,7 @@ impl Report {
     fn naming_the_choice(&self, reasons: Vec<(Down, String)>) -> Option<String> {
         let (down, reason) = reasons.first()?;
         let down = self.model.readable(&down.to_string());
-        let is_in_all = reasons.len() == self.choices().len();
+        let is_in_all = reasons.len() == self.placed.choices().len();
         Some(if is_in_all { reason.clone() } else { format!("with {down} down, {reason}") })
     }
-
-    /// The placements for each choice of the nodes that are down. Most scenarios have one choice.
-    fn choices(&self) -> Vec<(Down, Vec<&ClusterModel>)> {
-        let mut choices: Vec<(Down, Vec<_>)> = Vec::new();
-        for model in &self.placed.models {
-            let down = Down::of(&model.scenario().faults).chosen();
-            match choices.iter_mut().find(|it| it.0 == down) {
-                Some((_, models)) => models.push(model),
-                None => choices.push((down, vec![model])),
-            }
-        }
-        choices
-    }
-
-    /// How often the searches of this check took the kind of action that `demand` needs.
-    fn steps(&self, demand: Demand) -> Option<u64> {
-        let coverage = Some(self.coverage()).filter(|it| it.all().steps > 0)?;
-        Some(coverage.of(demand.kind()? as u8).steps)
-    }
-
-    fn look_for_witnesses(&self) -> Missing {
-        let holding = || self.judgements.iter().map(|it| it.property).filter(|it| self.holds(*it));
-        let premises = holding().flat_map(|it| premises_of(&self.model, it));
-        let choices = self.choices();
-        // The counts of the check are sums over all choices.
-        let is_covered = |demand: &Demand| match demand {
-            _ if choices.len() > 1 => false,
-            Demand::Fault(_) => self.steps(*demand) > Some(0),
-            _ => self.reached().any(|it| Some(it) == demand.mechanism()),
-        };
-        let asked = Demand::of_scenario(&self.model).filter(|it| !is_covered(it));
-        let mut wanted = BTreeSet::from_iter(asked.chain(premises));
-        let (deadline, began) = (Deadline::start(self.details.limits_left), Instant::now());
-        let goes_on = || deadline.met().is_none() || began.elapsed() < GRACE;
-        let is_whole = holding().any(|it| self.method(it) == Some(Method::Exhaustive));
-        let mut missing = Missing::new();
-        for (down, models) in &choices {
-            for mut it in unmet_in_all(models, wanted.clone(), &goes_on) {
-                // A search that reaches its limit takes long, and one such choice is enough.
-                wanted.retain(|demand| it.is_certain || *demand != it.demand);
-                it.is_certain |= is_whole && self.steps(it.demand) == Some(0);
-                missing.push((*down, it));
-            }
-        }
-        // After the deadline, a doubt is worth telling only beside a "holds".
-        missing.retain(|(_, it)| it.is_certain || goes_on() || self.holding().next().is_some());
-        missing
-    }
-}
-
-/// The demands that have a witness in none of `models`.
-fn unmet_in_all(
-    models: &[&ClusterModel],
-    wanted: BTreeSet<Demand>,
-    goes_on: &dyn Fn() -> bool,
-) -> Vec<Unmet> {
-    let mut unmet = unmet_while(models[0], wanted, goes_on);
-    for model in &models[1..] {
-        let still = unmet_while(model, unmet.iter().map(|it| it.demand).collect(), goes_on);
-        unmet.retain(|it| still.iter().any(|other| other.demand == it.demand));
-        unmet.iter_mut().zip(still).for_each(|(it, other)| it.is_certain &= other.is_certain);
-    }
-    unmet
 }

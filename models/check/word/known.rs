@@ -1,6 +1,7 @@
 //! The status of a goal without a verdict: how far it was searched, and the theorem that covers it.
 
-use crate::check::choose::question::{Goal, Question};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::Question;
 use crate::check::proved::theorems_for;
 use crate::check::{Cleared, Runs, Verdict, with_delays};
 use crate::cluster_model::numbers::grouped;

@@ -4,7 +4,6 @@ pub(crate) mod caption;
 pub(crate) mod clients;
 pub(crate) mod conclusion;
 pub(crate) mod empty;
-pub(crate) mod further;
 pub(crate) mod gist;
 pub(crate) mod header;
 pub(crate) mod known;

@@ -6,10 +6,11 @@
 //! | `symmetry` | runs that differ only in the names of clients | `holds`, `refuted` |
 //! | `abstraction` | the order of background work; it allows more runs than the model | `holds` |
 //! | `bounded` | runs with more than a few delays | `refuted`, `holds` within the bound |
-//! | `narrowed` | most runs | `refuted` |
+//! | `narrowed`, `last_put` | most runs | `refuted` |
 
 pub(crate) mod abstraction;
 pub(crate) mod bounded;
+pub(crate) mod last_put;
 mod late;
 pub(crate) mod narrowed;
 pub(crate) mod pruning;

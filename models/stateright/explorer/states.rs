@@ -4,7 +4,7 @@ use super::Encodes;
 use super::front::Corrections;
 use super::starts::Start;
 use super::verdicts::{Explorer, entry};
-use crate::check::choose::question::Goal;
+use crate::check::choose::goal::Goal;
 use crate::check::monitor::{Monitor, asking_all};
 use crate::check::word::caption::Caption;
 use crate::check::word::conclusion::Conclusion;

@@ -25,7 +25,7 @@ mod writes;
 
 use crate::{all_up_to, enough, museum, thinned};
 use dynamo_models::check::Check;
-use dynamo_models::check::internal::{conclusions, in_its_own_placements};
+use dynamo_models::check::internal::{conclusions, with_other_owners};
 use dynamo_models::scenario::{Expectation, Property, Scenario};
 use dynamo_models::search::Limits;
 use dynamo_sample::is_thorough;
@@ -53,7 +53,7 @@ impl Cause {
 /// The causes of all runs that a check finds within `states` states.
 fn causes(name: &str, scenario: &Scenario, states: u64) -> Vec<Cause> {
     let limits = Limits { states: Some(states), threads: NonZero::new(1), ..Limits::default() };
-    let Ok(report) = in_its_own_placements(Check::new(scenario)).limits(limits).run() else {
+    let Ok(report) = with_other_owners(Check::new(scenario), false).limits(limits).run() else {
         return Vec::new();
     };
     let explained = conclusions(&report).into_iter().filter_map(|it| {

@@ -5,10 +5,11 @@ use super::abstraction::states;
 use super::{passes, random};
 use crate::false_holds::scenario;
 use crate::{is_thorough, is_whole};
+use dynamo_models::check::Gap;
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::internal::{coarse, coarse_form};
 use dynamo_models::cluster_model::{Abstraction, ClusterModel, Packed, Puts, State};
-use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::scenario::{FaultMode, Property, Scenario};
 use dynamo_models::search::{Exhaust as _, Limits, Marks, Threads};
 use dynamo_protocol::store::{Record, RecordKey};
 use std::collections::{BTreeMap, BTreeSet};
@@ -185,6 +186,40 @@ fn the_comparison_notices_a_form_that_lacks_a_fault() {
     for kind in ["regular", "the disks"] {
         assert!(compared.missed.iter().any(|it| it.starts_with(kind)), "{compared:?}");
     }
+}
+
+#[test]
+fn the_coarse_form_misses_nothing_of_a_lasting_fault() {
+    let wanted = if is_thorough() { 200 } else { 6 };
+    let (mut compared, mut all) = (Compared::default(), (5_000..).filter_map(random::ordinary));
+    while compared.scenarios < wanted
+        && let Some(mut scenario) = all.next()
+    {
+        scenario.faults.turn_on(FaultMode::Lasting);
+        let model = ClusterModel::new(&scenario).unwrap();
+        scenario.expect.retain(|(property, _)| coarse_form(&model, *property).is_some());
+        // These are the faults that can last.
+        if Gap::of(&scenario).any(|gap| gap == Gap::Heartbeats) && !scenario.expect.is_empty() {
+            compared.add(&scenario, &scenario, 2_000);
+        }
+    }
+    println!("{} refutations, {} observations", compared.refutations, compared.observations);
+    compared.assert_sound();
+    assert!(compared.refutations > wanted / 2 && compared.observations > 5 * wanted);
+}
+
+#[test]
+fn the_comparison_notices_a_client_that_skips_its_dead_node() {
+    let with = |lasting| {
+        let rest = format!(
+            "faults = {{ crashes = 1, lasting = '{lasting}' }}\nexpect.no-lost-write = 'holds'"
+        );
+        scenario("nodes=2, n=2, r=1, w=1", "put k@0, put k@1", &rest)
+    };
+    let mut compared = Compared::default();
+    compared.add(&with("on"), &with("off"), 2_000);
+    assert!(!compared.missed.is_empty());
+    assert_eq!(coarse_form(&ClusterModel::new(&with("on")).unwrap(), Property::NoLostWrite), None);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 
 use super::{passes, random, world};
 use crate::{enough, is_thorough, is_whole, museum, sampled, suite_up_to, thinned};
+use dynamo_models::check::internal::{Searched, decide_with_searches};
 use dynamo_models::check::{Decision, Method, Strategy, Verdict, decide};
 use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel};
 use dynamo_models::scenario::{FaultCounts, Property, Scenario};
@@ -17,13 +18,13 @@ fn most_states() -> u64 {
 
 /// Checks `model` with the methods for large scenarios. To force their use, it skips the search of
 /// the full model, which normally comes first.
-fn as_if_large(model: &ClusterModel, every_way: bool) -> Decision {
+fn as_if_large(model: &ClusterModel, every_way: bool) -> (Decision, Vec<Searched>) {
     let mut scenario = model.scenario().clone();
     scenario.reaches.clear();
     let large = ClusterModel::new(&scenario).expect("a cluster").up_to_symmetry();
     let large = if model.has_history() { large.with_history() } else { large };
     let strategy = Strategy { limits: Limits::default(), every_way, first_states: 0 };
-    decide(&large, &Vec::from_iter(large.asked()), strategy, &mut |_| true)
+    decide_with_searches(&large, &Vec::from_iter(large.asked()), strategy, &mut |_| true)
 }
 
 /// How many scenarios were compared, and how many verdicts came from each search.
@@ -33,6 +34,8 @@ struct Compared {
     exhaustive: usize,
     abstraction: usize,
     narrowed: usize,
+    /// The kinds of search that have cleared a property.
+    kinds: BTreeSet<&'static str>,
 }
 
 impl Compared {
@@ -55,7 +58,9 @@ impl Compared {
             unreduced.push((model, whole));
         }
         for (model, whole) in unreduced {
-            let decision = as_if_large(&model, false);
+            let (decision, searches) = as_if_large(&model, false);
+            self.kinds
+                .extend(searches.iter().filter(|one| !one.cleared.is_empty()).map(|one| one.kind));
             for property in model.asked() {
                 let verdict = decision.verdict(property);
                 if let Verdict::Refuted(run) = &verdict
@@ -92,6 +97,7 @@ fn no_verdict_of_the_suite_differs() {
         compared.compare(&name, &scenario, most_states());
     }
     println!("suite: {compared:?}");
+    assert!(compared.kinds.is_superset(&["coarse", "abstraction"].into()), "{compared:?}");
     assert!(compared.abstraction > enough(100) && compared.narrowed > enough(10), "{compared:?}");
 }
 
@@ -180,7 +186,7 @@ fn the_minimal_sets_of_faults_do_not_differ() {
             Limits::default(),
             &mut |_| true,
         );
-        assert_eq!(ways(&as_if_large(&model, true).exploration), ways(&whole), "{cluster}");
+        assert_eq!(ways(&as_if_large(&model, true).0.exploration), ways(&whole), "{cluster}");
         sets += ways(&whole).len();
     }
     assert!(sets >= 10, "{sets}");
@@ -203,7 +209,7 @@ fn a_core_that_breaks_a_premise_gets_no_verdict_from_the_abstraction() {
         {
             continue;
         }
-        let decision = as_if_large(&model, false);
+        let (decision, _) = as_if_large(&model, false);
         if let Some(why) =
             decision.no_abstraction.as_ref().filter(|why| why.contains("more than merge"))
         {

@@ -13,7 +13,7 @@
 //! | `losses.rs` | the sides of a partition |
 //! | `chores.rs` | the order of a refill's empty pages |
 //!
-//! `isolation.rs` and `stages.rs` check the further premises. A violation here is only an *alarm*. If no real run
+//! `isolation.rs` and `stages.rs` check the further premises. A violation here is only a candidate. If no real run
 //! confirms it, the usual form of the abstraction has its turn.
 
 use super::focus::Focus;
@@ -21,9 +21,12 @@ use super::steps::Meet;
 use super::{AbstractState, Abstraction, has_fallbacks};
 use crate::packed::PackedAction;
 use crate::packed::cache::Caches;
-use crate::{Action, ClusterModel, Kind};
+use crate::{Action, Class, ClusterModel, Kind};
 use dynamo_protocol::policy::Policy;
-use dynamo_scenario::{Batches, Durability, Fault, Op, Property, ReadRepair, Versioning};
+use dynamo_scenario::internal::let_faults_end;
+use dynamo_scenario::{
+    Batches, Durability, Fault, FaultMode, Op, Property, ReadRepair, Versioning,
+};
 
 /// The puts whose messages a search of the coarse form follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +41,9 @@ pub enum RealPuts {
 /// How the coarse form searches `model` for `property`. `None` if it does not apply.
 pub fn coarse_form(model: &ClusterModel, property: Property) -> Option<RealPuts> {
     if Abstraction::refusal_of(model).is_some() || !is_ordinary(model) {
+        return None;
+    }
+    if model.faults().has(FaultMode::Lasting) && !may_ignore_lasting(model, property) {
         return None;
     }
     let needs_all = match property {
@@ -59,19 +65,33 @@ pub fn coarse_form(model: &ClusterModel, property: Property) -> Option<RealPuts>
 /// Builds the form that [`coarse_form`] has named.
 pub fn coarse(model: &ClusterModel, puts: RealPuts) -> Result<Abstraction, &'static str> {
     let first_focus = if puts == RealPuts::One { Focus::NoPutYet } else { Focus::AllPuts };
-    let model = ClusterModel { keeps_sessions: true, ..model.clone() };
+    let mut scenario = model.scenario().clone();
+    let_faults_end(&mut scenario.faults);
+    let model = ClusterModel { keeps_sessions: true, scenario: scenario.into(), ..model.clone() };
     Ok(Abstraction { first_focus, ..Abstraction::of(&model)? })
 }
 
-/// The arguments need that copies only grow, that no put reaches a node twice, that a get writes
-/// only by silent merges, and that every fault may end.
+/// The coarse form lets every fault end. A fault that may end need not end, so this keeps each violation
+/// of safety, with one exception: only with `lasting` does a client skip a request that no node can take.
+fn may_ignore_lasting(model: &ClusterModel, property: Property) -> bool {
+    let scenario = model.scenario();
+    let stops = usize::from(scenario.faults[Fault::Crash] + scenario.faults[Fault::DiskLoss]);
+    let running =
+        (0..scenario.cluster.nodes).filter(|node| !model.down().has((*node).into())).count();
+    let is_pinned = scenario.clients.iter().flatten().any(|step| step.contact.is_some());
+    let contacts = if is_pinned { 1 } else { running };
+    Class::of(property) == Class::Safety && stops < contacts
+}
+
+/// The arguments need that copies only grow, that no put reaches a node twice, and that a get writes
+/// only by silent merges.
 fn is_ordinary(model: &ClusterModel) -> bool {
     use Fault::{Crash, DiskLoss, Drop, OneWayPartition, Partition, Suspicion, Timeout};
     let scenario = model.scenario();
     let (cluster, faults) = (&scenario.cluster, &scenario.faults);
     let known = [Crash, DiskLoss, Drop, OneWayPartition, Partition, Suspicion, Timeout];
     faults.budgets.iter().all(|(fault, _)| known.contains(&fault))
-        && faults.modes().next().is_none()
+        && faults.modes().all(|mode| mode == FaultMode::Lasting)
         && !faults.restored_disks
         && cluster.durability == Durability::Durable
         && cluster.versioning == Versioning::Dotted

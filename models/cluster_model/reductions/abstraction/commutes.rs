@@ -74,10 +74,20 @@ impl Abstraction {
         answer: &Event,
         event: &Event,
     ) -> Checked {
+        // While the coarse form follows a get, no other request and no refill takes a step.
+        let (own, other) = (request_of(answer), request_of(event));
+        let is_refill = match event {
+            Event::Message(envelope, _) => crate::network::is_exchange(&envelope.message),
+            _ => matches!(event, Event::Timer(Timer::Exchange(_))),
+        };
+        let is_alone = self.is_coarse() && own.is_some() && !self.is_of_put(own);
+        if is_alone && own != other && (other.is_some() || is_refill) {
+            return Ok(());
+        }
         // If both events belong to the same request, check only one case: two responses from
         // different replicas, both before the quorum is reached. The model never swaps other events
         // of one request, because a request cannot time out while a response is in flight.
-        if request_of(event) == request_of(answer) {
+        if own == other {
             let (Event::Message(one, _), Event::Message(other, _)) = (event, answer) else {
                 return Ok(());
             };

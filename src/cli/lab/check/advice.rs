@@ -8,7 +8,7 @@ use dynamo_models::check::internal::{is_stuck_within_bound, open_gaps};
 use dynamo_models::check::{Gap, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
-use dynamo_models::scenario::internal::{Down, is_calm, revalidate};
+use dynamo_models::scenario::internal::{Down, is_calm, loses_a_zone, revalidate};
 use dynamo_models::scenario::{
     Choice, Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario,
 };
@@ -221,6 +221,10 @@ fn to_narrow(scenario: &Scenario) -> Option<String> {
 /// `--quick` comes first, because a bound hides runs that its cheap searches find.
 fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
     let mut ways = Vec::new();
+    if loses_a_zone(&report.model.scenario().faults) {
+        let text = "Whether writes survive a lost zone is decided much faster by the property durable-f, without zone-loss.";
+        ways.push(paragraph("", text));
+    }
     if let Some(command) = commands::quick(args).filter(|_| !is_stuck_within_bound(report)) {
         ways.push(format!("For an answer that ends by itself:\n  {command}"));
     }

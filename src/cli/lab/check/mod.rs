@@ -35,7 +35,7 @@ use anyhow::Context as _;
 use clap::Args;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::suite::{Checked, FOLDER, Named};
-use dynamo_models::check::internal::{as_test, in_its_own_placements};
+use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Options, Outcome, Report};
 use dynamo_models::scenario::internal::ask_openly;
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
@@ -336,7 +336,7 @@ impl CheckArgs {
             check = as_test(check);
         }
         // A shard must give the answer of the whole check, however few scenarios it gets.
-        if scenarios > 1 || self.shard.is_some() { in_its_own_placements(check) } else { check }
+        with_other_owners(check, scenarios == 1 && self.shard.is_none())
     }
 
     fn options(&self) -> Options {

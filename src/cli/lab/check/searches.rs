@@ -41,6 +41,7 @@ pub(super) fn json(report: &Report) -> Value {
     let object = |it: &Searched| {
         json!({
             "kind": it.kind,
+            "row": it.row,
             "delays": it.delays,
             "placement": it.placement,
             "budget": it.budget,

@@ -1,7 +1,8 @@
-//! The searches with heartbeats that must come before a "holds".
+//! The extra searches with heartbeats that must come before a "holds".
 
 use super::budgets::{FIRST_BUDGET, SAMPLE_SHARE, estimate};
-use super::question::{Goal, Task};
+use super::goal::Goal;
+use super::question::Task;
 use super::record::{Plan, Search};
 use crate::check::Gap;
 use crate::cluster_model::Class;
@@ -28,14 +29,14 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     let budget = if task.covers_heartbeats(goal) {
         DISK_CHECK_STATES
     } else if is_required {
-        task.owed_states
+        task.extra_states
     } else {
-        CHEAP_STATES.min(task.owed_states)
+        CHEAP_STATES.min(task.extra_states)
     };
     if estimate(search, |smaller| task.states(smaller, goal)) > budget {
         return None;
     }
-    Some(Plan { is_owed: true, ..task.untried(search, goal, budget)? })
+    task.untried(search, goal, budget)
 }
 
 pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
@@ -43,7 +44,14 @@ pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
         return None;
     }
     let budget = if has_spares(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
-    Some(Plan { is_owed: true, ..task.sample(goal, budget.min(task.owed_states))? })
+    task.sample(goal, budget.min(task.extra_states))
+}
+
+/// Whether the extra searches have all runs with heartbeats that `plan` has.
+pub(crate) fn includes(task: &Task, goal: Goal, plan: Plan) -> bool {
+    let extra = if plan.search.delays().is_some() { heartbeats } else { samples };
+    let is_wider = plan.search.adds_heartbeats() && task.needs_heartbeats(goal);
+    !is_wider || extra(task, goal).is_some_and(|extra| plan.budget <= extra.budget)
 }
 
 fn has_spares(task: &Task) -> bool {
@@ -66,6 +74,13 @@ impl Task {
             && Gap::Heartbeats.applies(self.model.scenario())
     }
 
+    /// Whether a limit has stopped a search with heartbeats. No other search makes up for that.
+    pub(crate) fn is_cut_short(&self, goal: Goal) -> bool {
+        let wider = self.records.iter().filter(|it| it.plan.search.adds_heartbeats());
+        let mut stopped = wider.filter(|it| it.limit().is_some() && it.asked.contains(&goal));
+        self.needs_heartbeats(goal) && stopped.any(|it| !it.has_finished(goal))
+    }
+
     /// Whether a search with heartbeats is still missing for a "holds".
     pub(crate) fn owes(&self, goal: Goal) -> bool {
         self.is_cut_short(goal) || heartbeats(self, goal).is_some() || samples(self, goal).is_some()
@@ -73,8 +88,7 @@ impl Task {
 
     /// Selected orders, and then random walks through them if they are too many.
     pub(crate) fn sample(&self, goal: Goal, budget: u64) -> Option<Plan> {
-        let applies = goal.class() == Class::Safety && goal.has_flag();
-        if !applies || self.has_finished(Search::Selected, goal) {
+        if !goal.is_flagged_safety() || self.has_finished(Search::Selected, goal) {
             return None;
         }
         self.untried(Search::Selected, goal, budget).or(self.untried(Search::Walks, goal, budget))

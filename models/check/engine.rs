@@ -1,0 +1,59 @@
+//! The choice of the model and of the engine that searches it.
+
+use super::can_judge_depth_first;
+use crate::scenario::Property;
+
+/// The model that a [`Check`](super::Check) searches. Both encodings have the same actions and the same verdicts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Encoding {
+    /// The hand-written cluster model. It is the faster encoding.
+    #[default]
+    Cluster,
+    /// Stateright actors: [`ActorCluster`](crate::stateright::ActorCluster).
+    #[cfg(feature = "stateright")]
+    Actor,
+}
+
+impl Encoding {
+    pub(super) fn usual_engine(self) -> Engine {
+        match self {
+            Encoding::Cluster => Engine::Dynamo,
+            #[cfg(feature = "stateright")]
+            Encoding::Actor => Engine::StaterightBfs,
+        }
+    }
+}
+
+/// The search that a [`Check`](super::Check) runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Engine {
+    /// Our engine, breadth-first. The default for the cluster model.
+    Dynamo,
+    /// Our engine, depth-first, in less memory. Counterexamples are not the shortest, and
+    /// `converges` is not checked.
+    DynamoDfs,
+    /// Stateright's breadth-first checker. The default for actors.
+    #[cfg(feature = "stateright")]
+    StaterightBfs,
+    /// Stateright's depth-first checker.
+    #[cfg(feature = "stateright")]
+    StaterightDfs,
+}
+
+impl Engine {
+    /// Whether this engine can check `property` on the given model (`encoding`). Always true for
+    /// the actor model, because our own engine then checks every property that Stateright cannot
+    /// check.
+    #[doc(hidden)]
+    pub fn can_judge(self, encoding: Encoding, property: Property) -> bool {
+        match self {
+            _ if encoding != Encoding::Cluster => true,
+            Engine::Dynamo => true,
+            Engine::DynamoDfs => can_judge_depth_first(property),
+            #[cfg(feature = "stateright")]
+            Engine::StaterightBfs | Engine::StaterightDfs => crate::stateright::can_judge(property),
+        }
+    }
+}
