@@ -122,19 +122,22 @@ fn with_basis(arguments: &str, basis: &str) -> Vec<String> {
 
 #[test]
 fn each_answer_says_whether_it_is_proved_searched_or_by_rule() {
-    let proved = ["no-lost-write", "durable-f", "concurrent-writes", "read-your-writes", "regular"];
+    let proved = [
+        "no-lost-write",
+        "durable-f",
+        "concurrent-writes",
+        "read-your-writes",
+        "regular",
+        "converges",
+    ];
     for flags in ["--n 5 --r 3 --w 3 --quorum strict", "--n 9 --quorum strict"] {
         assert_eq!(with_basis(flags, "proof"), proved, "{flags}");
-        assert_eq!(
-            with_basis(flags, "rule"),
-            ["monotonic-reads", "linearizable", "converges"],
-            "{flags}"
-        );
+        assert_eq!(with_basis(flags, "rule"), ["monotonic-reads", "linearizable"], "{flags}");
         assert!(with_basis(&format!("{flags} --durability buffered"), "proof").is_empty());
         assert!(said(flags).contains("Proved of the model for any size: no-lost-write, durable-f"));
         let text =
             said(&format!("{flags} --verbose")).split_whitespace().collect::<Vec<_>>().join(" ");
-        assert_eq!(text.matches("Basis: proved of the model for any size").count(), 5, "{text}");
+        assert_eq!(text.matches("Basis: proved of the model for any size").count(), 6, "{text}");
         assert!(
             text.contains("the code follows the model in the steps that were compared"),
             "{text}"
@@ -264,9 +267,22 @@ fn a_yes_names_what_it_does_not_cover_and_a_no_denies_the_promise() {
     let flags = "--n 3 --r 2 --w 2 --quorum strict";
     let regular = answer(flags, "regular")["not-covered"].to_string();
     assert!(["backups", "levels", "sloppy"].iter().all(|it| regular.contains(it)), "{regular}");
-    assert_ne!(answer(flags, "converges")["basis"], "proof");
     let no = "No   An acknowledged write survives the loss of two disks.\n     Risk:  ";
     assert!(said(flags).contains(no));
+}
+
+#[test]
+fn only_a_proved_convergence_covers_lost_disks() {
+    for (flags, basis) in [
+        ("--n 9", "proof"),
+        ("--n 9 --versioning last-writer-wins", "rule"),
+        ("--n 9 --handoff off", "rule"),
+        ("--n 1 --search", "search"),
+    ] {
+        let answer = answer(&format!("{flags} --quorum strict"), "converges");
+        assert!(answer["verdict"] == "holds" && answer["basis"] == basis, "{answer}");
+        assert_eq!(answer["sentence"].to_string().contains("lost disk"), basis == "proof");
+    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! The rules that say which theorems of `models/proofs/` imply a property. `dynamo promises` asks
-//! them about a cluster, and an open check about its scenario. `docs/check.md` has them as a table.
+//! them about a cluster, and an open check about its scenario. `docs/proofs.md` has them as a table.
 //!
 //! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
 //! happen any number of times. `tests/falsifier/` and `tests/proved.rs` try to refute the rules.
@@ -19,6 +19,9 @@ pub struct Proved {
     pub lost_disks: Option<u8>,
 }
 
+/// The theorems of eventual consistency. A check compares the code only with their rules of safety.
+pub(crate) const CONVERGENCE: &[&str] = &["less_work", "idle_means_equal", "converged"];
+
 /// The theorems that imply `property` in a fixed layout, if a run loses at most `lost` disks.
 /// `durable-f` removes `further` disks after those.
 pub(crate) fn in_cluster(
@@ -27,7 +30,7 @@ pub(crate) fn in_cluster(
     lost: u8,
     further: u8,
 ) -> Option<Proved> {
-    let Settings { n, r, w, quorum, .. } = cluster.settings;
+    let Settings { n, r, w, quorum, anti_entropy, handoff, .. } = cluster.settings;
     if Outside::of(cluster).is_some() || cluster.policy.unsafe_choices().next().is_some() {
         return None;
     }
@@ -37,6 +40,9 @@ pub(crate) fn in_cluster(
         Property::NoLostWrite => (&["no_lost_write"], Some(spare)),
         Property::DurableF => (&["no_lost_write"], Some(spare.checked_sub(further)?)),
         Property::UniqueDots => (&["unique_dots"], None),
+        Property::Converges | Property::CanConverge if anti_entropy && handoff => {
+            (CONVERGENCE, None)
+        }
         _ if needs_strict_requests(property) && overlaps => (&["regular"], Some(spare)),
         // `exact_siblings` does not imply `no-false-concurrency` or `bounded-siblings`: the model
         // allows two coordinators to write one request.

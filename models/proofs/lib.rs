@@ -6,6 +6,7 @@
 //! | `dynamo.ivy` | the model of a fixed layout: read this first |
 //! | `changes.ivy`, `handover.ivy` | quorums and copies while the layout changes; both include `views.ivy` |
 //! | `agreement.ivy` | how the members agree on the next layout |
+//! | `converges.ivy` | eventual consistency; `tests/rounds/` compares the core with it |
 //! | `reaping.ivy` | the removal of tombstones |
 //! | `prove/` | turns the model into obligations, and asks z3 or cvc5 |
 //! | `refinement/` | maps one step of a real node to actions of the model |
@@ -46,6 +47,7 @@ pub fn source(name: &str) -> Option<&'static str> {
         "changes" | "layouts" => include_str!("changes.ivy"),
         "handover" => include_str!("handover.ivy"),
         "agreement" => include_str!("agreement.ivy"),
+        "converges" => include_str!("converges.ivy"),
         "views" => include_str!("views.ivy"),
         "reaping" => include_str!("reaping.ivy"),
         _ => return None,
@@ -55,6 +57,7 @@ pub fn source(name: &str) -> Option<&'static str> {
 static CHANGES: LazyLock<Model> = LazyLock::new(|| built_in("changes"));
 static HANDOVER: LazyLock<Model> = LazyLock::new(|| built_in("handover"));
 static AGREEMENT: LazyLock<Model> = LazyLock::new(|| built_in("agreement"));
+static CONVERGES: LazyLock<Model> = LazyLock::new(|| built_in("converges"));
 static REAPING: LazyLock<Model> = LazyLock::new(|| built_in("reaping"));
 
 fn built_in(name: &str) -> Model {
@@ -63,9 +66,10 @@ fn built_in(name: &str) -> Model {
 }
 
 impl Model {
-    /// The models that `dynamo prove` proves: of a fixed layout, changes, handover and agreement.
+    /// The models that `dynamo prove` proves: of a fixed layout, changes, handover, agreement and
+    /// convergence.
     pub fn all() -> Vec<&'static Model> {
-        vec![Model::dynamo(), &CHANGES, &HANDOVER, &AGREEMENT]
+        vec![Model::dynamo(), &CHANGES, &HANDOVER, &AGREEMENT, &CONVERGES]
     }
 
     /// The model in [`DYNAMO`].

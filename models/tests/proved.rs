@@ -64,6 +64,32 @@ fn each_part_of_a_scenario_keeps_or_withdraws_its_theorems() {
     }
 }
 
+#[test]
+fn convergence_is_proved_only_with_all_its_premises() {
+    for (settings, rest, is_proved) in [
+        ("", "[faults] disk-losses=3 full-disks=1 crashes=2 restored-disks='on'", true),
+        ("quorum='sloppy'", "", true),
+        ("quorum='sloppy' handoff='off'", "", false),
+        ("reap='on'", "", false),
+        ("versioning='last-writer-wins'", "", false),
+        ("durability='buffered'", "", false),
+        ("", "[membership] operators=[['leave_2@0']]", false),
+    ] {
+        let asked = scenario("", &format!("{THREE} anti-entropy='on' {settings}"), "put k", rest);
+        for property in [Property::Converges, Property::CanConverge] {
+            assert_eq!(theorems_for(&asked, property).is_some(), is_proved, "{settings} {rest}");
+        }
+    }
+}
+
+#[test]
+fn an_open_convergence_says_which_rules_were_compared() {
+    let rest = "[faults] crashes=2 drops=2 [expect] converges='?'";
+    let asked = scenario("", &format!("{THREE} anti-entropy='on'"), "put k|put k", rest);
+    let text = theorem(Check::new(&asked), 100).unwrap().to_string();
+    assert!(text.contains("idle_means_equal") && text.contains("its safety rules"), "{text}");
+}
+
 /// The canaries: each scenario breaks one condition of a theorem.
 #[test]
 fn just_outside_a_theorem_the_property_is_refuted() {

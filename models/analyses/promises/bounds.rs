@@ -9,7 +9,7 @@ use crate::scenario::Fault;
 pub fn bounds(most: u8) -> String {
     format!(
         "{PROVED} {} Some answers follow from rules, which were compared with such searches up to N = \
-         {LARGEST_SEARCHED}. {WITH_ANTI_ENTROPY}",
+         {LARGEST_SEARCHED}.",
         explored_within(most)
     )
 }
@@ -19,7 +19,7 @@ pub fn bounds(most: u8) -> String {
 pub fn bounds_of_searches(most: u8) -> String {
     format!(
         "{} Of more than {} nodes, a rule says how many may be down. Anti-entropy is off, except in the question \
-         whether replicas become equal again. {WITH_ANTI_ENTROPY}",
+         whether replicas become equal again. With anti-entropy, that search omits lost disks and repeated messages.",
         explored_within(most),
         LARGEST_SEARCHED + 1
     )
@@ -28,9 +28,6 @@ pub fn bounds_of_searches(most: u8) -> String {
 const PROVED: &str = "A proved \"Yes\" is proved of the model for any size (`dynamo prove`); the code follows the model \
     in the steps that were compared. It covers deletes and any number of faults, except lost disks beyond those asked \
     about. A restored backup counts as a lost disk.";
-
-const WITH_ANTI_ENTROPY: &str = "Where anti-entropy is on, lost disks and repeated messages were left out of the \
-    searches that ask whether replicas become equal again.";
 
 fn explored_within(most: u8) -> String {
     let faults = match most {

@@ -1,4 +1,4 @@
-//! Answers questions about guarantees from the theorems in `models/proofs/dynamo.ivy`. The theorems
+//! Answers questions about guarantees from the theorems in `models/proofs/`. The theorems
 //! hold for any N, R and W. `check/proved.rs` has the rules.
 
 use super::Promise;

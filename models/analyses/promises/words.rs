@@ -9,7 +9,7 @@ use super::{
 };
 use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Quorum, Settings};
+use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Faults, Quorum, Settings};
 use crate::search::{Limits, Progress};
 use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
@@ -126,7 +126,12 @@ impl Answer {
         let is_partial =
             promise == Promise::Converges && broken_by.as_deref().is_some_and(needs_fault);
         let is_example = is_example || is_partial;
-        let (terms, cluster, remedies) = (Terms::of(cluster, promise, most), *cluster, Vec::new());
+        let mut terms = Terms::of(cluster, promise, most);
+        if promise == Promise::Converges && source == Source::Proof {
+            // The theorems also cover the faults that the searches omit.
+            terms.faults = Faults::any(most, cluster);
+        }
+        let (cluster, remedies) = (*cluster, Vec::new());
         Answer {
             promise,
             most,

@@ -1,8 +1,8 @@
 //! The status of a goal without a verdict: how far it was searched, and the theorem that covers it.
 
-use crate::check::choose::goal::Goal;
-use crate::check::choose::question::Question;
-use crate::check::proved::theorems_for;
+use crate::check::choose::goal::{Goal};
+use crate::check::choose::question::{Question};
+use crate::check::proved::{CONVERGENCE, theorems_for};
 use crate::check::{Cleared, Runs, Verdict, with_delays};
 use crate::cluster_model::numbers::grouped;
 use crate::scenario::{Scenario, Sought};
@@ -30,9 +30,10 @@ impl fmt::Display for Theorem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (names, steps) = (self.names.join(", "), grouped(self.steps));
         let unit = if self.steps == 1 { "step" } else { "steps" };
+        let rules = if self.names == CONVERGENCE { "its safety rules" } else { "it" };
         write!(
             f,
-            "Proved of the model for any size ({names}); the code followed it in {steps} {unit}."
+            "Proved of the model for any size ({names}); the code followed {rules} in {steps} {unit}."
         )
     }
 }

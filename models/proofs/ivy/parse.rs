@@ -67,8 +67,7 @@ impl<'a> Parser<'a> {
             let invariant = self.claim(sentence, &[])?;
             self.model.invariants.push(invariant);
         } else if self.tokens.take("after") {
-            self.tokens.expect("init")?;
-            self.model.init = self.body(Action { name: "init".into(), ..Action::default() })?;
+            self.init()?;
         } else if self.tokens.take("export") {
             self.tokens.expect("action")?;
             let (name, parameters) = (self.new_name()?, self.parameters()?);
@@ -77,6 +76,21 @@ impl<'a> Parser<'a> {
             self.model.actions.push(action);
         } else {
             return Err(self.tokens.unexpected("a declaration"));
+        }
+        Ok(())
+    }
+
+    /// As in Ivy, several `after init` run in their order.
+    fn init(&mut self) -> Parsed<()> {
+        self.tokens.expect("init")?;
+        let block = self.body(Action { name: "init".into(), ..Action::default() })?;
+        if self.model.init.assignments.is_empty() {
+            self.model.init = block;
+        } else if block.guards.is_empty() {
+            self.model.init.assignments.extend(block.assignments);
+        } else {
+            // An action evaluates all its guards before its first assignment.
+            return Err(self.tokens.error("only the first `after init` can have guards".into()));
         }
         Ok(())
     }

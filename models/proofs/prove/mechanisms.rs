@@ -118,3 +118,57 @@ fn installed_z3_refutes_each_theorem_without_its_mechanism() {
         assert!(model.obligations().iter().any(|it| is_satisfiable(&it.script())), "{old}");
     }
 }
+
+/// A text of `converges.ivy`, its replacement, and a run that then violates the theorem at its end.
+const DIVERGENCES: &[[&str; 3]] = &[
+    // There is no anti-entropy.
+    ["neighbours(N, M) & lower(N, M) | ", "", "put merge watch idle_means_equal"],
+    // Anti-entropy skips one peer.
+    [
+        "relation initiates(N:node, M:node) =",
+        "individual skipped : node relation initiates(N:node, M:node) = M ~= skipped &",
+        "put merge merge watch idle_exchange idle_means_equal",
+    ],
+    // An exchange sends writes, but fetches none.
+    [
+        "-> agree(n, m) |",
+        "-> (forall W. has(n, W) -> has(m, W)) |",
+        "put merge watch idle_exchange idle_means_equal",
+    ],
+    // The timer of anti-entropy is not set again.
+    ["& initiates(n, m);", "& fetching(n, m);", "put merge watch fire_exchange idle_means_equal"],
+    // There is no handoff.
+    [
+        "has_hints(f, h) -> blocked(f, h)",
+        "true",
+        "put keep_hint watch idle_handoff idle_means_equal",
+    ],
+    // A restart forgets the hints (museum bug D3).
+    [
+        ":= has_hints(n, H)",
+        ":= false",
+        "put keep_hint restart end_sweep end_wait watch idle_means_equal",
+    ],
+    // Two refills wait for each other.
+    [
+        "fetching(n, m) -> blocked(n, m)",
+        "fetching(n, m) -> n ~= m & fetching(m, n)",
+        "lose_disk lose_disk watch idle_exchange idle_exchange idle_means_equal",
+    ],
+    // One lost disk restarts a refill twice.
+    ["~heard(n, i)", "true", "lose_disk fetch_again watch fetch_again less_work"],
+    // A received copy overwrites the replica.
+    ["has(n, w) := true", "has(n, W) := W = w", "put put merge watch merge less_work"],
+];
+
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_refutes_convergence_without_each_mechanism() {
+    let source = crate::source("converges").unwrap();
+    for [old, new, run] in DIVERGENCES {
+        assert_eq!(source.matches(old).count(), 1, "{old}");
+        let model = Model::parse(&source.replace(old, new)).unwrap();
+        assert!(matches!(violation(&model, run), Answer::Satisfiable(_)), "{old}");
+        assert!(matches!(violation(&crate::CONVERGES, run), Answer::Unsatisfiable), "{old}");
+    }
+}

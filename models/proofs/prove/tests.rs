@@ -30,7 +30,7 @@ pub(super) fn changed(old: &str, new: &str) -> Model {
 #[test]
 #[ignore = "needs z3 and cvc5"]
 fn installed_solvers_both_prove_all_theorems() {
-    for (model, theorems) in models().iter().zip([8, 3, 1, 3, 1]) {
+    for (model, theorems) in models().iter().zip([8, 3, 1, 3, 2, 1]) {
         for solver in Solver::ALL {
             let proof = model.prove(solver, LIMIT, &|| true).unwrap();
             assert!(proof.is_complete(), "{:#?}", proof.failures);
@@ -177,6 +177,10 @@ fn a_wrong_model_is_refused_with_its_line() {
         ("axiom [a] N = M", "line 3: expected a formula"),
         ("\naxiom [a] up(N", "line 4: expected `)`, but the file ends"),
         ("after init { ensure true }", "line 3: `init` cannot have an `ensure`"),
+        (
+            "after init { up(N) := true } after init { assume [a] up(N); up(N) := false }",
+            "line 3: only the first `after init` can have guards",
+        ),
         ("include nothing", "line 3: cannot read nothing.ivy"),
         ("include views", "line 3: in views.ivy, line 13: `node` is declared twice"),
         ("type up", "line 3: `up` is declared twice"),
@@ -205,6 +209,16 @@ fn a_wrong_model_is_refused_with_its_line() {
 fn no_prefix_of_the_model_makes_the_parser_panic() {
     let parsed = (0..DYNAMO.len()).step_by(97).filter(|&end| Model::parse(&DYNAMO[..end]).is_ok());
     assert!((1..DYNAMO.len() / 97).contains(&parsed.count()));
+}
+
+#[test]
+fn a_second_init_runs_after_an_included_one() {
+    let first = |_: &str| Some("relation p relation q after init { p := true }".into());
+    let script = |text| Model::parse_with(text, &first).unwrap().obligations()[0].script();
+    assert_eq!(
+        script("include first after init { q := p } invariant [i] q"),
+        script("relation p relation q after init { p := true; q := p } invariant [i] q")
+    );
 }
 
 #[test]

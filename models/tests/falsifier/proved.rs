@@ -4,10 +4,13 @@
 use super::draw::{self, Claim, Rng, one_of};
 use super::{Outcome, outcome, seeds};
 use dynamo_models::analyses::promises::{Promise, Terms, proved};
-use dynamo_models::scenario::{Cluster, Fault, FaultCounts, Faults, Quorum, Settings};
+use dynamo_models::check::internal::theorems_for;
+use dynamo_models::scenario::{
+    Cluster, Durability, Fault, FaultCounts, FaultMode, Faults, Quorum, Settings, Versioning,
+};
 use dynamo_protocol::policy::Policy;
-use rand::SeedableRng as _;
-use std::collections::BTreeSet;
+use rand::{RngExt as _, SeedableRng as _};
+use std::collections::{BTreeMap, BTreeSet};
 
 fn claim(cluster: Cluster, promise: Promise, faults: Faults) -> Claim {
     let mut terms = Terms::default();
@@ -50,6 +53,35 @@ fn no_proved_answer_is_refuted() {
     }
     println!("{decided} of {} scenarios are decided", seeds().step_by(2).count());
     assert_eq!(held, promises.into(), "each guarantee holds in a scenario that is decided");
+}
+
+/// Draws scenarios on both sides of the premises.
+#[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
+fn no_scenario_that_diverges_has_a_theorem() {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for seed in seeds().take(if crate::is_thorough() { usize::MAX } else { 12 }) {
+        let rng = &mut Rng::seed_from_u64(seed);
+        let mut clusters = std::iter::repeat_with(|| draw::cluster(rng));
+        let mut cluster = clusters.find(|cluster| (2..=3).contains(&cluster.nodes)).unwrap();
+        (cluster.versioning, cluster.durability) = (Versioning::Dotted, Durability::Durable);
+        cluster.anti_entropy = seed % 3 > 0;
+        let first = one_of(rng, &[Fault::Crash, Fault::Drop, Fault::DiskLoss]);
+        let mut faults = Faults::of([(first, 1), (one_of(rng, Fault::ALL), 1)]);
+        if rng.random_bool(0.2) {
+            faults.turn_on(FaultMode::DiskCheck);
+        } else {
+            faults.restored_disks = rng.random_bool(0.2);
+        }
+        let claim = claim(cluster, Promise::Converges, faults);
+        let scenario = draw::scenario(&claim, rng);
+        let found = (theorems_for(&scenario, claim.property).is_some(), outcome(&claim, &scenario));
+        assert_ne!(found, (true, Outcome::Refuted), "seed {seed}:\n{}", scenario.to_bare_toml());
+        *counts.entry(found).or_default() += 1;
+    }
+    println!("(has a theorem, outcome): {counts:?}");
+    assert!(counts.contains_key(&(true, Outcome::Holds)));
+    assert!(counts.contains_key(&(false, Outcome::Refuted)));
 }
 
 #[test]

@@ -126,6 +126,17 @@ impl Copy {
         run(refiner.arg(states.to_string()), mistake)
     }
 
+    /// Compares the core with `converges.ivy`. Returns the rule that `mistake` breaks, if any.
+    pub(crate) fn rounds(&self, mistake: usize) -> Option<String> {
+        let mut cargo = self.cargo();
+        cargo.args(ROUND_TESTS).arg("the_core_follows").env("PROPTEST_MAX_SHRINK_ITERS", "0");
+        let output = cargo.env("DYNAMO_MISTAKE", mistake.to_string()).output().expect("cargo runs");
+        let said = String::from_utf8_lossy(&output.stdout);
+        let rule = said.lines().find_map(|line| line.strip_prefix("Test failed: "));
+        assert!(rule.is_some() || said.contains("1 passed"), "{output:?}");
+        rule.map(String::from)
+    }
+
     /// Simulates up to a thousand seeds with the planted bug `mistake` enabled. Returns the first
     /// violated property, if any.
     pub(crate) fn simulate(&self, mistake: usize) -> Option<String> {
@@ -208,6 +219,8 @@ pub(crate) const CORE_TESTS: [&[&str]; 2] = [
 
 /// Cargo arguments that run the tests of the state-space reductions.
 pub(crate) const REDUCTION_TESTS: [&str; 4] = ["test", "--release", "--test", "models"];
+
+const ROUND_TESTS: [&str; 6] = ["test", "--release", "-p", "dynamo-proofs", "--test", "rounds"];
 
 pub(crate) const SIMULATOR_TESTS: [&str; 4] = ["test", "--release", "--test", "sim"];
 

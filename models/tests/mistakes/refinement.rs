@@ -13,6 +13,9 @@ const STATES: u64 = 5_000;
 /// bug. The limit is low because such a bug is tried in every scenario.
 const STATES_IF_ALLOWED: u64 = 300;
 
+const NEVER_HAPPENS: &str =
+    "an exchange, a repair, a handoff, a refill or a removal never happens, or never ends";
+
 /// The planted bugs that the property `refines` misses, although the proved model describes their
 /// mechanism. They are grouped by the reason.
 const ALLOWED: &[(&str, &[&str])] = &[
@@ -71,7 +74,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "an exchange, a repair, a handoff, a refill or a removal never happens, or never ends",
+        NEVER_HAPPENS,
         &[
             "a-reaper-does-not-repeat-its-order",
             "a-reaped-key-takes-no-repairs",
@@ -314,4 +317,27 @@ fn every_mistake_deviates_or_is_allowed_for_a_reason() {
         }
     }
     assert!(unexpected.is_empty(), "not as `ALLOWED` says: {unexpected:?}");
+}
+
+/// `refines` cannot see that a repair never happens. `models/proofs/tests/rounds/` must see it.
+#[test]
+#[ignore = "builds a copy of the core; `.ci/thorough` runs it"]
+fn a_repair_that_never_happens_breaks_a_rule_of_convergence() {
+    let (workspace, all) = everything();
+    let copy = Copy::new(&workspace, &all);
+    assert_eq!(copy.rounds(0), None, "without a mistake the core follows");
+    let (_, names) = ALLOWED.iter().find(|(reason, _)| *reason == NEVER_HAPPENS).unwrap();
+    let mut missed = Vec::new();
+    for (number, Mistake { mechanism, name, .. }) in (1..).zip(&all) {
+        if names.contains(&name.as_str())
+            && ["exchange", "hints", "refill"].contains(&mechanism.as_str())
+        {
+            match copy.rounds(number) {
+                Some(rule) => println!("{mechanism}/{name}: {rule}"),
+                None => missed.push(name),
+            }
+        }
+    }
+    // Only reaping and layout changes remove a key from a tree.
+    assert_eq!(missed, ["a-branch-never-becomes-a-leaf-again"]);
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// Prove the protocol's abstract models for any number of nodes, writes and faults.
 ///
 /// The theorems: no acknowledged write is lost, strict reads are fresh, siblings are exact, and
-/// replicas that have seen the same writes are equal. The first two also hold through joins, leaves
+/// replicas converge once requests and faults stop. The first two also hold through joins, leaves
 /// and changes of N, under further premises. The proofs cover the abstract models, not the
 /// code. `dynamo check` compares steps of the code with the model. Needs z3 or cvc5 on the PATH.
 #[derive(Args)]
@@ -27,8 +27,8 @@ Examples:
   dynamo prove --print > mine.ivy     then remove a `require`, and run: dynamo prove mine.ivy
   dynamo prove --emit obligations")]
 pub(crate) struct ProveArgs {
-    /// A model in Ivy's notation: a file, or one of dynamo, changes, handover, agreement and
-    /// reaping [default: the first four]
+    /// A model in Ivy's notation: a file, or one of dynamo, changes, handover, agreement,
+    /// converges and reaping [default: the first five]
     model: Option<PathBuf>,
     /// The solver [default: the first one that is installed]
     #[arg(long)]
@@ -56,7 +56,7 @@ enum SolverName {
 const NO_SOLVER: &str = "no SMT solver is on the PATH; install one, for example with `apt-get install z3` or \
     `brew install z3`";
 
-const SCOPE: &str = "This is proved of four models for any size. The argument that combines them is not \
+const SCOPE: &str = "This is proved of five models for any size. The argument that combines them is not \
     machine-checked. docs/proofs.md says what they leave out, and how the code is compared with them.";
 
 pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
