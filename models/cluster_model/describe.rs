@@ -33,6 +33,11 @@ impl ClusterModel {
     /// different client. Trace files keep the session ids; only text for people is rewritten.
     #[doc(hidden)]
     pub fn readable(&self, text: &str) -> String {
+        self.with_client_numbers(&NodeNumbers::of(self.scenario()).in_text(text))
+    }
+
+    /// The part of [`ClusterModel::readable`] that rewrites request ids. It may be repeated.
+    pub(crate) fn with_client_numbers(&self, text: &str) -> String {
         let is_in_word = |c: char| c.is_alphanumeric() || c == '.';
         let is_key = |word: &str| self.plan().keys().iter().any(|key| key.0 == word.as_bytes());
         let rename = |piece: &str| {
@@ -44,7 +49,6 @@ impl ClusterModel {
                 None => piece.to_owned(),
             }
         };
-        let text = NodeNumbers::of(self.scenario()).in_text(text);
         text.split_inclusive(|c| !is_in_word(c)).map(rename).collect()
     }
 }

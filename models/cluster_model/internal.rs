@@ -19,6 +19,7 @@ pub use crate::reductions::bounded::external::{
 };
 pub use crate::reductions::last_put::{has_requests_before_last_put, walk_from_last_put};
 pub use crate::refinement::{check_comparable, uncompared};
+pub use crate::sessions::kept_session;
 pub use crate::space::FALSE_REFUSAL;
 pub use crate::trace::explain::{Explanation, unnoticed_crash};
 pub use crate::waits::waits_for_a_change;

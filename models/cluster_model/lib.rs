@@ -58,6 +58,7 @@ mod reductions;
 mod refinement;
 mod rivals;
 pub mod search;
+mod sessions;
 mod setup;
 mod shown;
 mod space;

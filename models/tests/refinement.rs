@@ -90,7 +90,8 @@ fn a_deviation_is_a_shortest_trace_that_names_the_guard_in_both_encodings() {
         let finding = check.run().unwrap().finding("refines").unwrap();
         let trace = finding.trace.unwrap();
         assert_eq!((finding.status, trace.steps.len()), (Status::Refuted, 1));
-        assert!(trace.why().unwrap().contains("the guard `quorum` forbids acknowledge(c0.1"));
+        let words = "`quorum` forbids acknowledge, because a put needs the votes of W replicas that it has asked (put: c0.1, quorum: ";
+        assert!(trace.why().unwrap().contains(words));
     }
 }
 

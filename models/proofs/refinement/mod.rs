@@ -30,6 +30,7 @@ mod state;
 mod tests;
 mod universe;
 mod watcher;
+mod words;
 
 use dynamo_protocol::config::{DurabilityMode, Quorum};
 use dynamo_protocol::door::{Effects, Input};

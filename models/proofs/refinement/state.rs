@@ -1,6 +1,7 @@
 //! Stores the part of the abstract model's state that one node can see, and applies the model's
 //! actions to it.
 
+use super::words::{role, rule};
 use crate::ivy::{Action, Arguments, Element, Model, SortId, Structure, SymbolId};
 use std::collections::BTreeMap;
 
@@ -140,9 +141,7 @@ impl<U: Domain> State<U> {
         let action = action.expect("the map uses the model's names");
         let (passed, parameters) = self.best_parameters(action, given.to_vec());
         if let Some(guard) = action.guards.get(passed) {
-            let shown = action.parameters.iter().zip(&parameters);
-            let shown = self.show(name, shown.map(|(parameter, it)| (parameter.sort, *it)));
-            return Err(format!("the guard `{}` forbids {shown}", guard.claim.name));
+            return Err(self.refusal(action, &guard.claim.name, &parameters));
         }
         for assignment in action.assignments.iter().filter(|it| !is_history[it.symbol]) {
             for (arguments, value) in model.assigned(self, assignment, &parameters) {
@@ -176,6 +175,20 @@ impl<U: Domain> State<U> {
             }
         }
         best
+    }
+
+    /// Says that `guard` forbids `action` with these parameters, and why.
+    fn refusal(&self, action: &Action, guard: &str, parameters: &[Element]) -> String {
+        let named = action.parameters.iter().zip(parameters).map(|(parameter, &element)| {
+            let sort = &self.tables.model.sorts[parameter.sort];
+            format!("{}: {}", role(&parameter.name, sort), self.universe.show(sort, element))
+        });
+        let mut text = format!("the guard `{guard}` forbids {}", action.name);
+        text.extend(rule(&action.name, guard).map(|rule| format!(", because {rule}")));
+        if !parameters.is_empty() {
+            text += &format!(" ({})", Vec::from_iter(named).join(", "));
+        }
+        text
     }
 
     /// Formats a fact in the notation of the Ivy model.

@@ -69,7 +69,12 @@ pub(super) fn down(run: &Run, fact: &Value) -> Checked {
 
 pub(super) fn skew(run: &Run, fact: &Value) -> Checked {
     let (scenario, ahead) = (run.trace.model.scenario(), run.node_set(&fact["nodes"])?);
-    let behind = Vec::from_iter(run.nodes().filter(|it| !ahead.contains(it)));
+    let stampers = Nodes::from_iter(run.requests.values().filter_map(|write| {
+        let holder = |step| run.nodes().find(|node| run.has(run.before(step), *node, write));
+        (1..=run.trace.steps.len() + 1).find_map(holder)
+    }));
+    ensure!(ahead.is_subset(&stampers), "one of them has stamped nothing");
+    let behind = &stampers - &ahead;
     let leads = |node: &NodeId| behind.iter().all(|it| scenario.skew(it.0) < scenario.skew(node.0));
     ensure!(
         !behind.is_empty() && !ahead.is_empty() && ahead.iter().all(leads),

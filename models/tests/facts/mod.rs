@@ -156,7 +156,13 @@ fn the_facts_of_the_suite_are_true() {
 
 /// Two tests share these causes, because finding the runs takes nearly all of the time.
 static DRAWN: LazyLock<Vec<Cause>> = LazyLock::new(|| {
-    let scenarios = thinned(drawn::scenarios().take(500));
+    // A skew needs two coordinators, and a shortest run mostly has one.
+    let skewed = crate::false_holds::scenario(
+        "nodes=3, n=3, r=2, w=2, versioning='last-writer-wins', anti-entropy='off'",
+        "put k@0, put k@1, get k@2 r=one",
+        "faults.skewed-clocks = 'on'\nexpect.regular = '?'",
+    );
+    let scenarios = thinned(drawn::scenarios().take(500)).chain([("skewed".into(), skewed)]);
     scenarios.flat_map(|(text, scenario)| causes(&text, &scenario, 600)).collect()
 });
 

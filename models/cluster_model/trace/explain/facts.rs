@@ -10,7 +10,7 @@ use serde::Serialize;
 #[derive(Clone, PartialEq, Serialize)]
 #[serde(tag = "fact", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
 pub(super) enum Fact {
-    /// The nodes' clocks differ, and these are furthest ahead.
+    /// The clocks that have stamped writes differ, and these are furthest ahead.
     Skew {
         nodes: Vec<NodeId>,
     },

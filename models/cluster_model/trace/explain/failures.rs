@@ -7,8 +7,10 @@ use super::writes::replicas_of;
 use crate::{Action, Disk, State};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::level::{Count, Demand};
+use dynamo_protocol::membership::Phase;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Refusal};
 use dynamo_protocol::node::{Node, OpenRequest};
+use dynamo_protocol::ring::Ring;
 use dynamo_scenario::{Property, Quorum, ReadRepair};
 use std::collections::BTreeSet;
 
@@ -64,9 +66,7 @@ impl Explainer<'_> {
         let (run, state) = (self.run, self.run.before(place));
         let (Some(coordinator), Some((end, _))) = (state.up(node), &call.end) else { return };
         let key = &run.model.plan().keys()[call.key];
-        let mut owners = BTreeSet::from_iter(
-            coordinator.ring().preference_list(key).primaries().iter().copied(),
-        );
+        let mut owners = owners_for(call, coordinator, key);
         let replica = |node| Replica { node, is_fallback: !owners.contains(&node) };
         let replicas = match open_request(state, node, call.id) {
             Some(OpenRequest::Put { tally, .. }) => {
@@ -81,8 +81,9 @@ impl Explainer<'_> {
         owners.retain(|it| replicas.iter().all(|one| one.node != *it));
         let missing = Vec::from_iter(owners);
         let failure = self.special_failure(call, node, place);
+        let blamed = self.without_bystanders(&missing, call, (node, place));
         let failure =
-            failure.or_else(|| self.shortfall(call, coordinator, (replicas, &missing), count));
+            failure.or_else(|| self.shortfall(call, coordinator, (replicas, &blamed), count));
         let failure = failure.unwrap_or(Failure::TimedOut { node });
         self.add(Fact::Failed { request: self.request(call), step: end + 1, failure });
         for owner in missing.into_iter().filter(|_| call.put.is_none()) {
@@ -97,6 +98,26 @@ impl Explainer<'_> {
                 refusal.map(|it| it.sent).or((owner == node).then_some(call.began)),
             );
         }
+    }
+
+    /// The `missing` owners that could not count when `node` gave up, or else all. A request fails as soon
+    /// as its quorum is out of reach, so it does not wait for the healthy owners.
+    fn without_bystanders(
+        &self,
+        missing: &[NodeId],
+        call: &Call,
+        (node, place): (NodeId, usize),
+    ) -> Vec<NodeId> {
+        let (state, key) = (&self.run.steps[place].after, &self.run.model.plan().keys()[call.key]);
+        let suspects = Vec::from_iter(state.up(node).into_iter().flat_map(|node| node.suspects()));
+        let is_unable = |owner: &NodeId| match state.up(*owner) {
+            None => true,
+            Some(_) if suspects.contains(owner) => true,
+            Some(_) if call.put.is_some() => state.host(*owner).disk().is_full,
+            Some(replica) => replica.is_refilling() && !replica.copy_counts(key),
+        };
+        let unable = Vec::from_iter(missing.iter().copied().filter(is_unable));
+        if unable.is_empty() { missing.to_vec() } else { unable }
     }
 
     /// The failures that the replicas' first answers do not explain.
@@ -202,6 +223,17 @@ impl Explainer<'_> {
                 self.add_refill(*owner, &key, Some(run.steps.len()));
             }
         }
+    }
+}
+
+/// The owners that count for a request. In a change, a put needs both layouts, and a get reads one.
+fn owners_for(call: &Call, coordinator: &Node<Disk>, key: &Key) -> BTreeSet<NodeId> {
+    let owners = |ring: &Ring| BTreeSet::from_iter(ring.preference_list(key).primaries().to_vec());
+    let next = owners(coordinator.ring());
+    match coordinator.layouts() {
+        Some(layouts) if call.put.is_some() => &owners(&layouts.rings[0]) | &next,
+        Some(layouts) if layouts.view.phase == Phase::Moving => owners(&layouts.rings[0]),
+        _ => next,
     }
 }
 

@@ -8,6 +8,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::words::listed;
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::fmt;
 
 #[derive(Clone, PartialEq, Serialize)]
@@ -63,14 +64,22 @@ pub(super) enum FaultFact {
 }
 
 impl Explainer<'_> {
-    pub(super) fn add_faults(&mut self) {
-        let (run, scenario) = (self.run, self.run.model.scenario());
-        let furthest = run.node_ids().map(|it| scenario.skew(it.0)).max();
-        let nodes =
-            Vec::from_iter(run.node_ids().filter(|it| Some(scenario.skew(it.0)) == furthest));
-        if scenario.has_skew() && nodes.len() < run.nodes() {
+    /// Compares only the clocks that have stamped a write.
+    fn add_skew(&mut self) {
+        let scenario = self.run.model.scenario();
+        let stored = self.ghost.called.iter().filter_map(|put| self.first_stored(put));
+        let stampers = BTreeSet::from_iter(stored.map(|(_, node)| node));
+        let furthest = stampers.iter().map(|node| scenario.skew(node.0)).max();
+        let (nodes, behind): (Vec<_>, Vec<_>) =
+            stampers.into_iter().partition(|node| Some(scenario.skew(node.0)) == furthest);
+        if scenario.has_skew() && !behind.is_empty() {
             self.add(Fact::Skew { nodes });
         }
+    }
+
+    pub(super) fn add_faults(&mut self) {
+        let (run, scenario) = (self.run, self.run.model.scenario());
+        self.add_skew();
         if !scenario.past.is_empty() {
             self.add(Fact::Past);
         }
@@ -168,6 +177,10 @@ impl fmt::Display for FaultFact {
 
 /// A sentence on a put that went to a dead node, because its sender had not noticed the crash.
 pub fn unnoticed_crash(run: &Trace) -> Option<String> {
+    // Such a put is stored nowhere, so it cannot keep replicas apart.
+    if run.property.is_some_and(|property| property.is_about_convergence()) {
+        return None;
+    }
     for flight in &run.flights {
         let (state, from, to) = (run.before(flight.sent), flight.from, flight.to);
         let is_lost = |step: &usize| {
@@ -180,7 +193,7 @@ pub fn unnoticed_crash(run: &Trace) -> Option<String> {
             let dead =
                 run.before(flight.ends[0]).nodes.iter().filter(|it| it.up().is_none()).count();
             return Some(run.model.readable(&format!(
-                "In this run, {from} has not noticed the crash of {to} yet. To ask about the time after \
+                "{from} forwarded a put to {to} before it knew of the crash. To ask about the time after \
                  all have noticed, replace the crash by `down = {dead}` in [faults]."
             )));
         }

@@ -173,7 +173,7 @@ impl Trace {
                 let last = self.steps.len().checked_sub(1)?;
                 let deviation =
                     self.model.deviation(self.before(last), &self.steps[last].action)?;
-                Some(Violation::Deviation { deviation: deviation.to_string() })
+                Some(Violation::Deviation { deviation: self.model.with_client_numbers(&deviation) })
             }
             Property::NoFalseFailure => {
                 let has_setup = !self.model.setup().is_empty();

@@ -127,19 +127,22 @@ impl Explainer<'_> {
     pub(super) fn add_late_stamp(&mut self, put: usize, winners: Puts) {
         let run = self.run;
         let sent = |put| self.calls.iter().position(|it| it.put == Some(put));
-        let stored = |put| {
-            let holds =
-                |state: &State, node| self.puts_on(state.host(node), self.key_of(put)).has(put);
-            (0..=run.steps.len())
-                .find_map(|at| Some((at, run.node_ids().find(|it| holds(run.before(at), *it))?)))
-        };
         let late = |winner| {
-            let (at, node) = stored(winner)?;
-            (sent(winner)? < sent(put)? && at > stored(put)?.0).then_some((winner, node))
+            let (at, node) = self.first_stored(winner)?;
+            (sent(winner)? < sent(put)? && at > self.first_stored(put)?.0).then_some((winner, node))
         };
         if let Some((winner, node)) = winners.iter().find_map(late) {
             self.add(Fact::StampedLate { write: run.write(winner), other: run.write(put), node });
         }
+    }
+
+    /// The number of steps after which a node first holds `put`, and that node.
+    pub(super) fn first_stored(&self, put: usize) -> Option<(usize, NodeId)> {
+        (0..=self.run.steps.len()).find_map(|steps| {
+            let state = self.run.before(steps);
+            let holds = |node: &NodeId| self.puts_on(state.host(*node), self.key_of(put)).has(put);
+            Some((steps, self.run.node_ids().find(holds)?))
+        })
     }
 
     /// How `node` loses `put`, or the write that stands for it, in the step `place`.
