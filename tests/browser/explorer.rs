@@ -140,9 +140,6 @@ fn compare(page: &mut Page, encoding: &str, model: &str) {
             Some(property) => expect_violation(page, property),
             None => assert!(!all.contains('⚠') && !examples.is_empty(), "{all}"),
         }
-        if (refuted, encoding) == (Some("monotonic-reads"), "actor") {
-            page.picture("explorer");
-        }
 
         for property in checked.iter().filter(|property| property["verdict"] == "refuted") {
             let name = property["name"].as_str().unwrap();

@@ -49,6 +49,7 @@ fn main() {
         trial("a_long_search_shows_its_first_verdict_and_stops", ask::stop, has_browser),
         trial("the_player_explains_a_run_on_one_screen", screens::player, has_browser),
         trial("the_explorer_explains_a_run_on_one_screen", screens::explorer, has_browser),
+        trial("the_explorer_shows_all_replicas_and_next_actions", screens::replicas, has_browser),
         trial("the_explorer_searches_on_from_a_branch", explorer::what_if, has_browser),
         trial("other_sites_cannot_ask", served::other_sites, true),
         trial(

@@ -79,3 +79,24 @@ pub(crate) fn explorer() {
         page.wait("sees('#flying') && sees('#what-if')");
     }
 }
+
+/// The first run is the picture of README.
+pub(crate) fn replicas() {
+    let _shared = crate::MACHINE.read();
+    let mut page = Page::blank(LAPTOP);
+    for (scenario, encoding, last) in
+        [("versions-vector-clock", "actor", "n2"), ("defaults-five-nodes-canary", "cluster", "n4")]
+    {
+        let explorer = Explorer::start(scenario, encoding);
+        explorer.show(&mut page, &explorer.link);
+        page.value(HELPERS);
+        page.wait(&format!("inSight('#nodes')?.innerText.includes('\\n{last} ')"));
+        page.wait("sees('.main-flex-left > ul:last-child li:last-child')");
+        if encoding == "actor" {
+            assert!(
+                page.text("inSight('#answer').innerText").starts_with("no-lost-write is refuted")
+            );
+            page.picture("explorer");
+        }
+    }
+}

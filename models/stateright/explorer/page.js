@@ -24,7 +24,7 @@
 
     Step = function (step) {
         stock.Step.call(this, step);
-        this.action = step.prevStep ? this.action : 'all starts';
+        this.action = step.prevStep ? this.action : 'choose a run';
         this.icons = [...new Set(this.properties.map((property) => property.icon))].join('');
         this.findings = this.properties.filter((property) => property.finding);
     };
@@ -75,8 +75,17 @@
         const number = Math.max(0, last.drawing.setup + selected - 1);
         const flying = last.drawing.flying[number];
         one('#flying').textContent = [`messages in flight: ${flying.length}`, ...flying].join('\n');
+        describe(all[selected].state ?? '');
         fold(last.drawing, number);
         reveal(last.drawing.tops, number);
+    }
+
+    // The nodes get a box of their own, which never scrolls. The findings and the messages are shown elsewhere.
+    function describe(state) {
+        const parts = state.split(/\n(?! )/).filter((part) => part && !/^messages in flight|: FALSE$/.test(part));
+        const isOfNodes = (part) => /^(nodes\n|cut off |not heard )/.test(part);
+        one('#nodes').textContent = parts.filter(isOfNodes).join('\n').replace(/^nodes\n|^ +/gm, '');
+        one('#rest').textContent = parts.filter((part) => !isOfNodes(part)).join('\n');
     }
 
     // Writes the verdict and its cause above the diagram, and marks the steps of the cause.
@@ -148,12 +157,14 @@
             svg.append(head);
         }
     };
+    new ResizeObserver(diagram.onscroll).observe(diagram);
     delete diagram.dataset.bind;
     diagram.textContent = 'Loading the run.';
 
     // The check has ended, and a state has one text.
     one('[onclick="runToCompletion()"]').remove();
     one('[data-bind="checked: isCompleteState"]').parentElement.remove();
+    one('[data-bind="checked: isCompact"]').parentElement.remove();
 
     const status = one('[data-bind="with: status"]');
     status.id = 'status';
@@ -171,13 +182,16 @@
     const [heading, state] = [diagram.previousElementSibling, diagram.nextElementSibling];
     diagram.insertAdjacentHTML('beforebegin', `<p id="note" role="alert"></p>
         <div id="caption" class="color-dark padding-small rounded"><p id="settings" data-bind="text: status().settings"></p>
-        <p><b id="answer"></b> <span id="cause"></span></p><p id="marks"></p></div>`);
+        <p><b id="answer"></b> <span id="cause"></span> <span id="marks"></span></p></div>`);
     diagram.after(heading);
     heading.append(make('button', { id: 'what-if', textContent: 'What can still go wrong from here?' }));
     heading.insertAdjacentHTML('afterend', `<div id="ahead" class="color-dark padding-small rounded" aria-live="polite"></div>
         <div id="findings" data-bind="foreach: selectedStep().findings"><b data-bind="text: icon + ' ' + finding + ' '"></b></div>
         <div id="state"></div>`);
-    one('#state').append(state, make('div', { id: 'flying', className: state.className }));
+    const box = (id) => make('div', { id, className: state.className });
+    one('#state').append(box('nodes'), box('others'));
+    one('#others').append(make('div', { id: 'flying' }), make('div', { id: 'rest' }));
+    state.remove();
 
     // The page fills the window, and each list scrolls by itself.
     document.head.insertAdjacentHTML('beforeend', `<style>
@@ -185,14 +199,17 @@
         .main-flex { flex: 1; min-height: 0; flex-wrap: nowrap }
         .main-flex > * { display: flex; flex-direction: column; overflow: auto }
         .main-flex-left { flex: 0 1 410px }
-        .main-flex-left > :is(ul, ol) { overflow: auto; flex: 0 0 auto; max-height: 30vh; margin: 0 }
+        .main-flex-left > :is(ul, ol) { overflow: auto; flex: 0 1 auto; min-height: 2.6em; max-height: 30vh; margin: 0 }
         .main-flex-left > .path-list { flex: 1 1 0; min-height: 5em; max-height: none }
-        .main-flex-left > ul:last-child { max-height: 18vh }
+        .main-flex-left > ul:last-child { flex: none; max-height: 40vh; padding-bottom: 5px }
         .main-flex-right { min-width: 0; margin: 0 10px }
         h1 { font-size: 20px }
         h2 { font-size: 16px }
         #state { display: grid; grid-template-columns: 3fr 2fr; gap: 5px }
-        #state > * { max-height: 14vh; overflow: auto; white-space: pre-wrap }
+        #state > * { min-height: 4.6em; white-space: pre-wrap }
+        #others { contain: size; overflow: auto }
+        #flying { max-height: 100%; overflow: auto }
+        #findings { font-size: 12px }
         #caption { margin: 5px 0 }
         #caption p, #ahead p, #findings { margin: 2px 0 }
         #marks button { margin-right: 5px; max-width: 26em; overflow: hidden; white-space: nowrap; text-overflow: ellipsis }
@@ -205,7 +222,7 @@
         #status li { display: inline; margin-right: .6em }
         #verdicts a, #ahead a { text-decoration: underline }
         #note { margin: 5px 0 0; font-weight: bold }
-        #caveats { margin: 3px 0; font-size: 12px }
+        #caveats { min-height: 2.4em; overflow: auto; margin: 3px 0; font-size: 12px }
         p:empty, #ahead:empty { display: none }
         .hscroll { flex: 1 1 0; min-height: 12em; overflow: auto; background: #fff; color: #222 }
         .hscroll svg { display: block }
