@@ -144,6 +144,41 @@ fn a_word_with_another_meaning_gets_a_remark() {
 }
 
 #[test]
+fn a_never_says_if_it_may_need_an_old_session() {
+    for (durability, fault, is_said) in [
+        ("buffered", "'crash 0', 'recover 0'", true),
+        ("durable", "'lose-disk 0', 'recover 0'", true),
+        ("durable", "'crash 0', 'recover 0'", false),
+        ("buffered", "'crash 1', 'recover 1'", false),
+    ] {
+        let never = if is_said { "stored" } else { "refused" };
+        let budget = if fault.contains("crash") { "crashes" } else { "disk-losses" };
+        let rest = format!(
+            "setup = ['call 0', {fault}];faults.{budget} = 1;outcomes.'c0.2 = {never}' = 'never'"
+        );
+        let report =
+            check(&format!("{THREE}, durability = '{durability}'"), "put k@0,put k@0", &rest);
+        assert_eq!(report.outcome(), Outcome::AsExpected);
+        assert_eq!(remarks(&conclusions(&report)).concat().contains("session"), is_said, "{fault}");
+    }
+}
+
+#[test]
+fn a_cause_names_no_bystander() {
+    let leave = "faults.down = [2];membership.operators = [['leave 2@0', 'down 2@0']];search.delays = 1;\
+                 outcomes.'c0.1 = failed' = '?'";
+    let cause =
+        |cluster, steps, rest| conclusions(&check(cluster, steps, rest))[0].cause().unwrap();
+    let said = cause("nodes = 3, n = 2, r = 1, w = 2", "put k@0", leave);
+    assert!(said.ends_with("it lacked n2."), "{said}");
+    let stamped = "nodes = 3, n = 3, r = 2, w = 2, versioning = 'last-writer-wins'";
+    let skew = "faults.skewed-clocks = 'on';expect.no-lost-write = '?'";
+    assert!(!cause(stamped, "put k@0|put k@0", skew).contains("clock"));
+    assert!(cause(stamped, "put k@0|put k@1", skew).contains("The clock of n1 was ahead"));
+    assert!(!out(&dynamo("check hint-handoff-off")).contains("noticed"));
+}
+
+#[test]
 fn the_cause_is_that_of_the_run() {
     for (cluster, steps, rest, line, cause) in [
         (

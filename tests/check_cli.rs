@@ -97,10 +97,10 @@ fn contradictory_settings_are_refused() {
 }
 
 #[test]
-fn a_file_and_flags_together_are_refused() {
-    let (code, _, stderr) = run(&["file.toml", "--n", "3"]);
+fn a_scenario_and_a_nodes_file_together_are_refused() {
+    let (code, _, stderr) = run(&["file.toml", "--config", "node.toml"]);
     assert_eq!(code, Some(64));
-    assert!(stderr.contains("--n <NUMBER>") && !stderr.contains("--versioning"), "{stderr}");
+    assert!(stderr.contains("--config <FILE>") && !stderr.contains("--versioning"), "{stderr}");
 }
 
 /// All search engines must give the same verdicts. Each non-default engine must warn that its
@@ -168,7 +168,7 @@ fn check_and_trace_take_the_actors() {
 fn the_first_line_says_what_another_engine_has_not_searched() {
     for (words, part) in [
         ("defaults-join --engine dynamo-dfs --max-states 1", "a bound on delays"),
-        ("hint --encoding actor", "missed heartbeats"),
+        ("hint --encoding actor --verbose", "missed heartbeats"),
     ] {
         let (_, stdout, _) = run(&Vec::from_iter(words.split(' ')));
         assert!(stdout.starts_with(&format!("Searches with {part} use the default")), "{stdout}");
@@ -349,7 +349,8 @@ fn many_scenarios_are_summed_up() {
     std::fs::write(folder.path().join("wrong.toml"), wrong).expect("a file");
     let (code, stdout, stderr) = run(&[folder.path().to_str().expect("text is UTF-8")]);
     assert_eq!(code, Some(1), "{stderr}");
-    assert!(stdout.starts_with("NOT AS EXPECTED in 1 of 2 scenarios."), "{stdout}");
+    assert!(stdout.starts_with("NOT AS EXPECTED in scenario: "), "{stdout}");
+    assert!(stdout.contains("\nNOT AS EXPECTED in 1 of 2 scenarios."), "{stdout}");
 }
 
 #[test]

@@ -20,6 +20,7 @@ mod explore_cli;
 mod export;
 mod failover;
 mod first_contact;
+mod first_hour;
 mod front_ends;
 mod health;
 mod help_cli;

@@ -21,7 +21,7 @@ outcomes = { "c0.1 = stored, c0.2 = none" = "?" }
 
 const PROVED: &str = "Proved of the model for any size (regular); the code followed it in";
 
-/// Sends Ctrl-C after the first status with a theorem. Returns the status lines, and the output.
+/// Sends Ctrl-C after the second status. Returns the status lines, and the output.
 fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
     let mut command = Command::new(DYNAMO);
     command
@@ -33,7 +33,7 @@ fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
     let mut status = String::new();
     for line in BufReader::new(child.stderr.as_mut().unwrap()).lines().map(Result::unwrap) {
         status += &format!("{line}\n");
-        if line.contains("Ctrl-C") && status.contains("The code followed") {
+        if status.matches("verdicts open").count() == 2 {
             break;
         }
     }
@@ -44,16 +44,41 @@ fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
 }
 
 #[test]
-fn a_pipe_and_ctrl_c_get_each_goal_and_a_command_that_ends() {
+fn a_pipe_and_ctrl_c_get_a_short_status_and_a_command_that_ends() {
     let (status, answer) = interrupted("status.toml", &[]);
-    for name in ["regular", "bounded-siblings", "c0.2 = none"] {
-        let line = status.lines().rfind(|it| it.contains(&format!("{name}: open"))).expect(&status);
-        assert!(line.contains(" placements"), "{line}");
-        assert_eq!(line.contains("proved of the model"), name == "regular", "{line}");
-    }
-    assert!(status.ends_with("--threads 1 --quick\n"), "{status}");
+    assert!(status.split("Ctrl-C").all(|block| block.matches('\n').count() <= 3), "{status}");
+    assert!(
+        status.contains(" placements\n") && status.contains("--threads 1 --quick\n"),
+        "{status}"
+    );
     assert!(answer.contains("--threads 1 --quick\n"), "{answer}");
     assert_eq!(answer.matches(PROVED).count(), 1, "{answer}");
+}
+
+/// One of its verdicts is soon refuted, and the others would take days.
+fn failing(name: &str) -> Command {
+    let text =
+        LARGE.replace("regular = \"?\"", "linearizable = \"holds\"").replace("w = 2", "w = 1");
+    let mut command = Command::new(DYNAMO);
+    command.arg("check").arg(file(name, &text)).args(["--threads", "1", "--timeout", "3m"]);
+    command
+}
+
+#[test]
+fn a_long_check_explains_an_unexpected_verdict_while_it_runs() {
+    let child = failing("status-failing.toml").stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
+    let mut child = crate::support::Running(child.unwrap());
+    let mut lines = BufReader::new(child.0.stderr.take().unwrap()).lines().map(Result::unwrap);
+    for words in ["linearizable: refuted", "NOT AS EXPECTED", "dynamo trace", "dynamo explore"] {
+        assert!(lines.any(|line| line.contains(words)), "{words}");
+    }
+}
+
+#[test]
+fn fail_fast_stops_a_long_check() {
+    let output = failing("status-fast.toml").args(["--fail-fast", "--json"]).output().unwrap();
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!((output.status.code(), &report["limited-by"]), (Some(1), &"an interruption".into()));
 }
 
 #[test]

@@ -14,18 +14,24 @@ pub use super::word::caption::{Caption, settings_line};
 pub use super::word::conclusion::{
     Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
 };
-pub use super::word::header::{Bounds, Label};
+pub use super::word::header::Label;
 pub use super::word::known::{Known, Theorem};
 pub use super::word::method::method_line;
 pub use crate::analyses::promises::scope::without_forwarding;
+pub use crate::analyses::why::words::brief_ending;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
     report.conclusions()
 }
 
 /// [`Report::bounds`] without the number of nodes.
-pub fn bounds_of_runs(report: &Report) -> Bounds {
-    report.bounds_of_runs()
+pub fn bounds_of_runs(report: &Report) -> String {
+    report.bounds_of_runs(false)
+}
+
+/// The same without the reductions and the steps of the setup.
+pub fn brief_bounds(report: &Report) -> String {
+    report.bounds_of_runs(true)
 }
 
 /// The rows of [`Report::header`], without the title.
@@ -73,7 +79,7 @@ fn short_name(gap: Gap) -> Option<&'static str> {
         Gap::LateMessages => "early timeouts",
         Gap::DiskCheck => "disk checks",
         Gap::Repeats => "resends",
-        Gap::Confirmation => "layout checks",
+        Gap::Confirmation => "the wait after a lost disk",
         Gap::OtherInputs => return None,
     })
 }

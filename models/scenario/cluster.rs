@@ -119,6 +119,19 @@ pub fn brief_line(cluster: &Cluster, nodes: &str) -> String {
     line
 }
 
+/// The flags for `settings`: N, R and W, the keys in `always`, and all that differ from a node's defaults.
+pub fn setting_flags(settings: &Settings, always: &[&str]) -> String {
+    let Settings { n, r, w, .. } = *settings;
+    let (mut flags, usual) = (format!("--n {n} --r {r} --w {w}"), Settings::new(n, r, w));
+    for (setting, value) in settings.entries() {
+        let is_usual = usual.entries().any(|other| other.0.key == setting.key && other.1 == value);
+        if !is_usual || always.contains(&setting.key) {
+            flags += &format!(" --{} {value}", setting.key);
+        }
+    }
+    flags
+}
+
 impl Deref for Cluster {
     type Target = Settings;
 

@@ -15,7 +15,7 @@
 
 use super::down::Down;
 use super::scope::{interned, tries_keys_anywhere, try_keys_anywhere};
-use super::{Fault, FaultMode, MAX_NODES, Problem, Property, Scenario, Settings, stem};
+use super::{Fault, FaultMode, MAX_NODES, Problem, Property, Scenario, stem};
 use dynamo_protocol::ring::Strategy;
 use dynamo_protocol::settings::DEFAULT_PARTITIONS;
 use dynamo_protocol::words::listed;
@@ -239,13 +239,7 @@ fn obstacle(scenario: &Scenario) -> Option<&'static str> {
 }
 
 fn refusal(scenario: &Scenario, members: &[Member], reason: &str) -> Problem {
-    let Settings { n, r, w, .. } = scenario.cluster.settings;
-    let mut flags = format!("--n {n} --r {r} --w {w}");
-    for (setting, value) in scenario.cluster.entries() {
-        if !Settings::new(n, r, w).entries().any(|it| it.0.key == setting.key && it.1 == value) {
-            flags += &format!(" --{} {value}", setting.key);
-        }
-    }
+    let mut flags = super::cluster::setting_flags(&scenario.cluster, &[]);
     let zones = Vec::from_iter(members.iter().filter_map(|it| it.zone.as_deref())).join(",");
     let nodes = members.len();
     flags +=

@@ -94,9 +94,9 @@ mod files;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::after::{Task, changes_up_to, waits, written};
-    pub use crate::choice::revalidate;
+    pub use crate::choice::{revalidate, together};
     pub use crate::claims::{MAX_OUTCOMES, OPEN, sought_line};
-    pub use crate::cluster::brief_line;
+    pub use crate::cluster::{brief_line, setting_flags};
     pub use crate::down::{Down, nodes_of_zone, take_down};
     pub use crate::faults::{has_lasting_faults, is_calm, let_faults_end, loses_a_zone};
     pub use crate::large::{

@@ -33,7 +33,8 @@ fn a_protection_has_its_bug_and_a_run_and_idle_choices_are_skipped() {
     let refill = found(&all, "empty-disk=same-node");
     assert!(refill.bug == Some("F7") && refill.to_string().contains("rests on the refill"));
     replay_on_core(&TraceFile::of(refill.run.as_ref().unwrap())).unwrap();
-    assert!(found(&all, "c0.1=one").run.is_some() && all.same.contains(&Choice::new("w", 2)));
+    assert!(found(&all, "c0.1=one").run.is_some() && all.same.contains(&Choice::new("r", 2)));
+    assert!(!all.same.contains(&Choice::new("w", 2)), "the put has a level of its own");
     assert!(all.skipped.len() > 40 && all.unknown.is_empty(), "{all}");
 }
 
@@ -46,6 +47,41 @@ fn a_remedy_has_its_cost_and_says_where_promises_denies_it() {
         assert!(!w.contains("says No") && w.contains("puts with 1 owner down"), "{w}");
         assert!(all.found.iter().all(|it| it.run.is_none() && it.cost.is_some()));
     }
+}
+
+#[test]
+fn the_remedies_include_majorities_a_further_replica_and_no_expiry() {
+    let three = "nodes=3, n=3, r=1, w=1, quorum='strict', anti-entropy='off'";
+    let one = "nodes=2, n=1, r=1, w=1, anti-entropy='off'";
+    let down = "faults.down = 1\noutcomes.'c0.1 = failed' = '?'";
+    let expiry = "faults.crashes = 1\nexpiry.hints = 'on'\nexpect.no-lost-write = '?'";
+    for (cluster, steps, rest, choice, words) in [
+        (three, "put k, get k", STALE, "r=2,w=2", "R + W > N"),
+        (three, "put k w=one, get k r=one", STALE, "c0.1=quorum,c0.2=quorum", "reads and writes"),
+        (one, "get k strict", down, "n=2", "room on 2 nodes"),
+        (one, "put k@1, put k@1", expiry, "expiry=off", "stays on disk"),
+    ] {
+        let said = found(&reasons(&scenario(cluster, steps, rest), None), choice).to_string();
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+#[test]
+fn a_never_in_a_change_first_gets_owners_that_answer_at_once() {
+    let cluster = "nodes=2, n=1, r=1, w=1, quorum='strict', anti-entropy='off'";
+    let change = "membership.operators = [['replication 2 1 1@0 after c0.1']]\nsearch.delays = 1";
+    let asked = scenario(cluster, "put k@0, get k after o0.1", &format!("{change}\n{STALE}"));
+    let first = reasons(&asked, None).found.remove(0);
+    assert_eq!(first.choice.to_string(), "commit=at-once,while-refilling=answers");
+    replay_on_core(&TraceFile::of(&first.run.unwrap())).unwrap();
+}
+
+#[test]
+fn a_choice_that_no_file_could_make_is_left_out() {
+    let siblings = "outcomes.'c0.3 = v1|v2' = '?'";
+    let all =
+        reasons(&scenario(&format!("{PAIR}, w=2"), "put k@0, put k@1, get k", siblings), None);
+    assert!(all.unknown.is_empty() && !all.same.is_empty(), "{all}");
 }
 
 #[test]
@@ -86,7 +122,10 @@ fn a_change_that_only_makes_the_put_fail_keeps_an_empty_verdict() {
 fn a_remedy_keeps_the_gaps_of_its_verdict() {
     let rest = format!("faults.crashes = 1\n{STALE}");
     let all = reasons(&scenario(&format!("{PAIR}, w=1"), "put k, get k", &rest), None);
-    assert!(all.to_string().contains("With r=2 or w=2: Not fully checked: heartbeats"), "{all}");
+    assert!(
+        all.to_string().contains("With r=2, w=2 or r=2,w=2: Not fully checked: heartbeats"),
+        "{all}"
+    );
 }
 
 #[test]

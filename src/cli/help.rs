@@ -31,9 +31,10 @@ const RELATED: [([&str; 2], &str); 3] = [
 ];
 
 /// The common options of the verbs that have many. `--help` lists them first, and `-h` only them.
-const COMMON: [(&str, &str); 4] = [
+const COMMON: [(&str, &str); 5] = [
     ("check", "list n r w quorum anti-entropy faults property timeout why print"),
     ("explore", "n r w quorum anti-entropy faults property encoding port"),
+    ("trace", "n r w faults property"),
     ("promises", "n r w quorum config like faults show json"),
     ("cluster", "nodes n r w quorum data port"),
 ];
@@ -48,7 +49,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Ring", "strategy partitions tokens placement"),
     ("Output", "print table json coverage every journal outcomes why verbose unfold"),
     ("Search", "delays encoding engine reductions search"),
-    ("Limits", "quick timeout max-states max-memory jobs threads"),
+    ("Limits", "fail-fast quick timeout max-states max-memory jobs threads"),
     ("Large searches", "checkpoint spill workers worker shard"),
 ];
 

@@ -17,6 +17,7 @@ mod settings;
 mod signals;
 mod spelling;
 mod store;
+mod terminal;
 mod unused;
 
 /// A production build has none of the lab's subcommands.
@@ -169,7 +170,12 @@ static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Catches Ctrl-C from now on. Long work must call [`is_interrupted`] regularly and stop.
 fn heed_interruptions() -> anyhow::Result<()> {
-    signals::on_stop(|| INTERRUPTED.store(true, Ordering::Relaxed))
+    signals::on_stop(interrupt)
+}
+
+/// Stops all long work, like Ctrl-C.
+fn interrupt() {
+    INTERRUPTED.store(true, Ordering::Relaxed);
 }
 
 fn is_interrupted() -> bool {
@@ -184,14 +190,11 @@ fn first_sentence(error: &clap::Error) -> String {
     sentence.trim_start_matches("error: ").into()
 }
 
-/// The maximum line width of tables and paragraphs, in characters.
-const WIDTH: u16 = 100;
-
-/// Creates a table with borders. Its cells wrap, so that the table is at most [`WIDTH`] wide.
+/// Creates a table with borders. Its cells wrap, so that the table is at most [`terminal::width`] wide.
 fn table<'a>(header: impl IntoIterator<Item = &'a str>) -> Table {
     let mut table = Table::new();
     table.load_style(presets::UTF8_FULL_CONDENSED).set_header(header);
-    table.set_content_arrangement(ContentArrangement::Dynamic).set_width(WIDTH);
+    table.set_content_arrangement(ContentArrangement::Dynamic).set_width(terminal::width());
     table
 }
 

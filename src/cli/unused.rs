@@ -36,9 +36,13 @@ const RULES: &[(&str, Condition, Flags)] = &[
     ("check", With("print"), These("quick max-states max-memory timeout checkpoint spill")),
     ("check", With("print"), These("workers worker shard jobs threads")),
     ("check", Without("workers"), These("worker")),
-    ("check", With("n"), These("all")),
+    (
+        "check",
+        If("with --n", |given| is_given(given, "n") && !is_given(given, "paths")),
+        These("all"),
+    ),
     ("check", With("config"), These("all")),
-    ("check", If("on generated scenarios", is_generated), AllBut("seed json threads")),
+    ("check", If("on generated scenarios", is_generated), AllBut("seed json threads fail-fast")),
     ("check", If("without generated scenarios", skips_generated), These("seed")),
     ("completions", If("except for `man`", |it| !has(it, "kind", "man")), These("output")),
     ("explore", With("print"), These("encoding engine timeout port")),
@@ -54,7 +58,7 @@ const RULES: &[(&str, Condition, Flags)] = &[
     ("simulate", With("minimise"), These("threads")),
     ("theorems", With("print"), AllBut("print faults gets")),
     ("torture", With("disks"), AllBut("disks seed data json")),
-    ("trace", Without("from"), These("faults")),
+    ("trace", If("without --from", counts_faults_in_vain), These("faults")),
     ("trace", If("on a saved trace", shows_trace), These("property encoding max-states")),
 ];
 
@@ -115,9 +119,14 @@ fn replays_traces(matches: &ArgMatches) -> bool {
         .all(|it| it.is_file() && it.extension().is_none_or(|end| end != "toml"))
 }
 
+fn counts_faults_in_vain(matches: &ArgMatches) -> bool {
+    let is_count = |value: &Path| !value.to_string_lossy().contains('=');
+    !is_given(matches, "from") && values(matches, "faults").any(is_count)
+}
+
 fn shows_trace(matches: &ArgMatches) -> bool {
     let is_saved = |file: &Path| file.extension().is_some_and(|end| end == "json");
-    !is_given(matches, "from") && values(matches, "scenario").all(is_saved)
+    !is_given(matches, "from") && values(matches, "scenario").any(is_saved)
 }
 
 #[cfg(test)]

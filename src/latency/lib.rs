@@ -102,8 +102,8 @@ impl Legs {
     }
 }
 
-/// Parses the name of a latency distribution: one of [`NAMES`], `exponential:RATE:RATE`, a file
-/// that ends in `.toml`, or a file of measured delays, from which all four legs draw.
+/// Parses the name of a latency distribution: one of [`NAMES`], `exponential:RATE:RATE`, or a file
+/// that ends in `.toml`. Or a delay such as `normal:50:10` or a file of measured delays, from which all four legs draw.
 pub fn legs(name: &str) -> Result<Legs> {
     legs_in(name, Path::new(""))
 }
@@ -118,6 +118,9 @@ fn legs_in(name: &str, folder: &Path) -> Result<Legs> {
             format!("{name:?} is not a distribution; use two rates, as in exponential:0.1:1")
         });
     }
+    if let Some(delay) = with_parameters(name) {
+        return Legs::of(delay.clone(), delay);
+    }
     let path = Path::new(name);
     if path.extension().is_some_and(|extension| extension == "toml") {
         return from_file(path);
@@ -130,10 +133,23 @@ fn legs_in(name: &str, folder: &Path) -> Result<Legs> {
     match nearest(name, &NAMES) {
         Some(known) => bail!("the distribution {name:?} is unknown; did you mean {known}?"),
         None => bail!(
-            "the distribution {name:?} is unknown; use {}, exponential:RATE:RATE, a table of delays or a file that ends in .toml",
+            "the distribution {name:?} is unknown; use {}, exponential:RATE:RATE, normal:MEAN:DEVIATION, uniform:LOW:HIGH, pareto:SCALE:SHAPE, constant:MS, a table of delays or a file that ends in .toml",
             NAMES.join(", ")
         ),
     }
+}
+
+/// Parses a delay such as `normal:50:10`.
+fn with_parameters(name: &str) -> Option<Delay> {
+    let (kind, numbers) = name.split_once(':')?;
+    let numbers: Option<Vec<f64>> = numbers.split(':').map(|text| text.parse().ok()).collect();
+    Some(match (kind, &numbers?[..]) {
+        ("constant", &[delay]) => Delay::Constant(delay),
+        ("uniform", &[low, high]) => Delay::Uniform { low, high },
+        ("normal", &[mean, deviation]) => Delay::Normal { mean, deviation },
+        ("pareto", &[scale, shape]) => Delay::Pareto { scale, shape },
+        _ => return None,
+    })
 }
 
 fn exponential(rates: &str) -> Result<Legs> {

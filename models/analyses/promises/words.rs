@@ -4,12 +4,12 @@ pub use super::bounds::{bounds, bounds_of_searches, not_covered};
 pub use super::tolerance::down;
 
 use super::{
-    Condition, Explored, Promise, Remedy, Source, Terms, changes, enough_nodes, explored,
-    is_searchable, needs_fault, proved, settled, smallest,
+    Condition, Explored, Promise, Remedy, Source, Terms, enough_nodes, explored, is_searchable,
+    needs_fault, proved, settled, smallest,
 };
 use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Faults, Quorum, Settings};
+use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Faults, Quorum};
 use crate::search::{Limits, Progress};
 use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
@@ -412,10 +412,8 @@ pub fn title(cluster: &Cluster) -> String {
 
 /// Returns the command-line flags with which `dynamo promises` checks this cluster.
 pub fn flags(cluster: &Cluster) -> String {
-    let (nodes, Settings { n, r, w, .. }) = (cluster.nodes, cluster.settings);
-    let others = changes(&Settings::new(n, r, w), cluster);
-    let others: String = others.iter().map(|(key, value)| format!(" --{key} {value}")).collect();
+    let nodes = cluster.nodes;
     let is_usual = nodes == enough_nodes(cluster);
     let nodes = if is_usual { String::new() } else { format!(" --nodes {nodes}") };
-    format!("--n {n} --r {r} --w {w}{others}{nodes}")
+    crate::scenario::internal::setting_flags(cluster, &[]) + &nodes
 }

@@ -1,5 +1,6 @@
 //! Says what a verdict rests on, or what would prevent a run. [`Report::why`] checks each *neighbour*:
 //! the scenario with one other setting, one other level, or one protection of the protocol removed.
+//! Majorities count as one change, and so do new owners that answer before they have fetched.
 //!
 //! ```
 //! use dynamo_models::{check::Check, scenario::Scenario, search::Limits};
@@ -18,7 +19,7 @@ mod idle;
 mod neighbours;
 mod price;
 mod search;
-mod words;
+pub(crate) mod words;
 
 use crate::check::Report;
 use crate::check::internal::Conclusion;
@@ -60,7 +61,7 @@ pub struct Reasons {
     pub same: Vec<Choice>,
     /// Sentences that limit the verdicts of neighbours, each with the choices that it concerns.
     pub caveats: BTreeMap<String, Vec<Choice>>,
-    /// The choices whose check has ended at its budget, or does not fit the scenario.
+    /// The choices whose check has ended at its budget, or in which the scenario's setup is impossible.
     pub unknown: Vec<Choice>,
     /// The wrong choices that were not checked, because they changed no step of a search.
     pub skipped: Vec<Choice>,
@@ -82,4 +83,15 @@ impl Report {
     ) -> Vec<Reasons> {
         search::Search::new(self, limits, progress).run(found)
     }
+}
+
+/// The choices that are not known for some of `goals`, each once.
+fn open_choices(goals: &[Reasons]) -> Vec<Choice> {
+    let mut all = Vec::new();
+    for choice in goals.iter().flat_map(|goal| &goal.unknown) {
+        if !all.contains(choice) {
+            all.push(choice.clone());
+        }
+    }
+    all
 }

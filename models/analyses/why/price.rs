@@ -18,6 +18,11 @@ pub(super) fn cost(choice: &Choice, before: &Scenario, after: &Scenario) -> Opti
     let text = match (key, value) {
         (_, "local-quorum") => "the other zones do not count",
         (_, "each-quorum") => "the request fails without a majority in each zone",
+        ("n", _) => return Some(format!("each key takes room on {} nodes", new.n)),
+        ("expiry", _) => "data that would expire stays on disk",
+        _ if new.r > old.r && new.w > old.w => {
+            return Some(format!("reads and writes wait for {} replicas", new.r));
+        }
         _ if new.r < old.r => "a read misses a write more easily",
         _ if new.w < old.w => "an acknowledged write is on fewer disks",
         _ if new.r > old.r => return Some(format!("a read waits for {} replicas", new.r)),
@@ -43,11 +48,12 @@ pub(super) fn cost(choice: &Choice, before: &Scenario, after: &Scenario) -> Opti
 
 /// The two clusters. If the level of a request differs, they have that level as their R or W.
 fn sizes(before: &Scenario, after: &Scenario) -> (Cluster, Cluster) {
-    let mut steps = before.clients.iter().flatten().zip(after.clients.iter().flatten());
-    match steps.find(|(old, new)| old.quorum != new.quorum) {
-        Some((old, new)) => (as_asked_by(old, before.cluster), as_asked_by(new, after.cluster)),
-        None => (before.cluster, after.cluster),
+    let steps = before.clients.iter().flatten().zip(after.clients.iter().flatten());
+    let mut clusters = (before.cluster, after.cluster);
+    for (old, new) in steps.filter(|(old, new)| old.quorum != new.quorum) {
+        clusters = (as_asked_by(old, clusters.0), as_asked_by(new, clusters.1));
     }
+    clusters
 }
 
 fn as_asked_by(step: &Step, mut cluster: Cluster) -> Cluster {

@@ -1,8 +1,8 @@
 //! Checks the neighbours in rounds. Each gets a short check before any gets a long one.
 
 use super::idle::IdleChoices;
-use super::neighbours::{settings, wrong_choices};
-use super::{Reason, Reasons};
+use super::neighbours::{remedies, risks, wrong_choices};
+use super::{Reason, Reasons, open_choices};
 use crate::check::choose::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, effort,
 };
@@ -38,9 +38,9 @@ impl<'a> Search<'a> {
     }
 
     pub(super) fn run(mut self, found: &mut dyn FnMut(&Reason)) -> Vec<Reasons> {
-        let (scenario, most) = (self.report.model.scenario(), self.deadline.limits.states);
+        let most = self.deadline.limits.states;
         let last = most.unwrap_or(QUICK_BUDGET);
-        let choices = [settings(scenario), wrong_choices(scenario)].concat();
+        let choices = open_choices(&self.goals);
         self.skip_idle_choices(most.unwrap_or(FIRST_BUDGET));
         let mut states = FIRST_BUDGET.min(last);
         loop {
@@ -133,13 +133,9 @@ impl<'a> Search<'a> {
 
     /// `scenario` with only the goals that are `wanted`. `None` if there is none.
     fn asking(&self, scenario: &Scenario, wanted: impl Fn(&Reasons) -> bool) -> Option<Scenario> {
-        let goals = Vec::from_iter(self.goals.iter().filter(|it| wanted(it)));
-        let expect = goals.iter().filter_map(|it| Some((it.verdict.property()?, None))).collect();
-        let mut asked = Scenario { expect, reaches: Vec::new(), ..scenario.clone() };
-        let lines =
-            scenario.outcomes().iter().filter(|it| goals.iter().any(|goal| goal.goal == it.name));
-        asked.set_outcomes(lines.map(|it| (it.outcome.clone(), true)));
-        (!goals.is_empty()).then_some(asked)
+        let goals = self.goals.iter().filter(|goal| wanted(goal));
+        let verdicts = Vec::from_iter(goals.map(|goal| &goal.verdict));
+        (!verdicts.is_empty()).then(|| asking_only(scenario, &verdicts))
     }
 
     fn limits(&self, states: u64) -> Limits {
@@ -168,13 +164,24 @@ impl<'a> Search<'a> {
     }
 }
 
-/// A wrong choice is never offered as a remedy.
+fn asking_only(scenario: &Scenario, verdicts: &[&Conclusion]) -> Scenario {
+    let expect = verdicts.iter().filter_map(|verdict| Some((verdict.property()?, None))).collect();
+    let mut asked = Scenario { expect, reaches: Vec::new(), ..scenario.clone() };
+    let is_asked = |name: &str| verdicts.iter().any(|verdict| verdict.name == name);
+    let lines = scenario.outcomes().iter().filter(|line| is_asked(&line.name));
+    asked.set_outcomes(lines.map(|line| (line.outcome.clone(), true)));
+    asked
+}
+
+/// Leaves out the choices with which no file could ask the question.
 fn untried(scenario: &Scenario, verdict: Conclusion) -> Reasons {
-    let unknown = match verdict.status {
+    let mut unknown = match verdict.status {
         Status::Inconclusive => Vec::new(),
-        status if status.has_no_run() => [settings(scenario), wrong_choices(scenario)].concat(),
-        _ => settings(scenario),
+        status if status.has_no_run() => risks(scenario),
+        _ => remedies(scenario),
     };
+    let asked = asking_only(scenario, &[&verdict]);
+    unknown.retain(|choice| choice.applied_to(&asked).is_ok());
     let (goal, (found, same, caveats, skipped)) = (verdict.name.clone(), Default::default());
     Reasons { goal, found, same, caveats, unknown, skipped, has_seen_all_steps: false, verdict }
 }

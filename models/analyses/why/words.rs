@@ -1,14 +1,15 @@
 //! The sentences and the JSON of the reasons.
 
-use super::neighbours::{present, protections};
+use super::neighbours::{fetching_first, majorities, present, protections};
 use super::price::{cost, denial, failing_requests};
-use super::{Reason, Reasons};
+use super::{Reason, Reasons, open_choices};
 use crate::check::Status;
 use crate::check::internal::Conclusion;
 use crate::cluster_model::numbers::counted;
 use crate::scenario::{Choice, Scenario};
 use dynamo_protocol::words::listed;
 use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 impl Reason {
@@ -29,17 +30,21 @@ impl Reason {
         };
         let (key, effect) = (&choice.key, &after.words);
         if after.run.is_none() {
+            let mut with = format!("With {choice}");
+            if majorities(scenario).as_ref() == Some(choice) {
+                with += " (majorities, so R + W > N)";
+            }
             it.sentence = match after.property() {
-                Some(property) => format!("With {choice}, {property} {}.", after.claim()),
-                None => {
-                    format!("With {choice}, the answer to \"{}\" is {}.", it.goal, after.claim())
-                }
+                Some(property) => format!("{with}, {property} {}.", after.claim()),
+                None => format!("{with}, the answer to \"{}\" is {}.", it.goal, after.claim()),
             };
             it.cost = cost(choice, scenario, neighbour);
             it.warnings.extend(after.reservation().map(|why| format!("But {why}.")));
             it.warnings.extend(failing_requests(scenario, neighbour));
             it.warnings.extend(denial(before, neighbour));
-        } else if let Some(lost) = protections().find(|it| it.choice == *choice) {
+        } else if let Some(lost) =
+            protections().chain([fetching_first()]).find(|lost| lost.choice == *choice)
+        {
             let (goal, name, otherwise, bug) =
                 (subject(before), lost.name, lost.otherwise, lost.bug);
             it.sentence = format!("{goal} rests on {name}. If {otherwise} (bug {bug}), {effect}.");
@@ -108,7 +113,7 @@ impl fmt::Display for Reasons {
         let verb = if verdict.run.is_some() { "prevent the run" } else { "break it" };
         match self.found.len() {
             0 => write!(f, " no single change was found to {verb}.")?,
-            count => write!(f, " {} can {verb}.", counted(count, "single change"))?,
+            count => write!(f, " {} can {verb}.", counted(count, "change"))?,
         }
         if verdict.run.is_some() && !self.found.is_empty() {
             f.write_str(" That is only for this scenario.")?;
@@ -134,4 +139,42 @@ impl fmt::Display for Reasons {
         }
         Ok(())
     }
+}
+
+/// The sentences that limit the reasons of `all` verdicts, each once and without the tallies.
+pub fn brief_ending(all: &[Reasons]) -> Vec<String> {
+    let mut unexplained = BTreeMap::<_, Vec<_>>::new();
+    for Reasons { verdict, .. } in all.iter().filter(|reasons| reasons.found.is_empty()) {
+        let words = match verdict.status {
+            Status::Inconclusive => "No change was tried for the inconclusive",
+            Status::Refuted => "No single change was found to restore",
+            Status::Reached => "No single change was found to prevent",
+            _ => "No single change was found to break",
+        };
+        unexplained.entry(words).or_default().push(subject(verdict));
+    }
+    let sentence = |(words, goals)| format!("{words} {}.", listed(goals, " or "));
+    let mut sentences = Vec::from_iter(unexplained.into_iter().map(sentence));
+    if all.iter().flat_map(|reasons| &reasons.found).any(|reason| reason.run.is_none()) {
+        sentences.push("A remedy is only for this scenario.".into());
+    }
+    let mut caveats = BTreeMap::<_, BTreeSet<_>>::new();
+    for reasons in all {
+        for (caveat, choices) in &reasons.caveats {
+            for reason in reasons.found.iter().filter(|reason| choices.contains(&reason.choice)) {
+                caveats.entry(caveat).or_default().insert(reason.choice.to_string());
+            }
+        }
+    }
+    for (caveat, choices) in caveats {
+        sentences.push(format!("With {}: {caveat}", listed(choices, " or ")));
+    }
+    let mut unknown = Vec::from_iter(open_choices(all).iter().map(ToString::to_string));
+    if all.iter().any(|reasons| !reasons.has_seen_all_steps && !reasons.skipped.is_empty()) {
+        unknown.push("the known bugs that a short search did not trigger".into());
+    }
+    if !unknown.is_empty() {
+        sentences.push(format!("Not known: {}.", listed(unknown, " and ")));
+    }
+    sentences
 }

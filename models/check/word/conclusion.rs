@@ -6,7 +6,7 @@ use crate::check::run::further::Elsewhere;
 use crate::check::{
     Finding, Judgement, Outcome, OutcomeList, OutcomeVerdict, Report, Status, with_delays,
 };
-use crate::cluster_model::internal::{Explanation, unnoticed_crash};
+use crate::cluster_model::internal::{Explanation, kept_session, unnoticed_crash};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{self, in_words, sought_line};
 use crate::scenario::{ClientOutcome, Mechanism, Property, Sought};
@@ -329,6 +329,8 @@ impl Report {
             it.scope += " in the searched placements";
         }
         (it.placement, it.gaps) = (self.placement_caveat(), self.gaps());
+        it.remarks
+            .extend(it.line.and_then(|line| kept_session(&self.model, line)).map(String::from));
         it.untried.extend(internal::lack_of_nodes(self.model.scenario()));
         if !it.goal.has_flag() {
             it.empty = self.why_own_is_empty();

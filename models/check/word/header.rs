@@ -6,8 +6,7 @@ use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{
     Down, NodeNumbers, Task::Command, Task::Request, is_calm, written,
 };
-use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, SetupStep, Versioning};
-use std::fmt;
+use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, Versioning};
 
 const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
     read. Cassandra takes a clock as it is, so there a later write can lose where it wins here";
@@ -57,96 +56,45 @@ impl Label {
     }
 }
 
-/// What limits the runs of a check, beside its cluster.
-pub struct Bounds {
-    keys: usize,
-    clients: usize,
-    operations: usize,
-    /// Whether the setup has made some requests already.
-    has_earlier_operations: bool,
-    has_final_read: bool,
-    faults: String,
-    delays: Option<u8>,
-    changes: Option<String>,
-    placements: Option<String>,
-    left_out: &'static str,
-    setup: Vec<SetupStep>,
-    earlier_writes: usize,
-    is_brief: bool,
-}
-
-impl Bounds {
-    /// Omits the steps of the setup.
-    #[must_use]
-    pub fn brief(self) -> Bounds {
-        Bounds { is_brief: true, ..self }
-    }
-}
-
-impl fmt::Display for Bounds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let operation = if self.has_earlier_operations { "further operation" } else { "operation" };
-        let clients = counted(self.clients, "client");
-        write!(
-            f,
-            "{}, {clients} with {}",
-            counted(self.keys, "key"),
-            counted(self.operations, operation)
-        )?;
-        if self.has_final_read {
-            f.write_str(", then a get once nothing is in flight")?;
-        }
-        write!(f, ", {}", self.faults)?;
-        let delays = self.delays.map(|it| format!("runs {}", with_delays(it)));
-        for part in [&delays, &self.changes, &self.placements].into_iter().flatten() {
-            write!(f, ", {part}")?;
-        }
-        f.write_str(self.left_out)?;
-        if !self.setup.is_empty() {
-            f.write_str(", after a fixed setup")?;
-        }
-        if !self.setup.is_empty() && !self.is_brief {
-            write!(f, " ({})", joined(&self.setup, ", "))?;
-        }
-        if self.earlier_writes > 0 {
-            write!(f, ", after {}", counted(self.earlier_writes, "earlier write"))?;
-        }
-        Ok(())
-    }
-}
-
 impl Report {
     /// Returns a sentence that says what was checked: the numbers of nodes, keys, clients,
     /// operations and faults. It does not list the kinds of fault that were not allowed.
     pub fn bounds(&self) -> String {
         let nodes = counted(self.model.scenario().cluster.nodes.into(), "node");
-        format!("{nodes}, {}", self.bounds_of_runs())
+        format!("{nodes}, {}", self.bounds_of_runs(false))
     }
 
-    pub(crate) fn bounds_of_runs(&self) -> Bounds {
+    /// What limits the runs, beside the cluster. The brief form omits the reductions and the setup's steps.
+    pub(crate) fn bounds_of_runs(&self, is_brief: bool) -> String {
         let scenario = self.model.scenario();
+        let (setup, past) = (&scenario.setup, scenario.past.len());
         let taken =
             self.model.setup().iter().filter(|action| Kind::of(action) == Kind::Call).count();
+        let left = scenario.clients.iter().flatten().count() - taken - past;
+        let operations = counted(left, if taken > 0 { "further operation" } else { "operation" });
+        let keys = counted(self.model.plan().keys().len(), "key");
+        let clients = counted(scenario.clients.len(), "client");
+        let mut text = format!("{keys}, {clients} with {operations}");
         let has_properties = !scenario.expect.is_empty();
-        Bounds {
-            keys: self.model.plan().keys().len(),
-            clients: scenario.clients.len(),
-            operations: scenario.clients.iter().map(Vec::len).sum::<usize>()
-                - taken
-                - scenario.past.len(),
-            has_earlier_operations: taken > 0,
-            has_final_read: scenario.setup.is_empty()
-                && has_properties
-                && scenario.sought().is_none(),
-            faults: self.possible_faults(),
-            delays: scenario.delays(),
-            changes: scenario.membership.as_ref().map(possible_changes),
-            placements: self.placements(),
-            left_out: if has_properties { self.model.leaves_out() } else { "" },
-            setup: scenario.setup.clone(),
-            earlier_writes: scenario.past.len(),
-            is_brief: false,
+        if setup.is_empty() && has_properties && scenario.sought().is_none() {
+            text +=
+                if is_brief { ", a final get" } else { ", then a get once nothing is in flight" };
         }
+        let delays = scenario.delays().map(|delays| format!("runs {}", with_delays(delays)));
+        let changes = scenario.membership.as_ref().map(possible_changes);
+        let parts = [Some(self.possible_faults()), delays, changes, self.placements()];
+        text.extend(parts.iter().flatten().map(|part| format!(", {part}")));
+        if has_properties && !is_brief {
+            text += self.model.leaves_out();
+        }
+        if !setup.is_empty() {
+            text += ", after a fixed setup";
+            text.extend((!is_brief).then(|| format!(" ({})", joined(setup, ", "))));
+        }
+        if past > 0 {
+            text += &format!(", after {}", counted(past, "earlier write"));
+        }
+        text
     }
 
     fn possible_faults(&self) -> String {

@@ -1,11 +1,13 @@
 //! The status of a goal without a verdict: how far it was searched, and the theorem that covers it.
 
-use crate::check::choose::goal::{Goal};
-use crate::check::choose::question::{Question};
+use crate::check::choose::goal::Goal;
+use crate::check::choose::question::Question;
 use crate::check::proved::{CONVERGENCE, theorems_for};
-use crate::check::{Cleared, Runs, Verdict, with_delays};
+use crate::check::{Cleared, Outcome, Runs, Verdict, with_delays};
+use crate::cluster_model::internal::Explanation;
 use crate::cluster_model::numbers::grouped;
 use crate::scenario::{Scenario, Sought};
+use crate::trace::Trace;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -103,6 +105,8 @@ pub struct Known {
     pub is_open: bool,
     /// Only for an open property.
     pub theorem: Option<Theorem>,
+    /// The cause of a run that the scenario does not expect.
+    pub surprise: Option<String>,
 }
 
 impl Question<'_> {
@@ -136,6 +140,21 @@ impl Question<'_> {
             }
         };
         let theorem = Theorem::of(self.scenario, goal, steps).filter(|_| is_open);
-        Known { name: goal.name(self.scenario), words, is_open, theorem }
+        let surprise = self.surprise(goal);
+        Known { name: goal.name(self.scenario), words, is_open, theorem, surprise }
+    }
+
+    fn surprise(&self, goal: Goal) -> Option<String> {
+        let ((run, _), claims) = (self.runs(goal).next()?, self.scenario.outcomes());
+        let (property, line) = match goal {
+            Goal::Violation(property) if self.judgement(goal).outcome() == Outcome::Different => {
+                (Some(property), None)
+            }
+            Goal::Outcome(Sought::Line(line)) if claims[line].expected() == "never" => {
+                (None, Some(&claims[line].outcome))
+            }
+            _ => return None,
+        };
+        Some(Explanation::of(&Trace::new(&run.model, property, &run.actions), line).text())
     }
 }

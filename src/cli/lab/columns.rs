@@ -1,10 +1,7 @@
 //! Prints tables and paragraphs for people.
 
-use comfy_table::{CellAlignment, Table, TableStyle};
+use comfy_table::{CellAlignment, ContentArrangement, Table, TableStyle};
 use std::ops::Range;
-
-/// The maximum line width of tables and paragraphs, in characters.
-pub(super) const WIDTH: usize = crate::WIDTH as usize;
 
 /// Formats a table as text. The columns whose indices are in `numbers` are right-aligned.
 pub(super) fn print(
@@ -15,6 +12,9 @@ pub(super) fn print(
 ) -> String {
     let mut table = Table::new();
     table.load_style(style).set_header(head).add_rows(rows);
+    if let Some(columns) = crate::terminal::columns() {
+        table.set_content_arrangement(ContentArrangement::Dynamic).set_width(columns);
+    }
     for (index, column) in table.column_iter_mut().enumerate() {
         if numbers.contains(&index) {
             column.set_cell_alignment(CellAlignment::Right);
@@ -23,7 +23,7 @@ pub(super) fn print(
     table.trim_fmt()
 }
 
-/// Wraps `text` into lines of at most [`WIDTH`] characters. The first line starts with `head`, and
+/// Wraps `text` into lines of at most [`crate::terminal::width`] characters. The first line starts with `head`, and
 /// the other lines are indented by the width of `head`.
 pub(super) fn paragraph(head: &str, text: &str) -> String {
     wrapped(head, head.chars().count(), text)
@@ -36,9 +36,10 @@ pub(super) fn hanging(head: &str, text: &str) -> String {
 
 fn wrapped(head: &str, indent: usize, text: &str) -> String {
     let (mut lines, mut column) = (head.to_string(), indent);
+    let most = usize::from(crate::terminal::width());
     for word in text.split_whitespace() {
         let width = word.chars().count();
-        if column > indent && column + 1 + width > WIDTH {
+        if column > indent && column + 1 + width > most {
             lines = format!("{}\n{:indent$}", lines.trim_end(), "");
             column = indent;
         }
@@ -54,15 +55,15 @@ fn wrapped(head: &str, indent: usize, text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{WIDTH, paragraph};
+    use super::paragraph;
 
     #[test]
     fn a_paragraph_has_short_lines_below_each_other() {
         let text = paragraph("  bounds  ", &"word ".repeat(40));
         let lines: Vec<&str> = text.lines().collect();
-        assert_eq!(lines.len(), 3);
+        assert!(lines.len() >= 3);
         assert!(lines[0].starts_with("  bounds  word word"));
         assert!(lines[1].starts_with("          word"));
-        assert!(lines.iter().all(|line| line.len() <= WIDTH), "{text}");
+        assert!(lines.iter().all(|line| line.len() <= 100), "{text}");
     }
 }

@@ -36,13 +36,13 @@ const PAUSE: Duration = Duration::from_millis(10);
 Exit codes: 0 stopped by Ctrl-C, 64 bad usage or input, 101 the server has stopped by itself.
 
 Examples:
-  dynamo explore lecture-322-concurrent --encoding actor
+  dynamo explore versions-vector-clock --encoding actor
   dynamo explore hint-handoff-off --property converges --port 0
   dynamo explore --n 3 --r 1 --w 1 --quorum sloppy --anti-entropy on")]
 pub(crate) struct ExploreArgs {
     /// The run or scenario to explore: the name of a built-in scenario, a scenario file, a trace
     /// file (.json), or the id of a museum bug
-    #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
+    #[arg(value_name = "SCENARIO", conflicts_with_all = question::OF_A_NEW_CLUSTER)]
     scenario: Option<PathBuf>,
 
     #[command(flatten)]
@@ -76,7 +76,10 @@ struct Results {
     unfolds: bool,
 }
 
-pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(mut args: ExploreArgs) -> anyhow::Result<ExitCode> {
+    if args.scenario.is_some() {
+        args.question.aim_at_a_scenario()?;
+    }
     let (scenario, saved) = args.input()?;
     if args.question.print {
         say(scenario.to_toml())?;
@@ -85,7 +88,7 @@ pub(crate) fn run(args: ExploreArgs) -> anyhow::Result<ExitCode> {
     // Bind the port first, so that a port in use is reported before the long search.
     let listener = listen(SocketAddr::from((Ipv4Addr::LOCALHOST, args.port)))?;
     heed_interruptions()?;
-    args.search.replaced([&scenario]).iter().for_each(|line| eprint!("{line}"));
+    args.search.replaced([&scenario], false).iter().for_each(|line| eprint!("{line}"));
     if !scenario.reaches.is_empty()
         && args.search.engine() != EngineArgs::from(args.search.encoding).engine()
     {

@@ -42,6 +42,9 @@ pub(crate) struct ProveArgs {
     /// Print a built-in model (dynamo, unless MODEL names another), and prove nothing
     #[arg(long, conflicts_with_all = ["solver", "timeout", "emit", "json"])]
     print: bool,
+    /// Also list the assumptions of the built-in models
+    #[arg(long)]
+    verbose: bool,
     /// Print the result as one JSON object
     #[arg(long)]
     json: bool,
@@ -89,7 +92,7 @@ pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     let proof = proofs?.into_iter().reduce(Proof::and).context("there is no model")?;
     match args.json {
         true => say(format_args!("{}\n", serde_json::to_string(&proof)?))?,
-        false => say(text(&proof, own.is_none()))?,
+        false => say(text(&proof, own.is_none(), args.verbose))?,
     }
     let has_failed = proof.failures.iter().any(|it| it.outcome == Outcome::Failed);
     Ok(judged(has_failed, proof.is_complete()))
@@ -140,7 +143,7 @@ fn headline(Proof { failures, obligations, .. }: &Proof) -> String {
     }
 }
 
-fn text(proof: &Proof, is_built_in: bool) -> String {
+fn text(proof: &Proof, is_built_in: bool, is_verbose: bool) -> String {
     let (Proof { solver, version, seconds, .. }, result) = (proof, headline(proof));
     let mut parts = vec![format!("{result} ({solver} {version}, {seconds:.1} s).")];
     let is_shown = |it: &&Failure| it.outcome == Outcome::Failed || !is_interrupted();
@@ -156,9 +159,15 @@ fn text(proof: &Proof, is_built_in: bool) -> String {
         ("Assumed:", proof.assumptions.iter().collect()),
         ("Assumed, and checked for every N up to 9:", proof.checked_axioms.iter().collect()),
     ];
-    for (heading, statements) in lists.into_iter().filter(|(_, list)| !list.is_empty()) {
+    let is_brief = is_built_in && !is_verbose;
+    let lists = lists.into_iter().take(if is_brief { 2 } else { 4 });
+    for (heading, statements) in lists.filter(|(_, list)| !list.is_empty()) {
         let lines = Vec::from_iter(statements.into_iter().map(entry));
         parts.push(format!("{heading}\n{}", lines.join("\n")));
+    }
+    if is_brief {
+        let count = proof.assumptions.len() + proof.checked_axioms.len();
+        parts.push(format!("The proofs rest on {count} assumptions, which --verbose lists."));
     }
     parts.extend((is_built_in && proof.is_complete()).then(|| paragraph("", SCOPE)));
     parts.join("\n\n") + "\n"

@@ -42,17 +42,24 @@ pub(super) fn file(name: &Path) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// Formats a list of the default scenarios with their titles, grouped by topic.
-pub(super) fn list() -> anyhow::Result<String> {
-    let suite = in_suite(Path::new(FOLDER))?;
+/// Lists the built-in scenarios of the topic `only`, or of all topics. A terminal first gets only the topics.
+pub(super) fn list(only: Option<&Path>) -> anyhow::Result<String> {
+    let suite = in_suite(only.unwrap_or(Path::new(FOLDER)))?;
+    let is_brief = only.is_none() && crate::terminal::columns().is_some();
     let mut text = String::new();
     for topic in TOPICS {
         let folder = in_folder(Path::new(topic.folder));
-        text += &format!("{}: {}\n", topic.folder, topic.title);
-        for file in suite.iter().filter(|file| file.starts_with(&folder)) {
-            text += &format!("  {:34} {}\n", Scenario::name_of(file), load(file)?.title);
+        let files = Vec::from_iter(suite.iter().filter(|file| file.starts_with(&folder)));
+        if is_brief {
+            text += &format!("{:13} {} ({} scenarios)\n", topic.folder, topic.title, files.len());
+        } else if !files.is_empty() {
+            text += &format!("{}: {}\n", topic.folder, topic.title);
+            for file in files {
+                text += &format!("  {:34} {}\n", Scenario::name_of(file), load(file)?.title);
+            }
         }
     }
+    text.extend(is_brief.then_some("Next: dynamo check --list TOPIC\n"));
     Ok(text)
 }
 

@@ -2,8 +2,8 @@
 //! reaches a given protocol event (*mechanism*).
 
 use super::check::progress::Meters;
-use super::check::question::duration;
-use super::check::{DelaysArg, Encoding, EngineArgs, WithArg};
+use super::check::question::{self, ClusterFlags, FaultFlags, Question, duration};
+use super::check::{DelaysArg, Encoding, WithArg};
 use super::colour::say_findings;
 use super::columns::paragraph;
 use super::effort::Effort;
@@ -35,23 +35,23 @@ use std::time::Duration;
 Exit codes: 0 a run was printed, 1 there is none within the scenario's bounds (the property holds, or no run \
 reaches the mechanisms), 2 inconclusive (a limit or Ctrl-C came first), 64 bad usage or input.
 
-For a cluster without a file: dynamo check --n 3 --r 1 --w 1 --property regular
-
 Examples:
-  dynamo trace disk-two-losses --format svg --output lost.svg
+  dynamo trace --n 3 --r 1 --w 1 --format svg --output stale.svg
   dynamo trace hint --save hint.json            # a run that succeeds, for `dynamo replay hint.json`
   dynamo trace hint.json --from 3 --faults 1    # what can still go wrong there?")]
 pub(crate) struct TraceArgs {
     /// The name of a built-in scenario, a scenario file, a trace file, or the id of a museum bug
-    #[arg(value_name = "SCENARIO")]
-    scenario: PathBuf,
+    #[arg(value_name = "SCENARIO", required_unless_present_any = ["n", "config"], conflicts_with_all = question::OF_A_NEW_CLUSTER)]
+    scenario: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: ClusterFlags,
     /// Replay the trace file up to this step, and show the shortest continuation that violates a
     /// property
     #[arg(long, value_name = "STEP")]
     from: Option<usize>,
     #[arg(help = faults_help())]
-    #[arg(long, value_name = "N", requires = "from", value_parser = clap::value_parser!(u8).range(0..=4))]
-    faults: Option<u8>,
+    #[arg(long, value_name = "KIND=COUNT,...|N", value_parser = faults, requires_ifs = COUNTS.map(|count| (count, "from")))]
+    faults: Option<TraceFaults>,
     /// The property to refute [default: the first property that the scenario expects to be refuted,
     /// or else the first that the search refutes]
     #[arg(long, value_name = "PROPERTY")]
@@ -104,26 +104,46 @@ enum Format {
     Shiviz,
 }
 
+/// The value of `--faults`.
+#[derive(Clone)]
+enum TraceFaults {
+    Further(u8),
+    Budgets(Box<FaultFlags>),
+}
+
+/// The numbers of further faults that `--from` can search.
+const COUNTS: [&str; 5] = ["0", "1", "2", "3", "4"];
+
+fn faults(text: &str) -> anyhow::Result<TraceFaults> {
+    let Ok(count) = text.parse::<u8>() else {
+        return Ok(TraceFaults::Budgets(Box::new(question::faults(text)?)));
+    };
+    ensure!(usize::from(count) < COUNTS.len(), "{count} is not in 0..=4");
+    Ok(TraceFaults::Further(count))
+}
+
 fn faults_help() -> String {
     format!(
-        "With --from: how many more faults may happen, of any kind. These only if the scenario has them: {} \
+        "Budgets of faults, as in crashes=1. With --from: how many more faults may happen, of any kind. These only if the scenario has them: {} \
          [default: what the scenario still allows]",
         Fault::unusual()
     )
 }
 
-pub(crate) fn run(args: TraceArgs) -> anyhow::Result<ExitCode> {
+pub(crate) fn run(mut args: TraceArgs) -> anyhow::Result<ExitCode> {
+    let question = args.take_question()?;
     heed_interruptions()?;
     let meters = Meters::new(1);
     let meter = meters.start("looking for a run");
     let progress = &mut |now: &Progress| meter.show(now);
     let mut finder = Finder::new(args.effort.limits(args.timeout), progress);
     (finder.encoding, finder.is_quick) = (args.encoding.into(), args.effort.quick);
-    let is_saved = args.scenario.extension().is_some_and(|name| name == "json");
+    let is_saved =
+        args.scenario.as_deref().and_then(Path::extension).is_some_and(|name| name == "json");
     let found = if args.from.is_some() || is_saved {
-        args.of_saved_run(&mut finder)?
+        args.of_saved_run(&question, &mut finder)?
     } else {
-        args.of_scenario(&mut finder)?
+        args.of_scenario(&question, &mut finder)?
     };
     let is_counterexample = matches!(&found, Found::Trace(run) if run.property.is_some());
     let mut verdicts = if is_counterexample { Vec::new() } else { finder.conclusions() };
@@ -164,12 +184,38 @@ fn run_that_succeeds(finder: &mut Finder<'_>, scenario: &Scenario) -> Result<Fou
 }
 
 impl TraceArgs {
-    fn of_scenario(&self, finder: &mut Finder<'_>) -> anyhow::Result<Found> {
-        let mut scenario = super::explore::scenario_or_bug(&self.scenario)?;
-        self.with.apply(&mut scenario)?;
+    /// The flags that mean the same as in `dynamo check`.
+    fn take_question(&mut self) -> anyhow::Result<Question> {
+        let mut question = Question {
+            flags: std::mem::take(&mut self.cluster),
+            property: Vec::from_iter(self.property),
+            bound: self.bound,
+            with: std::mem::take(&mut self.with),
+            ..Question::default()
+        };
+        if let Some(TraceFaults::Budgets(faults)) = self.faults.clone() {
+            question.faults = Some(*faults);
+        }
+        if self.scenario.is_some() {
+            question.aim_at_a_scenario()?;
+        }
+        Ok(question)
+    }
+
+    /// The scenario, and its name for errors.
+    fn input(&self, question: &Question) -> anyhow::Result<(Scenario, String)> {
+        let Some(name) = &self.scenario else {
+            return Ok((question.scenario()?.context("name a scenario")?, "the flags".into()));
+        };
+        let mut scenario = super::explore::scenario_or_bug(name)?;
+        question.with.apply(&mut scenario)?;
         self.bound.apply(&mut scenario)?;
+        Ok((scenario, name.display().to_string()))
+    }
+
+    fn of_scenario(&self, question: &Question, finder: &mut Finder<'_>) -> anyhow::Result<Found> {
+        let (mut scenario, name) = self.input(question)?;
         self.reaches.iter().try_for_each(|mechanism| mechanism.check(&scenario))?;
-        EngineArgs::from(self.encoding).replaced([&scenario]).iter().for_each(|it| eprint!("{it}"));
         let found = if let Some(text) = &self.outcome {
             scenario.set_outcomes([(ClientOutcome::parse(text, &scenario)?, true)]);
             finder.outcome(&Scenario { expect: Vec::new(), ..scenario })
@@ -184,22 +230,28 @@ impl TraceArgs {
                 found => found,
             }
         };
-        found.with_context(|| self.scenario.display().to_string())
+        found.context(name)
     }
 
-    fn of_saved_run(&self, finder: &mut Finder<'_>) -> anyhow::Result<Found> {
+    fn of_saved_run(&self, question: &Question, finder: &mut Finder<'_>) -> anyhow::Result<Found> {
+        let file = self.scenario.as_ref().context("--from needs a trace file")?;
         ensure!(self.reaches.is_empty(), "--reaches needs a scenario, not a trace file");
-        let is_plain = self.outcome.is_none() && self.with.words().is_empty();
-        ensure!(is_plain, "--outcome and --with need a scenario, not a trace file");
+        let is_plain = self.outcome.is_none() && question.with.is_empty();
+        ensure!(
+            is_plain,
+            "settings, budgets, --outcome and --with need a scenario, not a trace file"
+        );
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
-        let run = replay_on_core(&read(&self.scenario)?)?;
+        let run = replay_on_core(&read(file)?)?;
         let Some(step) = self.from else { return Ok(Found::Trace(Box::new(run))) };
         let has_property = self.property.is_some() || !run.model.scenario().expect.is_empty();
         ensure!(has_property, "--from searches for violations, not for outcomes: add --property");
         let steps = run.steps.len();
-        ensure!(step <= steps, "the run of {} has {steps} steps", self.scenario.display());
-        let found = finder.continuation((&run, step), self.property, self.faults);
-        found.with_context(|| self.scenario.display().to_string())
+        ensure!(step <= steps, "the run of {} has {steps} steps", file.display());
+        let faults =
+            if let Some(TraceFaults::Further(count)) = self.faults { Some(count) } else { None };
+        let found = finder.continuation((&run, step), self.property, faults);
+        found.with_context(|| file.display().to_string())
     }
 
     /// Prints and saves the run, if there is one. Returns the exit code.

@@ -180,8 +180,7 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
     let now = changed.unwrap_or(Replication::of(&plan.cluster));
     let nodes = members.len().max(now.n.into());
     let promises = super::promises(&plan.cluster, now, nodes, &folder.join("n0.toml"));
-    // Ignore a write error: the cluster must keep running if standard output is closed.
-    let _ = super::say(format_args!(
+    let text = format!(
         "{count} nodes are up: {all}\n{others}\
          data in {folder}{fate}\n\
          {promises}\n\
@@ -201,7 +200,9 @@ fn welcome(cluster: &mut LocalCluster, plan: &Plan, folder: &Path, temporary: bo
         )
         .join(", "),
         process = std::process::id(),
-    ));
+    );
+    // Ignore a write error: the cluster must keep running if standard output is closed.
+    let _ = super::say(crate::terminal::fitted(&text));
     Ok(())
 }
 

@@ -2,13 +2,14 @@
 
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
+use crate::lab::is_interrupted;
 use clap::Args;
 use dynamo_lab::report::tally::Tally;
 use dynamo_models::check::internal::{is_stuck_within_bound, open_gaps};
-use dynamo_models::check::{Gap, Report, Status, Verdict};
+use dynamo_models::check::{Gap, Outcome, Report, Status, Verdict};
 use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
-use dynamo_models::scenario::internal::{Down, is_calm, loses_a_zone, revalidate};
+use dynamo_models::scenario::internal::{Down, is_calm, loses_a_zone, revalidate, together};
 use dynamo_models::scenario::{
     Choice, Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario,
 };
@@ -27,7 +28,7 @@ pub(in crate::lab) struct WithArg {
     /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; down (one more node is
     /// down throughout); disk-check
     /// (restarted nodes check their disks, and are not told of a backup); confirmation (wiped nodes wait for their layout);
-    /// or another setting (r=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
+    /// or another setting (r=2), budget (crashes=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     with: Vec<Extra>,
 }
@@ -42,7 +43,7 @@ enum Extra {
 }
 
 impl WithArg {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::lab) fn is_empty(&self) -> bool {
         self.with.is_empty()
     }
 
@@ -50,8 +51,17 @@ impl WithArg {
         self.with.iter().any(|extra| matches!(extra, Extra::Choice(it) if it.key == key))
     }
 
+    pub(super) fn begin_with(&mut self, choices: Vec<Choice>) {
+        self.with.splice(..0, choices.into_iter().map(Extra::Choice));
+    }
+
+    /// Adjacent choices are made together, because `n=1` may be valid only beside `r=1`.
     pub(in crate::lab) fn apply(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
-        Ok(self.with.iter().try_for_each(|extra| extra.add_to(scenario))?)
+        for extras in self.with.chunk_by(|one, next| one.choice().and(next.choice()).is_some()) {
+            let choice = together(extras.iter().filter_map(Extra::choice)).map(Extra::Choice);
+            choice.as_ref().unwrap_or(&extras[0]).add_to(scenario)?;
+        }
+        Ok(())
     }
 
     /// Says how many properties the additions break.
@@ -71,6 +81,9 @@ impl WithArg {
         }
         let kept = tally.holding;
         let ending = |count| if count == 1 { "s" } else { "" };
+        if tally.inconclusive > 0 {
+            return format!("With {added}, {broken} of the properties break{}.", ending(broken));
+        }
         format!(
             "With {added}, {broken} of the properties break{}, and {kept} survive{}.",
             ending(broken),
@@ -85,6 +98,10 @@ impl WithArg {
 }
 
 impl Extra {
+    fn choice(&self) -> Option<Choice> {
+        if let Extra::Choice(choice) = self { Some(choice.clone()) } else { None }
+    }
+
     fn name(&self) -> String {
         match self {
             Extra::Choice(choice) => choice.to_string(),
@@ -156,7 +173,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let scenario = report.model.scenario();
     let widens = !has_run || args.verbose || args.paths.is_empty();
     let is_plain = args.without.is_empty() && args.question.with.is_empty();
-    if args.is_for_another_verb {
+    if args.is_for_another_verb || (is_interrupted() && report.outcome() == Outcome::Different) {
         return None;
     }
     if report.limited_by().is_some() {
@@ -172,18 +189,21 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let holds =
         report.findings().any(|it| matches!(it.status, Status::Holds | Status::Unreachable));
     let (is_calm, is_from_flags) = (is_calm(&scenario.faults), args.paths.is_empty());
+    // The actors have no abstraction, so a further fault always makes them large.
+    let bound = |is_large: bool| {
+        let is_endless = scenario.delays().is_none() && !args.quick;
+        if is_endless && (is_large || args.search.has_actors()) { " --delays 1" } else { "" }
+    };
     let wider = |extra: Extra| {
         let mut wider = scenario.clone();
         extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
         let is_large = Abstraction::refusal(&wider).is_some() || report.unique() > SMALL_STATES;
-        let bound =
-            if is_large && scenario.delays().is_none() && !args.quick { " --delays 1" } else { "" };
-        Some(commands::by_default_and(&format!("--with {}{bound}", extra.name())))
+        Some(commands::by_default_and(&format!("--with {}{}", extra.name(), bound(is_large))))
     };
     let mut lines = match (is_calm, is_from_flags) {
         _ if !widens => Vec::new(),
         (true, true) => ["crashes=1", "timeouts=1"]
-            .map(|fault| commands::this_and(&format!("--faults {fault}")))
+            .map(|fault| commands::this_and(&format!("--faults {fault}{}", bound(false))))
             .into(),
         (true, false) => Vec::from_iter(wider(Extra::Fault(Fault::Crash))),
         (false, _) => open_gaps(report).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
@@ -220,6 +240,11 @@ fn to_narrow(scenario: &Scenario) -> Option<String> {
 
 /// `--quick` comes first, because a bound hides runs that its cheap searches find.
 fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
+    if let Some(command) = commands::smaller_for_actors(args, report.model.scenario()) {
+        return vec![format!(
+            "For a smaller check, which hides all runs with more delays:\n  {command}"
+        )];
+    }
     let mut ways = Vec::new();
     if loses_a_zone(&report.model.scenario().faults) {
         let text = "Whether writes survive a lost zone is decided much faster by the property durable-f, without zone-loss.";

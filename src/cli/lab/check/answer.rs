@@ -7,8 +7,8 @@ use dynamo_lab::report::tally::Tally;
 use dynamo_models::check::internal::{Conclusion, conclusions, method_line, placements, remarks};
 use dynamo_models::check::{Outcome, Report, with_delays};
 use dynamo_models::cluster_model::internal::uncompared;
-use dynamo_models::scenario::Property;
 use dynamo_models::scenario::internal::{UNTITLED, is_calm};
+use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::trace::text;
 use std::time::Duration;
 
@@ -19,9 +19,11 @@ pub(super) fn text(args: &CheckArgs, checked: &Checked, elapsed: Duration) -> St
     all.sort_by_key(|it| {
         (it.outcome != Outcome::Different, it.property().is_some() && it.run.is_none())
     });
-    let mut lines = Vec::from_iter((scenario.title != UNTITLED).then(|| scenario.title.clone()));
+    // The title for flags only repeats the settings and the clients.
+    let has_title = scenario.title != UNTITLED && (named.file.is_some() || args.verbose);
+    let mut lines = Vec::from_iter(has_title.then(|| scenario.title.clone()));
     lines.extend(headline(args, report));
-    lines.extend(all.iter().map(|it| verdict(args, it)));
+    lines.extend(verdicts(args, scenario, &all));
     lines.extend(unreached(report));
     lines.extend(reservations(report, &all));
     lines.extend(delays::legend(&all));
@@ -72,17 +74,44 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
     (!sentences.is_empty()).then(|| paragraph("", &sentences.join(" ")))
 }
 
-/// One verdict with its cause.
-pub(super) fn verdict(args: &CheckArgs, one: &Conclusion) -> String {
-    let mut text = one.answer();
-    text.extend(one.cause().map(|cause| format!(" {cause}")));
-    if one.outcome == Outcome::Different && args.question.with.is_empty() {
-        text += &format!(" The file expects `{}`.", one.opposite());
+/// The verdicts with their causes. Verdicts with the same cause stand together, above it.
+pub(super) fn verdicts(args: &CheckArgs, scenario: &Scenario, all: &[Conclusion]) -> Vec<String> {
+    let mut groups: Vec<(Option<String>, Vec<&Conclusion>)> = Vec::new();
+    for one in all {
+        let cause = one.cause();
+        match groups.iter_mut().find(|group| cause.is_some() && group.0 == cause) {
+            Some((_, group)) => group.push(one),
+            None => groups.push((cause, vec![one])),
+        }
     }
-    let mut lines = vec![hanging("  ", &text)];
-    lines.extend(one.theorem.map(|it| paragraph("    ", &it.to_string())));
-    lines.extend(one.about_siblings().map(|it| paragraph("    ", &it)));
-    lines.join("\n")
+    let mut lines = Vec::new();
+    for (cause, group) in groups {
+        let (own, shared) = if group.len() == 1 { (cause, None) } else { (None, cause) };
+        for one in &group {
+            let mut text = one.answer();
+            text.extend(own.as_ref().map(|cause| format!(" {cause}")));
+            text.extend(expectation(args, scenario, one));
+            lines.push(hanging("  ", &text));
+            lines.extend(one.theorem.map(|theorem| paragraph("    ", &theorem.to_string())));
+            lines.extend(one.about_siblings().map(|sentence| paragraph("    ", &sentence)));
+        }
+        let shared = shared.map(|cause| format!("These {} share a cause. {cause}", group.len()));
+        lines.extend(shared.map(|text| paragraph("    ", &text)));
+    }
+    lines
+}
+
+/// Says why a verdict is unexpected, after a space.
+fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Option<String> {
+    if one.outcome != Outcome::Different || !args.question.with.is_empty() {
+        return None;
+    }
+    let is_listed = |property| scenario.expect.iter().any(|(listed, _)| *listed == property);
+    Some(if one.property().is_none_or(is_listed) {
+        format!(" The file expects `{}`.", one.opposite())
+    } else {
+        " Each check demands this property.".into()
+    })
 }
 
 /// The command that prints the verdict's run, or the run itself if no command would or the user has asked for it.
@@ -97,6 +126,9 @@ pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> O
     Some(match is_shown {
         true if args.verbose => format!("\n{}", text::text(run).trim_end()),
         true => format!("\n{}", text::brief(run).trim_end()),
+        false if one.outcome == Outcome::Different => {
+            commands::to_see(args, named, one.property(), &one.name).join("\n")
+        }
         false => format!("See a run: {}", commands::run(args, named, one)),
     })
 }

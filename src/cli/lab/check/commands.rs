@@ -1,9 +1,10 @@
 //! Builds the `dynamo` commands that the output suggests, quoted for pasting into a shell.
 
-use super::{CheckArgs, Encoding};
+use super::CheckArgs;
 use dynamo_lab::report::suite::Named;
 use dynamo_models::check::internal::Conclusion;
-use dynamo_models::scenario::Property;
+use dynamo_models::scenario::internal::is_calm;
+use dynamo_models::scenario::{Choice, Property, Scenario};
 use dynamo_models::why::Reason;
 
 pub(super) fn this_and(options: &str) -> String {
@@ -16,9 +17,9 @@ pub(in crate::lab) fn again(seed: u64) -> String {
     format!("{} --seed {seed}", this_without(&["--seed", "--data", "--history", "--minimise"]))
 }
 
-/// The flags that choose another search than the default.
-const OTHER_SEARCH: [&str; 7] =
-    ["--engine", "--encoding", "--checkpoint", "--spill", "--resume", "--workers", "--worker"];
+/// The flags that choose another search than the default of the encoding.
+const OTHER_SEARCH: [&str; 6] =
+    ["--engine", "--checkpoint", "--spill", "--resume", "--workers", "--worker"];
 
 /// Returns this process's command line with `options`, for the default search and without limits.
 pub(super) fn unlimited_and(options: &str) -> String {
@@ -26,9 +27,32 @@ pub(super) fn unlimited_and(options: &str) -> String {
     format!("{} {options}", this_without(&flags))
 }
 
-/// The same check with a fixed effort. `None` if this is that command, or that of another verb.
+/// The same check with a fixed effort. `None` if this is that command, or that of another verb. The
+/// actors would take minutes for that effort.
 pub(super) fn quick(args: &CheckArgs) -> Option<String> {
-    (!args.quick && !args.is_for_another_verb).then(|| unlimited_and("--quick"))
+    (!args.quick && !args.is_for_another_verb && !args.search.has_actors())
+        .then(|| unlimited_and("--quick"))
+}
+
+/// A smaller check of `scenario` on the actors, which have no abstraction. The sizes are those at which
+/// Stateright's checker needs a few seconds. `None` for the default encoding, or if this is such a check.
+pub(super) fn smaller_for_actors(args: &CheckArgs, scenario: &Scenario) -> Option<String> {
+    let is_bounded = scenario.delays().is_some() && args.timeout.is_some();
+    if !args.search.has_actors() || args.is_for_another_verb || is_bounded {
+        return None;
+    }
+    let (cluster, requests) = (&scenario.cluster, scenario.clients.iter().flatten().count());
+    let is_busy = requests > if is_calm(&scenario.faults) { 4 } else { 2 };
+    let is_small = !is_busy && cluster.nodes <= 3 && scenario.membership.is_none();
+    let delays = if is_small && scenario.delays().is_none() { 2 } else { 1 };
+    let mut replaced = [&OTHER_SEARCH[..], &["--timeout", "--max-states", "--delays"]].concat();
+    let mut options = format!("--delays {delays} --timeout 25s");
+    let only_owners = Choice::new("nodes", cluster.n);
+    if is_busy && cluster.nodes > cluster.n && only_owners.applied_to(scenario).is_ok() {
+        replaced.push("--nodes");
+        options = format!("--nodes {} {options}", cluster.n);
+    }
+    Some(format!("{} {options}", this_without(&replaced)))
 }
 
 /// Returns this process's command line with `options`, for the default search.
@@ -40,7 +64,7 @@ pub(super) fn by_default_and(options: &str) -> String {
 /// The flags that change the search and that `dynamo trace` has too, each after a space.
 fn changes(args: &CheckArgs) -> String {
     let delays = args.question.bound.delays.map_or(String::new(), |it| format!(" --delays {it}"));
-    let encoding = if args.search.encoding == Encoding::Actor { " --encoding actor" } else { "" };
+    let encoding = if args.search.has_actors() { " --encoding actor" } else { "" };
     format!("{encoding}{}{delays}", args.question.with.words())
 }
 
@@ -53,6 +77,23 @@ pub(super) fn run(args: &CheckArgs, named: &Named, one: &Conclusion) -> String {
 pub(super) fn of_reason(args: &CheckArgs, named: &Named, reason: &Reason) -> String {
     let command = of_goal(args, named, reason.property, &reason.goal);
     format!("{command} --with {}", reason.choice)
+}
+
+/// The lines with the commands that print an unexpected run, and that open it in the Explorer.
+pub(super) fn to_see(
+    args: &CheckArgs,
+    named: &Named,
+    property: Option<Property>,
+    name: &str,
+) -> Vec<String> {
+    let mut lines = vec![format!("See a run: {}", of_goal(args, named, property, name))];
+    // `dynamo explore` has no `--without`.
+    if let Some(scenario) = named.argument().filter(|_| args.without.is_empty()) {
+        let (scenario, changes) = (quoted(&scenario), changes(args));
+        let property = property.map_or(String::new(), |property| format!(" --property {property}"));
+        lines.push(format!("Explore:   dynamo explore {scenario}{property}{changes}"));
+    }
+    lines
 }
 
 fn of_goal(args: &CheckArgs, named: &Named, property: Option<Property>, name: &str) -> String {

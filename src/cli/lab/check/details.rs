@@ -48,7 +48,7 @@ fn methods(args: &CheckArgs, checked @ (_, report): &Checked, elapsed: Duration)
     let why = report.no_abstraction.as_ref().filter(|_| args.verbose);
     parts.extend(why.map(|why| format!("The abstraction could not decide everything: {why}.")));
     let asked = Vec::from_iter(report.judgements.iter().map(|one| one.property));
-    parts.extend(args.search.of(scenario).about_actors(&asked));
+    parts.extend(args.search.of(scenario).about_actors(&asked, args.verbose));
     if args.verbose {
         parts.push(effort(std::slice::from_ref(checked), Some(elapsed)));
         parts.extend(

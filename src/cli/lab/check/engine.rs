@@ -91,6 +91,7 @@ impl EngineArgs {
     pub(in crate::lab) fn replaced<'a>(
         self,
         scenarios: impl IntoIterator<Item = &'a Scenario>,
+        is_verbose: bool,
     ) -> Option<String> {
         let is_cluster = self.encoding == Encoding::Cluster;
         let parts = scenarios.into_iter().filter(|_| !self.is_usual()).flat_map(|it| {
@@ -99,7 +100,7 @@ impl EngineArgs {
             [
                 is_bounded.then_some("a bound on delays"),
                 (is_cluster && !it.outcomes().is_empty()).then_some("outcomes"),
-                (has_heartbeats && !is_bounded).then_some("missed heartbeats"),
+                (has_heartbeats && !is_bounded && is_verbose).then_some("missed heartbeats"),
             ]
         });
         let parts = Vec::from_iter(BTreeSet::from_iter(parts.flatten())).join(" or ");
@@ -110,6 +111,10 @@ impl EngineArgs {
     /// Whether this is the default search: our breadth-first engine on the cluster model.
     pub(super) fn is_usual(self) -> bool {
         (self.encoding, self.engine()) == (Encoding::Cluster, Engine::Dynamo)
+    }
+
+    pub(super) fn has_actors(self) -> bool {
+        self.encoding == Encoding::Actor
     }
 
     pub(super) fn is_stateright(self) -> bool {
@@ -134,13 +139,17 @@ impl EngineArgs {
 
     /// Returns a paragraph that says which properties Stateright decided, and which this project's
     /// engine decided. Returns `None` if the search did not use Stateright's actor model.
-    pub(super) fn about_actors(self, properties: &[Property]) -> Option<String> {
+    pub(super) fn about_actors(self, properties: &[Property], is_verbose: bool) -> Option<String> {
         let has = |property| self.is_stateright() && properties.contains(&property);
         let ahead = properties.iter().filter(|it| it.is_about_continuations() && has(**it));
         let ahead: Vec<&str> =
             ahead.filter(|it| **it != Property::Converges).map(|it| it.name()).collect();
         let mut text =
             format!("The nodes ran as Stateright actors, searched by {}.", name(self.engine()));
+        if !is_verbose {
+            text.extend(self.is_stateright().then_some(" --verbose says what our engine adds."));
+            return self.has_actors().then_some(text);
+        }
         if has(Property::Converges) {
             text += " Stateright checks converges in the states in which nothing is left to do; if it finds no violation, our engine searches the same actors for livelocks.";
         }
@@ -150,7 +159,7 @@ impl EngineArgs {
         if properties.contains(&Property::Linearizable) {
             text += " Stateright's LinearizabilityTester decides linearizable.";
         }
-        (self.encoding == Encoding::Actor).then_some(text)
+        self.has_actors().then_some(text)
     }
 
     /// A check that moves to the temporary folder when the memory is full.

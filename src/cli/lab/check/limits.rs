@@ -3,9 +3,7 @@
 use super::CheckArgs;
 use crate::lab::columns::{hanging, paragraph};
 use dynamo_lab::report::suite::names;
-use dynamo_models::check::internal::{
-    Label, bounds_of_runs, brief_gaps, header_rows, settings_line,
-};
+use dynamo_models::check::internal::{Label, brief_bounds, brief_gaps, header_rows, settings_line};
 use dynamo_models::check::{Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::scenario::internal::has_lasting_faults;
@@ -18,8 +16,14 @@ pub(super) fn text(args: &CheckArgs, report: &Report) -> String {
 
 fn brief(args: &CheckArgs, report: &Report) -> String {
     let scenario = report.model.scenario();
-    let mut text =
-        format!("Checked only: {}; {}.", settings_line(scenario), bounds_of_runs(report).brief());
+    let mut text = format!("Checked only: {}; {}.", settings_line(scenario), brief_bounds(report));
+    if args.paths.is_empty() {
+        let clients = header_rows(report).into_iter().filter(|(label, _)| *label == Label::Client);
+        text.extend(clients.map(|(_, steps)| format!(" {steps}.")));
+        if args.question.property.is_empty() {
+            text += " For two writers, add --property no-lost-write.";
+        }
+    }
     if scenario.levels().next().is_some() && report.outcomes().is_empty() {
         text += " Requests set their own R or W.";
     }
@@ -32,7 +36,7 @@ fn brief(args: &CheckArgs, report: &Report) -> String {
     let mut lines = vec![hanging("", &text)];
     lines.extend(rows(report, |label| match label {
         Label::Clocks | Label::Stamps => true,
-        Label::Client | Label::Note | Label::More => args.paths.is_empty(),
+        Label::Note | Label::More => args.question.has_config(),
         _ => false,
     }));
     lines.extend(waiting(scenario));

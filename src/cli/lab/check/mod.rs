@@ -11,6 +11,7 @@ mod json;
 mod large;
 mod limits;
 mod outcomes;
+mod parallel;
 pub(super) mod progress;
 pub(super) mod question;
 mod refinement;
@@ -20,6 +21,7 @@ mod shrink;
 mod status;
 mod storage;
 mod summary;
+mod surprises;
 mod table;
 mod why;
 
@@ -27,6 +29,7 @@ pub(super) use advice::WithArg;
 pub(super) use delays::DelaysArg;
 pub(super) use engine::{Encoding, EngineArgs};
 pub(super) use json::merged;
+pub(super) use parallel::check_all;
 
 use super::colour::say_findings;
 use super::shards;
@@ -39,18 +42,16 @@ use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Options, Outcome, Report};
 use dynamo_models::scenario::internal::ask_openly;
 use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
-use dynamo_models::search::{Limits, ProcessMemory, Progress, Threads};
+use dynamo_models::search::{Limits, ProcessMemory};
 use dynamo_sim::Shard;
 use generated::Tried;
 use large::Large;
-use progress::Meters;
 use question::Question;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use surprises::Surprises;
 
 /// Check whether a cluster's properties hold in every possible run.
 ///
@@ -69,17 +70,17 @@ Exit codes: 0 every verdict is as expected, 1 one is not, 2 inconclusive (a limi
 first), 64 bad usage or input.
 
 Examples:
-  dynamo check
+  dynamo check --fail-fast
   dynamo check --n 3 --r 2 --w 2 --quorum sloppy --anti-entropy on --quick
   dynamo check hints --table --encoding actor")]
 pub(crate) struct CheckArgs {
     /// The scenarios to check: files, folders, or built-in scenarios and topics, given as NAME or
     /// TOPIC/NAME [default: the whole suite]
-    #[arg(value_name = "SCENARIO", conflicts_with_all = question::of_a_scenario())]
+    #[arg(value_name = "SCENARIO", conflicts_with_all = question::OF_A_NEW_CLUSTER)]
     paths: Vec<PathBuf>,
-    /// List the scenarios of the suite by topic, and check nothing
-    #[arg(long, exclusive = true)]
-    list: bool,
+    /// List the topics of the suite, or the scenarios of one. A pipe gets all scenarios
+    #[arg(long, value_name = "TOPIC", exclusive = true)]
+    list: Option<Option<PathBuf>>,
     #[command(flatten)]
     question: Question,
     /// Leave out parts of the scenario, such as c1 (a client), c1.2 (that client's second step) or
@@ -110,9 +111,9 @@ pub(crate) struct CheckArgs {
     outcomes: bool,
     /// Also say what each verdict rests on, or what would prevent a run. This tries each single change
     /// of a setting or a protection, with a fixed effort, or with --max-states for each
-    #[arg(long, conflicts_with_all = ["outcomes", "print", "engine", "encoding", "reductions", "checkpoint", "spill", "shard"])]
+    #[arg(long, conflicts_with_all = ["outcomes", "print", "engine", "reductions", "checkpoint", "spill", "shard"])]
     why: bool,
-    /// For one scenario, also print all its parts and limits, and how each verdict was reached
+    /// Also print all parts and limits of a scenario, how each verdict was reached, and the tallies of --why
     #[arg(long)]
     verbose: bool,
     /// Whether the command line is not that of `dynamo check`, so that advice cannot extend it.
@@ -121,6 +122,9 @@ pub(crate) struct CheckArgs {
     /// Print one JSON object per scenario, each on its own line
     #[arg(long)]
     json: bool,
+    /// Stop at the first unexpected verdict
+    #[arg(long, conflicts_with_all = ["outcomes", "print", "why", "workers", "shard"])]
+    fail_fast: bool,
     /// End after a fixed effort, with all that is known by then. Exits with 2 if anything is open.
     /// Without this flag, a large check may go on for hours, and prints its status on standard error
     #[arg(long)]
@@ -155,9 +159,12 @@ pub(crate) struct CheckArgs {
 }
 
 pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
-    if args.list {
-        say(scenarios::list()?)?;
+    if let Some(topic) = &args.list {
+        say_findings(&scenarios::list(topic.as_deref())?)?;
         return Ok(ExitCode::SUCCESS);
+    }
+    if !args.paths.is_empty() {
+        args.question.aim_at_a_scenario()?;
     }
     args.refuse_what_an_engine_has_not()?;
     if args.question.print {
@@ -193,12 +200,18 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     }
     let is_alone = args.tries_smaller(scenarios.len());
     let (started, is_silent) = (Instant::now(), args.large.is_silent());
-    match args.search.replaced(scenarios.iter().map(|it| &it.scenario)) {
+    match args.search.replaced(scenarios.iter().map(|it| &it.scenario), args.verbose) {
         Some(line) if args.json => eprint!("{line}"),
         line => say(line.unwrap_or_default())?,
     }
-    let mut smaller = String::new();
+    let (mut smaller, mut surprises) = (String::new(), Surprises::default());
     let mut tell = |named: &Named, report: &Report| {
+        if scenarios.len() > 1 && !args.json && !is_silent {
+            say_findings(&surprises.add(args, named, report))?;
+        }
+        if args.fail_fast && report.outcome() == Outcome::Different {
+            crate::interrupt();
+        }
         let answerable =
             is_alone.then(|| shrink::answerable(args, named, report, started)).transpose()?;
         smaller.extend(answerable.as_ref().map(shrink::Answerable::text));
@@ -228,8 +241,11 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     };
     let (tried, elapsed) = (generated::after_the_suite(args)?, started.elapsed());
     if !args.json && !is_silent {
-        say_findings(&args.text(&reports, scenarios.len(), elapsed, tried.as_ref()))?;
-        say(smaller)?;
+        let ending = surprises.ending(args);
+        if ending.is_none() || !args.fail_fast {
+            say_findings(&args.text(&reports, scenarios.len(), elapsed, tried.as_ref()))?;
+        }
+        say_findings(&ending.unwrap_or(smaller))?;
         reports.iter().filter(|_| args.why).try_for_each(|it| why::print(args, it.0, &it.1))?;
     }
     args.tell_what_is_kept(&reports);
@@ -243,55 +259,6 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         && worst == Some(Outcome::AsExpected);
     let is_refuted = tried.is_some_and(|tried| tried.is_refuted());
     Ok(judged(worst == Some(Outcome::Different) || is_refuted, is_whole))
-}
-
-/// Checks several scenarios in parallel, and returns their reports in the order of `scenarios`.
-/// Calls `tell` with each report as soon as it is ready. After Ctrl-C, scenarios that have not
-/// started are skipped.
-pub(super) fn check_all<'a>(
-    scenarios: &'a [Named],
-    args: &CheckArgs,
-    tell: &mut OnReport,
-) -> anyhow::Result<Vec<Checked<'a>>> {
-    let threads = args.threads.unwrap_or_else(cores).get();
-    let jobs = args.jobs.map_or(threads, usize::from).clamp(1, scenarios.len().max(1));
-    let tell = Mutex::new(tell);
-    let how = |place: usize| {
-        // When fewer scenarios remain than can run in parallel, give each scenario more threads.
-        let mut limits = args.limits(jobs, jobs.min(scenarios.len() - place));
-        if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
-            limits.time =
-                limits.time.map(|it| shrink::time_of_the_check(&scenarios[place].scenario, it));
-        }
-        Options { limits, ..args.options() }
-    };
-    let meters = Meters::new(scenarios.len());
-    let failed = AtomicBool::new(false);
-    let check = |(place, named): (usize, &'a Named)| {
-        if is_interrupted() || failed.load(Ordering::Relaxed) {
-            return None;
-        }
-        let meter = meters.start(&named.name);
-        let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
-        let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
-        let check = args.for_suite(check, named, scenarios.len());
-        let which = (&*named.name, scenarios.len());
-        let checked = status::during(check.progress(show), Check::run, args, which, &meters);
-        meter.finish();
-        let checked = checked.map_err(|it| scenarios::located(it, named)).and_then(|report| {
-            if !failed.load(Ordering::Relaxed) {
-                tell.lock().expect("no thread panics here")(named, &report)?;
-            }
-            Ok((named, report))
-        });
-        if checked.is_err() {
-            // After an error (bad input, or a closed standard output), start no further scenario.
-            failed.store(true, Ordering::Relaxed);
-        }
-        Some(checked)
-    };
-    let pieces = scenarios.iter().enumerate().collect();
-    Threads::new(NonZero::new(jobs)).share(pieces, check).into_iter().flatten().collect()
 }
 
 fn is_built_in(named: &Named) -> bool {

@@ -22,14 +22,14 @@ use std::process::ExitCode;
 const UNNOTICED: &str = "This includes the time before a crash is noticed. `down` in [faults] asks about the time after.";
 
 pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let [Named { name, scenario, .. }] = &args.scenarios()?[..] else {
+    let [named @ Named { name, scenario, .. }] = &args.scenarios()?[..] else {
         anyhow::bail!("--outcomes needs one scenario: name it, or add --n, as in --n 3")
     };
     let meters = Meters::new(1);
     let meter = meters.start(name);
     let check = args.with_effort(Check::new(scenario)).options(&args.options());
     let check = check.progress(|it| meter.show(it));
-    let list = status::during(check, Check::outcomes, args, (name, 1), &meters)?;
+    let list = status::during(check, Check::outcomes, args, (named, 1), &meters)?;
     meter.finish();
     drop(meters);
     let (report, all) =

@@ -9,25 +9,22 @@ use dynamo_models::scenario::internal::{
     Down, check_zone, mark_chosen_clients, nodes_of_zone, reduce_or_sample, refit, take_down,
 };
 use dynamo_models::scenario::{
-    Cluster, Fault, Faults, MAX_NODES, Op, Problem, Property, Scenario, Step,
+    Choice, Cluster, Fault, Faults, MAX_NODES, Op, Problem, Property, Scenario, Step,
 };
 use dynamo_node::config::NodeConfig;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::ring::Member;
-use dynamo_protocol::settings::{Quorum, SETTINGS, Settings};
+use dynamo_protocol::settings::{Quorum, Settings};
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub(in crate::lab) fn of_a_scenario() -> impl Iterator<Item = &'static str> {
-    let others = ["config", "nodes", "zones", "faults"];
-    SETTINGS.iter().map(|setting| setting.key).chain(others)
-}
+/// The flags that cannot change a named scenario.
+pub(in crate::lab) const OF_A_NEW_CLUSTER: [&str; 2] = ["config", "zones"];
 
-/// Command-line flags that describe a cluster. The command checks that cluster in a standard
-/// scenario with two clients.
+/// Command-line flags that describe a cluster.
 #[derive(Args, Default)]
-#[group(id = "Question", multiple = true)]
-pub(crate) struct Question {
+#[group(skip)]
+pub(in crate::lab) struct ClusterFlags {
     /// Check the settings of this node configuration file. Other flags override them
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -38,16 +35,32 @@ pub(crate) struct Question {
     nodes: Option<u8>,
     #[command(flatten)]
     zones: ZonesArg,
+    /// People try these flags, so the error names the right command.
+    #[arg(long = "clients", aliases = ["writers", "readers", "keys"], value_name = "COUNT", hide = true, value_parser = needs_a_file)]
+    _clients: Option<u8>,
+}
+
+fn needs_a_file(_: &str) -> Result<u8, &'static str> {
+    Err("clients and keys are set in a file: write one with `dynamo check --n 3 --print > my.toml`")
+}
+
+/// Command-line flags that change a named scenario. Without a name, the command checks their cluster
+/// in a standard scenario with two clients.
+#[derive(Args, Default)]
+#[group(id = "Question", multiple = true)]
+pub(crate) struct Question {
+    #[command(flatten)]
+    pub(in crate::lab) flags: ClusterFlags,
     #[arg(long, value_name = "KIND=COUNT,...", help = faults_help(), value_parser = faults)]
-    faults: Option<FaultFlags>,
+    pub(in crate::lab) faults: Option<FaultFlags>,
     /// Check only this property; may be repeated. If exactly one property is refuted, its
     /// counterexample is shown
     #[arg(long, value_name = "PROPERTY")]
-    pub(super) property: Vec<Property>,
+    pub(in crate::lab) property: Vec<Property>,
     #[command(flatten)]
-    pub(super) bound: DelaysArg,
+    pub(in crate::lab) bound: DelaysArg,
     #[command(flatten)]
-    pub(super) with: WithArg,
+    pub(in crate::lab) with: WithArg,
     /// Print the scenario as a file that you can edit, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
@@ -55,13 +68,15 @@ pub(crate) struct Question {
 
 /// The value of `--faults`.
 #[derive(Clone, Default)]
-struct FaultFlags {
+pub(in crate::lab) struct FaultFlags {
+    text: String,
     budgets: Faults,
     zones_down: Vec<String>,
 }
 
-fn faults(text: &str) -> Result<FaultFlags, Problem> {
-    let (mut flags, mut others) = (FaultFlags::default(), Vec::new());
+pub(in crate::lab) fn faults(text: &str) -> Result<FaultFlags, Problem> {
+    let (mut flags, mut others) =
+        (FaultFlags { text: text.into(), ..FaultFlags::default() }, Vec::new());
     for part in text.split(',') {
         match part.split_once('=').filter(|it| it.0.trim().eq_ignore_ascii_case("down")) {
             Some((_, zone)) if zone.parse::<i64>().is_err() => flags.zones_down.push(zone.into()),
@@ -78,19 +93,39 @@ fn faults(text: &str) -> Result<FaultFlags, Problem> {
 }
 
 impl Question {
+    /// Turns the settings, `--nodes` and `--faults` into choices of `--with`, for a named scenario.
+    pub(in crate::lab) fn aim_at_a_scenario(&mut self) -> anyhow::Result<()> {
+        let settings = std::mem::take(&mut self.flags.settings).0;
+        let mut choices =
+            Vec::from_iter(settings.iter().map(|(key, value)| Choice::new(key, value)));
+        choices.extend(self.flags.nodes.take().map(|nodes| Choice::new("nodes", nodes)));
+        if let Some(faults) = self.faults.take() {
+            choices.push(faults.text.parse()?);
+        }
+        self.with.begin_with(choices);
+        Ok(())
+    }
+
+    /// Whether the settings come from a node's file.
+    pub(super) fn has_config(&self) -> bool {
+        self.flags.config.is_some()
+    }
+
     /// The scenario that the flags describe; `None` if no setting was given.
     pub(crate) fn scenario(&self) -> anyhow::Result<Option<Scenario>> {
         let Some((nodes, settings)) = self.cluster()? else {
-            let is_about_one = self.zones.nodes(self.nodes)?.is_some() || self.faults.is_some();
+            let is_about_one =
+                self.flags.zones.nodes(self.flags.nodes)?.is_some() || self.faults.is_some();
             anyhow::ensure!(
-                !is_about_one && self.settings.keys().next().is_none(),
+                !is_about_one && self.flags.settings.keys().next().is_none(),
                 "no cluster was given: add --n, as in --n 3, or --config with a node's file"
             );
             return Ok(None);
         };
-        let FaultFlags { budgets: faults, zones_down } = self.faults.clone().unwrap_or_default();
+        let FaultFlags { budgets: faults, zones_down, .. } =
+            self.faults.clone().unwrap_or_default();
         let zoned = self.zoned(&settings)?;
-        let nodes = zoned.as_ref().map_or(self.nodes.unwrap_or(nodes), |it| it.len() as u8);
+        let nodes = zoned.as_ref().map_or(self.flags.nodes.unwrap_or(nodes), |it| it.len() as u8);
         let cluster = Cluster { nodes, settings, policy: Policy::default() };
         let searched = if settings.n > MAX_NODES { nodes } else { nodes.min(MAX_NODES) };
         Cluster { nodes: searched, ..cluster }.check()?;
@@ -108,8 +143,8 @@ impl Question {
         }
         scenario.note.get_or_insert_default().push_str(&self.note(zoned.is_some()));
         self.select_properties(&mut scenario);
-        let most = self.nodes.unwrap_or(MAX_NODES).min(MAX_NODES);
-        if self.config.is_some() && nodes > most {
+        let most = self.flags.nodes.unwrap_or(MAX_NODES).min(MAX_NODES);
+        if self.flags.config.is_some() && nodes > most {
             reduce_or_sample(&mut scenario, &down, most)?;
         } else if nodes > MAX_NODES || !down.is_empty() {
             take_down(&mut scenario, &down)?;
@@ -119,7 +154,7 @@ impl Question {
     }
 
     fn is_given(&self, setting: &str) -> bool {
-        self.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
+        self.flags.settings.keys().any(|key| key == setting) || self.with.chooses(setting)
     }
 
     fn with_clients(&self, cluster: Cluster, faults: Faults, has_zones: bool) -> Scenario {
@@ -154,7 +189,7 @@ impl Question {
 
     /// Says where the settings and the nodes come from.
     fn note(&self, has_zones: bool) -> String {
-        match &self.config {
+        match &self.flags.config {
             Some(file) if has_zones => format!(
                 " The settings and zones are those of {}. n0, n1, ... are its nodes in their order, \
                  with equal weights.",
@@ -187,7 +222,7 @@ impl Question {
     /// Returns the first lines of the output if `dynamo cluster` would run other settings with the
     /// same flags: the difference, and the command that checks those settings.
     pub(super) fn assumption(&self) -> Option<String> {
-        if self.config.is_some() || !self.settings.keys().any(|key| key == "n") {
+        if self.flags.config.is_some() || !self.flags.settings.keys().any(|key| key == "n") {
             return None;
         }
         let (difference, flags) = match (self.is_given("quorum"), self.is_given("anti-entropy")) {
@@ -200,16 +235,17 @@ impl Question {
             (true, true) => return None,
         };
         let command = super::commands::this_and(flags);
-        Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n\n"))
+        Some(format!("{difference}. To check what `dynamo cluster` runs:\n  {command}\n"))
     }
 
     /// The members of `--config` or `--zones`. Returns `None` if they have no zones.
     fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
-        let members = self.zones.members(self.config.as_deref())?.filter(Members::has_zones);
+        let members =
+            self.flags.zones.members(self.flags.config.as_deref())?.filter(Members::has_zones);
         let Some(Members { all: mut members, source: file, .. }) = members else { return Ok(None) };
         let count = members.len();
         anyhow::ensure!(
-            usize::from(self.nodes.unwrap_or(0).max(settings.n)) <= count,
+            usize::from(self.flags.nodes.unwrap_or(0).max(settings.n)) <= count,
             "{file} has the zones of only {count} nodes: ask for fewer, or write a scenario with `zones`"
         );
         // A scenario has at most 255 nodes. The last of the largest zones matter least.
@@ -224,18 +260,18 @@ impl Question {
     }
 
     fn cluster(&self) -> anyhow::Result<Option<(u8, Settings)>> {
-        let nodes = self.zones.nodes(self.nodes)?.map(u32::from);
-        if let Some(file) = &self.config {
+        let nodes = self.flags.zones.nodes(self.flags.nodes)?.map(u32::from);
+        if let Some(file) = &self.flags.config {
             let config = NodeConfig::read(file)?;
-            let settings = self.settings.over(config.cluster.settings, nodes)?;
+            let settings = self.flags.settings.over(config.cluster.settings, nodes)?;
             let members = config.nodes.len() + usize::from(config.joiner.is_some());
             let members = u8::try_from(members).unwrap_or(u8::MAX);
             return Ok(Some((members.max(settings.n), settings)));
         }
-        if !self.settings.keys().any(|key| key == "n") {
+        if !self.flags.settings.keys().any(|key| key == "n") {
             return Ok(None);
         }
-        let settings = self.settings.new_cluster(3, nodes)?;
+        let settings = self.flags.settings.new_cluster(3, nodes)?;
         Ok(Some((settings.least_nodes(), settings)))
     }
 

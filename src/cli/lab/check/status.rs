@@ -1,30 +1,38 @@
 //! Prints on standard error what a running check knows. Each line begins with the time in brackets.
+//! A status has at most three lines, beside the verdicts that are new.
 
 use super::progress::Meters;
 use super::{CheckArgs, commands};
+use crate::lab::columns::paragraph;
+use dynamo_lab::report::suite::Named;
 use dynamo_models::check::Check;
 use dynamo_models::check::internal::{Known, with_status};
-use dynamo_models::cluster_model::numbers::{counted, grouped};
+use dynamo_models::cluster_model::numbers::counted;
+use dynamo_models::scenario::Property;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
 /// A check of one scenario that ends within this time prints only its answer.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The same for each of several scenarios.
+/// The same for each of several scenarios, unless it has the first unexpected verdict.
 const PATIENCE_AMONG_SEVERAL: Duration = Duration::from_secs(30);
 const SHORTEST_PAUSE: Duration = Duration::from_secs(5);
 const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 /// The check searches this many times as long as it takes to sum up what it knows.
 const WORK_PER_UPDATE: u32 = 100;
 
-/// Calls `run` with the check of the scenario `name`, one of `scenarios`, and prints its status
+/// Whether an unexpected verdict was printed with its cause.
+pub(super) static HAS_TOLD_A_CAUSE: AtomicBool = AtomicBool::new(false);
+
+/// Calls `run` with the check of the scenario `named`, one of `scenarios`, and prints its status
 /// meanwhile. Another thread prints, because a search can be silent for a long time.
 pub(super) fn during<'a, T: 'static>(
     check: Check<'a>,
     run: impl FnOnce(Check<'a>) -> T,
     args: &CheckArgs,
-    (name, scenarios): (&str, usize),
+    (named, scenarios): (&Named, usize),
     meters: &Meters,
 ) -> T {
     if args.large.is_silent() {
@@ -40,48 +48,108 @@ pub(super) fn during<'a, T: 'static>(
             let _ = sender.send(all);
         }
     });
-    let due = if scenarios == 1 { PATIENCE } else { PATIENCE_AMONG_SEVERAL };
+    let status = Status { args, named, is_alone: scenarios == 1, told: Vec::new() };
     thread::scope(|scope| {
         // If the system refuses the thread, the check runs without a status.
-        let printer = move || print(&updates, due, args, name, meters);
+        let printer = move || status.print(&updates, meters);
         let _ = thread::Builder::new().spawn_scoped(scope, printer);
         run(check)
     })
 }
 
-/// Prints the latest update whenever a status is due, until the check drops its sender.
-fn print(
-    updates: &Receiver<Vec<Known>>,
-    mut due: Duration,
-    args: &CheckArgs,
-    name: &str,
-    meters: &Meters,
-) {
-    let began = Instant::now();
-    let (mut all, mut printed) = (Vec::new(), Vec::new());
-    loop {
-        match updates.recv_timeout(due.saturating_sub(began.elapsed())) {
-            Ok(update) => all = update,
-            Err(RecvTimeoutError::Timeout) => {}
-            Err(RecvTimeoutError::Disconnected) => return,
+struct Status<'a> {
+    args: &'a CheckArgs,
+    named: &'a Named,
+    is_alone: bool,
+    /// The lines that need no repetition.
+    told: Vec<String>,
+}
+
+impl Status<'_> {
+    /// Prints the latest update whenever a status is due, until the check drops its sender.
+    fn print(mut self, updates: &Receiver<Vec<Known>>, meters: &Meters) {
+        let (began, mut all) = (Instant::now(), Vec::new());
+        let mut due = if self.is_alone { PATIENCE } else { PATIENCE_AMONG_SEVERAL };
+        loop {
+            let is_urgent = |all: &[Known]| {
+                let is_first = !HAS_TOLD_A_CAUSE.load(Ordering::Relaxed);
+                self.gives_up(all) || (is_first && all.iter().any(|one| one.surprise.is_some()))
+            };
+            let left = |all: &[Known]| {
+                if is_urgent(all) { PATIENCE } else { due }.saturating_sub(began.elapsed())
+            };
+            match updates.recv_timeout(left(&all)) {
+                Ok(update) => all = update,
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+            if !left(&all).is_zero() {
+                continue;
+            }
+            let elapsed = began.elapsed();
+            let stamp = format!("[{} s]", elapsed.as_secs());
+            if self.gives_up(&all) {
+                meters
+                    .hidden(|| crate::tell(format!("{stamp} The check has failed, so it stops.")));
+                return crate::interrupt();
+            }
+            due = elapsed + pause(elapsed);
+            let text = self.text(&all, &stamp);
+            meters.hidden(|| crate::tell(text));
         }
-        let elapsed = began.elapsed();
-        if elapsed < due {
-            continue;
-        }
-        due = elapsed + pause(elapsed);
-        let open = all.iter().filter(|it| it.is_open).count();
-        let name = crate::visible(name);
-        let head = format!("{name}: {open} of {} open", counted(all.len(), "verdict"));
-        let goals = Vec::from_iter(all.iter().map(line));
-        let lines = match goals == printed {
-            _ if all.is_empty() => vec![format!("{name}: no search has reported yet.")],
-            true => vec![format!("{head}, as before.")],
-            false => [vec![format!("{head}.")], goals.clone(), ending(args, &all)].concat(),
+    }
+
+    /// Whether the check has failed, and should not go on. Code that violates `refines` gets no verdict from an
+    /// abstraction, so the search for the other verdicts could take hours.
+    fn gives_up(&self, all: &[Known]) -> bool {
+        let failed = Vec::from_iter(all.iter().filter(|one| one.surprise.is_some()));
+        let deviates = failed.iter().any(|one| one.name == Property::Refines.name());
+        let CheckArgs { fail_fast, json, verbose, why, .. } = *self.args;
+        let is_plain = self.is_alone && !(json || verbose || why || self.args.large.is_asked());
+        (fail_fast && !failed.is_empty()) || (is_plain && deviates && failed.len() > 1)
+    }
+
+    fn text(&mut self, all: &[Known], stamp: &str) -> String {
+        let name =
+            crate::visible(if self.named.file.is_some() { &self.named.name } else { "check" });
+        let (open, decided): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.is_open);
+        let count = match all.len() {
+            0 => "no verdict yet".into(),
+            all => format!("{} of {} open", open.len(), counted(all, "verdict")),
         };
-        printed = goals;
-        let stamped = lines.iter().map(|line| format!("[{} s] {line}", elapsed.as_secs()));
-        meters.hidden(|| crate::tell(Vec::from_iter(stamped).join("\n")));
+        let mut lines = vec![format!("{name}: {count}. Ctrl-C prints what is known.")];
+        for one in decided {
+            lines.extend(self.once(line(one)));
+            if let Some(cause) = &one.surprise
+                && !HAS_TOLD_A_CAUSE.swap(true, Ordering::Relaxed)
+            {
+                let text = format!("This is NOT AS EXPECTED. {cause}");
+                let text = paragraph(&" ".repeat(stamp.len() + 5), &text);
+                lines.extend(text.lines().map(|line| format!("    {}", line.trim_start())));
+                lines.extend(commands::to_see(
+                    self.args,
+                    self.named,
+                    one.name.parse().ok(),
+                    one.name,
+                ));
+            }
+        }
+        let most = if self.args.verbose { open.len() } else { 1 };
+        lines.extend(open.into_iter().filter_map(|one| self.once(line(one))).take(most));
+        if let Some(command) = commands::smaller_for_actors(self.args, &self.named.scenario) {
+            lines.extend(self.once(format!("A smaller check: {command}")));
+        } else if let Some(command) = commands::quick(self.args) {
+            lines.extend(self.once(format!("This ends by itself: {command}")));
+        }
+        Vec::from_iter(lines.iter().map(|line| format!("{stamp} {line}"))).join("\n")
+    }
+
+    fn once(&mut self, line: String) -> Option<String> {
+        if self.told.contains(&line) {
+            return None;
+        }
+        self.told.push(line.clone());
+        Some(line)
     }
 }
 
@@ -91,17 +159,5 @@ fn pause(elapsed: Duration) -> Duration {
 }
 
 fn line(one: &Known) -> String {
-    let proved = if one.theorem.is_some() { "; proved of the model for any size" } else { "" };
-    format!("  {}: {}{proved}", one.name, one.words)
-}
-
-fn ending(args: &CheckArgs, all: &[Known]) -> Vec<String> {
-    let mut lines = Vec::new();
-    if let Some(theorem) = all.iter().find_map(|it| it.theorem) {
-        lines.push(format!("The code followed the model in {} steps.", grouped(theorem.steps)));
-    }
-    let mut advice = "Ctrl-C prints all that is known.".to_string();
-    advice.extend(commands::quick(args).map(|it| format!(" This ends by itself: {it}")));
-    lines.push(advice);
-    lines
+    format!("  {}: {}", one.name, one.words)
 }

@@ -1,7 +1,7 @@
-//! Prints a summary of many scenarios. It lists the unexpected verdicts and the answers to `"?"`, then one
-//! line for each folder of scenarios (topic), and then suggests a next command.
+//! Prints a summary of many scenarios. It lists the answers to `"?"`, then one line for each folder of
+//! scenarios (topic), and then suggests a next command. `surprises.rs` has printed the unexpected verdicts.
 
-use super::answer::{self, unreached, verdict, way_to_see};
+use super::answer::{self, verdicts, way_to_see};
 use super::details::unjudged;
 use super::generated::Tried;
 use super::reservations::{self, Unlisted};
@@ -44,7 +44,7 @@ pub(super) fn text(
     let mut unlisted = Vec::new();
     for checked in reports {
         let (listed, others): (Vec<_>, _) =
-            conclusions(&checked.1).into_iter().partition(|it| is_listed(checked, it));
+            conclusions(&checked.1).into_iter().partition(|it| is_listed(args, checked, it));
         parts.extend(answers(args, checked, &listed));
         unlisted.push(Unlisted { named: checked.0, listed, others });
     }
@@ -58,10 +58,16 @@ pub(super) fn text(
     if !reports.iter().any(asks) {
         parts.extend(outcomes::headline(reports.iter().flat_map(|(_, it)| it.outcomes())));
     }
-    parts.splice(..0, tried.and_then(Tried::surprise));
+    let is_brief =
+        !args.verbose && reports.iter().any(|(_, report)| report.outcome() == Outcome::Different);
+    parts.splice(..0, tried.filter(|_| !is_brief).and_then(Tried::surprise));
     let unjudged = reports.iter().filter_map(|(named, _)| unjudged(args, &named.scenario));
     parts.extend(unjudged.collect::<BTreeSet<String>>());
     parts.extend(reservations::text(&unlisted));
+    if is_brief {
+        parts.extend(tried.filter(|tried| tried.is_refuted()).map(Tried::sentence));
+        return format!("\n{}\n", parts.join("\n\n"));
+    }
     parts.extend((tally.all() > 0).then(|| topics(reports)));
     match args.verbose {
         true => parts.extend(caveats(reports, &tally, elapsed)),
@@ -121,10 +127,10 @@ fn asks((named, _): &Checked) -> bool {
     has_questions(&named.scenario)
 }
 
-/// Whether a verdict gets its own lines: it is unexpected or partly known, or its scenario asks with `"?"`.
-fn is_listed(checked: &Checked, one: &Conclusion) -> bool {
+/// Whether a verdict gets its own lines: it is partly known, or its scenario asks with `"?"`.
+fn is_listed(args: &CheckArgs, checked: &Checked, one: &Conclusion) -> bool {
     match one.outcome {
-        Outcome::Different => true,
+        Outcome::Different => args.verbose,
         Outcome::AsExpected => asks(checked),
         // `open` lists the other properties.
         Outcome::Inconclusive => {
@@ -133,15 +139,13 @@ fn is_listed(checked: &Checked, one: &Conclusion) -> bool {
     }
 }
 
-/// Prints the `listed` verdicts of a scenario, and the required mechanisms that no run reached.
+/// Prints the `listed` verdicts of a scenario.
 fn answers(args: &CheckArgs, (named, report): &Checked, listed: &[Conclusion]) -> Option<String> {
     let mut lines = Vec::new();
     for one in listed {
-        lines.push(verdict(args, one));
-        lines.extend(way_to_see(args, named, one).map(|it| format!("    {it}")));
-    }
-    if report.limited_by().is_none() {
-        lines.extend(unreached(report));
+        lines.extend(verdicts(args, &named.scenario, std::slice::from_ref(one)));
+        let way = way_to_see(args, named, one).unwrap_or_default();
+        lines.extend(way.lines().map(|line| format!("    {line}")));
     }
     if !listed.is_empty() {
         lines.extend(answer::reservations(report, listed));
@@ -229,7 +233,10 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
         .filter(|it| *it <= COMMAND_CHARS)
         .max()
         .unwrap_or(0);
-    let lines = lines.iter().map(|(command, about)| format!("\n  {command:width$}  {about}"));
+    let columns = crate::terminal::columns().map_or(usize::MAX, usize::from);
+    let is_narrow = lines.iter().any(|(_, about)| width + about.len() + 4 > columns);
+    let (width, gap) = if is_narrow { (0, "\n      ") } else { (width, "  ") };
+    let lines = lines.iter().map(|(command, about)| format!("\n  {command:width$}{gap}{about}"));
     format!("Next:{}", lines.collect::<String>())
 }
 

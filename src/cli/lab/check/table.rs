@@ -1,6 +1,5 @@
 //! `--table`: prints every verdict, with a row for each scenario and a column for each property.
 
-use crate::lab::columns::WIDTH;
 use comfy_table::{CellAlignment, Table, presets};
 use dynamo_lab::report::Sheet;
 use dynamo_lab::report::suite::{Checked, cell};
@@ -17,7 +16,7 @@ struct Column {
     cells: Vec<String>,
 }
 
-/// Formats one table of verdicts for each scenario folder. A table wider than [`WIDTH`] is split.
+/// Formats one table of verdicts for each scenario folder. A table that is too wide is split.
 pub(super) fn text(reports: &[Checked]) -> String {
     let folder = |checked: &Checked| checked.0.folder().map(str::to_owned);
     let by_folder = reports.chunk_by(|one, next| folder(one) == folder(next));
@@ -45,7 +44,7 @@ fn tables(reports: &[Checked]) -> Vec<String> {
     let mut parts: Vec<Vec<Column>> = vec![Vec::new()];
     let mut width = names.width();
     for column in counts.into_iter().chain(asked) {
-        if width + column.width() > WIDTH {
+        if width + column.width() > crate::terminal::width().into() {
             parts.push(Vec::new());
             width = names.width();
         }

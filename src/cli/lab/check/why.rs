@@ -6,6 +6,7 @@ use crate::lab::columns::hanging;
 use crate::lab::say;
 use dynamo_lab::report::suite::Named;
 use dynamo_models::check::Report;
+use dynamo_models::check::internal::brief_ending;
 use dynamo_models::why::{Reason, Reasons};
 use serde_json::Value;
 use std::cell::OnceCell;
@@ -18,13 +19,20 @@ pub(super) fn check_usage(args: &CheckArgs, scenarios: usize) -> anyhow::Result<
     Ok(())
 }
 
-/// Prints each reason as soon as it is found.
+/// Prints each reason as soon as it is found, and the cost of each remedy once.
 pub(super) fn print(args: &CheckArgs, named: &Named, report: &Report) -> anyhow::Result<()> {
-    say("\nWhy:\n")?;
+    say(if args.search.has_actors() { "\nWhy (by the default encoding):\n" } else { "\nWhy:\n" })?;
     let (meters, failure) = (Meters::new(1), OnceCell::new());
     let meter = meters.start("other choices");
+    let mut priced = Vec::new();
     let found = &mut |reason: &Reason| {
-        let mut text = hanging("  ", &reason.to_string()) + "\n";
+        let mut shown = reason.clone();
+        if priced.contains(&reason.choice) {
+            shown.cost = None;
+        } else if reason.cost.is_some() {
+            priced.push(reason.choice.clone());
+        }
+        let mut text = hanging("  ", &shown.to_string()) + "\n";
         if reason.run.is_some() {
             text += &format!("    See the run: {}\n", commands::of_reason(args, named, reason));
         }
@@ -37,8 +45,13 @@ pub(super) fn print(args: &CheckArgs, named: &Named, report: &Report) -> anyhow:
     meter.finish();
     drop(meters);
     failure.into_inner().map_or(Ok(()), Err)?;
-    for reasons in &all {
-        say(hanging("", &reasons.to_string()) + "\n")?;
+    let ending = if args.verbose {
+        all.iter().map(Reasons::to_string).collect()
+    } else {
+        brief_ending(&all)
+    };
+    for sentence in ending {
+        say(hanging("", &sentence) + "\n")?;
     }
     if let Some(choice) = all.iter().find_map(|it| it.unknown.first()) {
         say(format!("To decide one: {}\n", commands::unlimited_and(&format!("--with {choice}"))))?;

@@ -54,8 +54,8 @@ pub(crate) struct PbsArgs {
     /// The distribution of message delays. Presets from the PBS paper: lnkd-ssd, lnkd-disk, ymmr,
     /// ymmr-code (ymmr as in the paper's simulator) and wan. Or
     /// exponential:RATE_OF_W:RATE_OF_THE_OTHERS, with rates per millisecond for the write message
-    /// and for the other messages. Or a table of measured one-way delays, for all four messages. Or
-    /// a file that ends in .toml
+    /// and for the other messages. Or, for all four messages, normal:MEAN:DEVIATION, uniform:LOW:HIGH,
+    /// pareto:SCALE:SHAPE, constant:MS or a table of measured one-way delays. Or a file that ends in .toml
     #[arg(long, value_name = "NAME", required_unless_present = "table")]
     distribution: Option<String>,
     /// Replicas of a key

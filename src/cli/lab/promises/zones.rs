@@ -4,8 +4,8 @@ use super::label::labelled;
 use crate::lab::columns::paragraph;
 use crate::lab::members::Members;
 use crate::visible;
-use dynamo_models::analyses::promises::changes;
 use dynamo_models::analyses::promises::zones::{ZoneAnswer, answers};
+use dynamo_models::scenario::internal::setting_flags;
 use dynamo_models::scenario::{Cluster, Settings};
 use serde_json::Value;
 
@@ -69,9 +69,5 @@ impl Zones {
 
 /// The settings as flags of `dynamo check`, which has other defaults for the quorum and anti-entropy.
 pub(super) fn flags(settings: &Settings) -> String {
-    let Settings { quorum, anti_entropy, .. } = *settings;
-    let unlike = Settings { quorum, anti_entropy: !anti_entropy, ..Settings::new(0, 0, 0) };
-    let flags =
-        changes(&unlike, settings).into_iter().map(|(key, value)| format!(" --{key} {value}"));
-    flags.chain([format!(" --quorum {quorum}")]).collect()
+    format!(" {}", setting_flags(settings, &["quorum", "anti-entropy"]))
 }

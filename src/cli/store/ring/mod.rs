@@ -217,7 +217,9 @@ fn node(text: &str) -> Result<Member, String> {
 /// `--node`.
 fn layout(args: &RingArgs) -> Result<Layout> {
     if args.nodes.is_empty() {
-        bail!("no node is given; name some, as in --node A B C:2:zone");
+        bail!(
+            "no node is given; name some, as in --node A B C:2:zone, or ask a running cluster with `dynamo admin ring`"
+        );
     }
     let members = (0..).zip(&args.nodes);
     let members = members.map(|(id, member)| Member { id: NodeId(id), ..member.clone() }).collect();

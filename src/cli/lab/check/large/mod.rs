@@ -125,11 +125,11 @@ impl Large {
                 }
                 let check = args.for_suite(args.with_effort(check), named, scenarios.len());
                 let check = check.progress(|progress| meter.show(progress));
-                let which = (&*named.name, scenarios.len());
+                let which = (named, scenarios.len());
                 let report = status::during(check, Check::run, args, which, &meters);
                 let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
-                tell(named, &report)?;
+                meters.hidden(|| tell(named, &report))?;
                 // Decide from the report whether Ctrl-C stopped the search. All workers have the
                 // same report, but the signal may not have reached all of them yet.
                 let is_last = report.passes().any(|it| it.stopped == Some(Stopped::Interrupted));
