@@ -35,6 +35,7 @@ pub struct Conclusion {
     scope: String,
     /// Why nothing in the scenario could have met the goal.
     pub empty: Option<String>,
+    lacks_witness_for_sure: bool,
     /// Clauses on the nodes and requests that the checker has left out on the user's behalf.
     untried: Vec<String>,
     /// The owners of the key with which a run does meet the goal.
@@ -148,7 +149,8 @@ impl Conclusion {
         match self.reservation() {
             Some(but) if says_little && self.line.is_none() => format!("{text}, but {but}."),
             Some(but) if self.empty.is_some() => {
-                format!("{text}: {}. This is EMPTY: {but}.", self.words)
+                let is = if self.lacks_witness_for_sure { "is" } else { "may be" };
+                format!("{text}: {}. This {is} EMPTY: {but}.", self.words)
             }
             Some(but) => format!("{text}: {}. But {but}.", self.words),
             None if self.words.is_empty() => text + ".",
@@ -293,6 +295,7 @@ impl Report {
             line,
             scope: String::new(),
             empty: None,
+            lacks_witness_for_sure: self.further.unmet.iter().all(|one| one.1.is_certain),
             untried: Vec::new(),
             elsewhere: None,
             placement: None,

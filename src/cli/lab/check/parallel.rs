@@ -9,6 +9,7 @@ use dynamo_models::search::{Progress, Threads};
 use std::num::NonZero;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
 
 /// Checks several scenarios in parallel, and returns their reports in the order of `scenarios`.
 /// Calls `tell` with each report as soon as it is ready. After Ctrl-C, scenarios that have not
@@ -37,7 +38,13 @@ pub(in crate::lab) fn check_all<'a>(
             return None;
         }
         let meter = meters.start(&named.name);
-        let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
+        let began = Instant::now();
+        let show = |progress: &Progress| {
+            if args.tries_smaller(scenarios.len()) {
+                shrink::prepare_for_interruption(args, &named.scenario, began);
+            }
+            meter.show(progress) && !failed.load(Ordering::Relaxed)
+        };
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
         let check = args.for_suite(check, named, scenarios.len());
         let which = (named, scenarios.len());

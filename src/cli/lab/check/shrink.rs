@@ -6,6 +6,7 @@ use crate::lab::columns::paragraph;
 use crate::lab::is_interrupted;
 use dynamo_lab::report::suite::Named;
 use dynamo_models::analyses::shrink::{Costly, Keep, Smaller, Tried, shrink};
+use dynamo_models::check::internal::with_other_owners;
 use dynamo_models::check::{Gap, Judgement, Options, Report, Verdict};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::cluster_model::placements::has_changes;
@@ -13,6 +14,7 @@ use dynamo_models::scenario::{Feature, Part, Scenario};
 use dynamo_models::search::{Limits, Progress, Stopped};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// The maximum time spent searching for smaller scenarios.
@@ -24,6 +26,11 @@ const SHORTEST: Duration = Duration::from_secs(2);
 const TRIALS: u32 = 5;
 /// The maximum number of scenario parts that the output lists as causes of a large state space.
 const TOLD: usize = 3;
+/// After this time, a user may well press Ctrl-C.
+const LONG_CHECK: Duration = Duration::from_secs(10);
+
+/// The result of [`prepare_for_interruption`]. Only the check of a single scenario has one.
+static EARLY: Mutex<Option<Vec<Smaller>>> = Mutex::new(None);
 
 /// Smaller variants of a scenario that can be searched completely. There are at most two: one keeps
 /// as many client steps as possible, and the other as many faults and settings as possible.
@@ -53,17 +60,19 @@ pub(super) fn answerable<'a>(
     began: Instant,
 ) -> anyhow::Result<Answerable<'a>> {
     let mut answerable = Answerable {
-        asked: &named.scenario,
-        was_searched: false,
-        found: Vec::new(),
         extent: report.extent(),
         is_safety_open: report
             .judgements
             .iter()
             .any(|it| it.verdict == Verdict::Inconclusive && !it.property.is_about_continuations()),
+        ..Answerable::new(&named.scenario)
     };
     let limited = report.limited_by().is_some_and(|by| by != Stopped::Interrupted.reason());
-    if !limited || !named.scenario.outcomes().is_empty() || args.checkpoint.is_some() {
+    if !limited || !applies(args, &named.scenario) {
+        if report.limited_by().is_some() {
+            answerable.found =
+                EARLY.lock().expect("no thread panics here").take().unwrap_or_default();
+        }
         return Ok(answerable);
     }
     answerable.was_searched = true;
@@ -72,45 +81,86 @@ pub(super) fn answerable<'a>(
     let time = report.elapsed().max(SHORTEST).min(left) / 2;
     // The first candidate is the smallest, and nothing is suggested if it fails. If a limit on states
     // ends it anyway, it gets all the time, so that a busy machine makes a suggestion too.
-    let mut first_time = (report.limited_by() == Some(Stopped::States.reason())).then_some(left);
-    let spinner = ProgressBar::new_spinner();
-    let end = Instant::now() + left;
-    for keep in [Keep::Steps, Keep::Features] {
-        let end = end.min(Instant::now() + time);
-        let mut explore = |scenario: &Scenario| {
-            let share = end.saturating_duration_since(Instant::now()).min(time / TRIALS);
-            let left = first_time.take().unwrap_or(share);
-            if left.is_zero() || is_interrupted() {
-                return Ok(Tried::TimeIsUp);
-            }
-            let limits = Limits { time: Some(left), ..args.limits(1, 1) };
-            let show = |progress: &Progress| {
-                let states = grouped(progress.unique);
-                spinner.set_message(format!("looking for what makes it large: {states} states"));
-                spinner.tick();
-                !is_interrupted()
-            };
-            let how = Options { limits, ..args.options() };
-            let smaller = args.search.check(scenario, &how).progress(show).run()?;
-            anyhow::Ok(match smaller.limited_by() {
-                None => Tried::Done(Box::new(smaller)),
-                Some(_) if is_interrupted() => Tried::TimeIsUp,
-                Some(_) => Tried::TooLarge(smaller.unique()),
-            })
-        };
-        let found = shrink(&named.scenario, keep, &mut explore)?;
-        let is_new = |new: &Smaller| {
-            let mut known = answerable.found.iter();
-            !known.any(|old| answerable.without(old) == answerable.without(new))
-        };
-        let found = found.filter(|new| is_new(new) && !new.left_out.is_empty());
-        answerable.found.extend(found);
-    }
-    spinner.finish_and_clear();
+    let first_time = (report.limited_by() == Some(Stopped::States.reason())).then_some(left);
+    answerable.search(args, [left, time], first_time)?;
     Ok(answerable)
 }
 
-impl Answerable<'_> {
+fn applies(args: &CheckArgs, scenario: &Scenario) -> bool {
+    scenario.outcomes().is_empty() && args.checkpoint.is_none()
+}
+
+/// Ctrl-C leaves no time for a search. So a long check without a limit makes one on its way.
+pub(super) fn prepare_for_interruption(args: &CheckArgs, scenario: &Scenario, began: Instant) {
+    let has_limit = args.timeout.is_some() || args.max_states.is_some();
+    if has_limit || began.elapsed() < LONG_CHECK || !applies(args, scenario) {
+        return;
+    }
+    EARLY.lock().expect("no thread panics here").get_or_insert_with(|| {
+        let mut answerable = Answerable::new(scenario);
+        // An error only costs the suggestion.
+        _ = answerable.search(args, [SHORTEST, SHORTEST / 2], Some(SHORTEST));
+        answerable.found
+    });
+}
+
+impl<'a> Answerable<'a> {
+    fn new(asked: &'a Scenario) -> Answerable<'a> {
+        Answerable {
+            asked,
+            was_searched: false,
+            found: Vec::new(),
+            extent: None,
+            is_safety_open: false,
+        }
+    }
+
+    /// Takes at most `left` in all, `time` for each of the two variants, and `first_time` for the smallest scenario.
+    fn search(
+        &mut self,
+        args: &CheckArgs,
+        [left, time]: [Duration; 2],
+        mut first_time: Option<Duration>,
+    ) -> anyhow::Result<()> {
+        let spinner = ProgressBar::new_spinner();
+        let end = Instant::now() + left;
+        for keep in [Keep::Steps, Keep::Features] {
+            let end = end.min(Instant::now() + time);
+            let mut explore = |scenario: &Scenario| {
+                let share = end.saturating_duration_since(Instant::now()).min(time / TRIALS);
+                let left = first_time.take().unwrap_or(share);
+                if left.is_zero() || is_interrupted() {
+                    return Ok(Tried::TimeIsUp);
+                }
+                let limits = Limits { time: Some(left), ..args.limits(1, 1) };
+                let show = |progress: &Progress| {
+                    let states = grouped(progress.unique);
+                    spinner
+                        .set_message(format!("looking for what makes it large: {states} states"));
+                    spinner.tick();
+                    !is_interrupted()
+                };
+                let how = Options { limits, ..args.options() };
+                let check = with_other_owners(args.search.check(scenario, &how), false);
+                let smaller = check.progress(show).run()?;
+                anyhow::Ok(match smaller.limited_by() {
+                    None => Tried::Done(Box::new(smaller)),
+                    Some(_) if is_interrupted() => Tried::TimeIsUp,
+                    Some(_) => Tried::TooLarge(smaller.unique()),
+                })
+            };
+            let found = shrink(self.asked, keep, &mut explore)?;
+            let is_new = |new: &Smaller| {
+                let mut known = self.found.iter();
+                !known.any(|old| self.without(old) == self.without(new))
+            };
+            let found = found.filter(|new| is_new(new) && !new.left_out.is_empty());
+            self.found.extend(found);
+        }
+        spinner.finish_and_clear();
+        Ok(())
+    }
+
     /// The result as text; empty if the check has decided everything.
     pub(super) fn text(&self) -> String {
         let extent = self.extent.filter(|(depth, _)| self.is_safety_open && *depth > 0);
