@@ -47,7 +47,9 @@ fn tried(feature: &str, is_covered: bool, seed: u64) -> (Outcome, Scenario) {
         let (cluster, promise, most) =
             (draw::cluster(rng), one_of(rng, Promise::ALL), one_of(rng, &[1, 1, 2]));
         let most = if feature == "backups" && seed % 2 == 1 { 2 } else { most };
-        if cluster.n > 3 || !is_settled(&cluster, promise, most) {
+        // Anti-entropy also repairs what these features break, so such an answer is a poor canary.
+        let is_repaired = promise == Promise::Converges && cluster.anti_entropy && most == 2;
+        if cluster.n > 3 || (is_repaired && !is_covered) || !is_settled(&cluster, promise, most) {
             continue;
         }
         let answer = Answer::find(&cluster, promise, most, limits(0), &mut |_| true).unwrap();
