@@ -334,7 +334,7 @@ decisions! {
         // Earlier releases: a new disk vouches for any backup of its neighbour, which then reuses dots and loses a write.
         "forgotten-counter": "repeated", ForgottenCounterVouches = "vouches";
 
-        // Correct: while data moves, a suspected owner gets a free fallback, or else a next owner counts for it in the old quorum.
+        // Correct: while data moves, a suspected owner gets a free fallback, or, if it is declared down, a next owner counts for it in the old quorum.
         // Earlier releases: it has none if its fallback is also a next owner, and a sloppy put fails. So does one whose hint the cleanup passes on.
         "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
     }

@@ -58,8 +58,8 @@ impl Base {
     }
 
     /// A suspected owner has lost its fallback if that node has another role in the other layout. It
-    /// gets a node without a role. If there is none, the owner is asked itself, and a node that gains
-    /// the key stands in for it in the old quorum.
+    /// gets a node without a role. If there is none, the owner is asked itself. If it is also declared
+    /// down, a node that gains the key stands in for it in the old quorum. Otherwise gets may still read it.
     ///
     /// A node that loses the key never stands in for a next owner: it keeps no hint, and drops its copy.
     fn add_missing_fallbacks(&self, key: &Key, targets: &mut Vec<Target>) {
@@ -79,7 +79,8 @@ impl Base {
                 continue;
             }
             // A cluster without fallbacks has quorums that intersect, and keeps them in a change.
-            if old.contains_primary(owner) && old.fallbacks().next().is_some() {
+            let is_dead = old.contains_primary(owner) && self.rings.down.contains(&owner);
+            if is_dead && old.fallbacks().next().is_some() {
                 let gains = |node| !old.contains_primary(node) && !self.suspects.contains(&node);
                 let heir = targets.iter_mut().find(|one| one.home.is_none() && gains(one.node));
                 if let Some(heir) = heir {
