@@ -4,8 +4,8 @@ use super::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, LARGE_BOUND_SHARE, QUICK_BUDGET, SAMPLE_SHARE, UNLIMITED,
 };
 use super::goal::Goal;
-use super::record::Plan;
 use super::record::Search::{self, Delays, Heartbeats};
+use super::record::{Plan, Record};
 use super::turn::{Mode, Phase, Turn};
 use crate::check::Gap;
 use crate::check::proved::theorems_for;
@@ -150,7 +150,9 @@ pub(super) fn extra_coarse(turn: &Turn<'_>) -> Option<Plan> {
         return None;
     }
     let form @ Search::Coarse(_) = turn.pending_form()? else { return None };
-    turn.plan(form, turn.task.extra_states)
+    // A limit that stops the full model leaves the coarse form no more than this.
+    let states = GROWTH * turn.task.counted().map(Record::states).sum::<u64>();
+    turn.plan(form, states.max(COARSE_STATES).min(turn.task.extra_states))
 }
 
 pub(super) fn full(turn: &Turn<'_>) -> Option<Plan> {
