@@ -176,7 +176,7 @@ impl Node {
         let membership = Arc::new(membership);
         let rings = Rings::new(&base.config, base.id, Some(membership.clone()));
         if base.rings.view.phase == Phase::Settled && rings.view != base.rings.view {
-            change.settle_the_rest(base, |key| requests.is_being_put(key));
+            change.settle_the_rest(base, |key, role| requests.is_being_put(key, role));
         }
         let transition = Transition::to(base, &membership);
         leftovers::before_adopting(base, &membership, transition.skips);

@@ -118,7 +118,7 @@ impl Abstraction {
 
     /// Simplifies a state by immediately taking two kinds of step whose order does not matter.
     /// First, it delivers a response to a put, if no fault can still affect that response. Second,
-    /// it removes a copy in flight whose sender no longer waits for a response (`is_extra`). It
+    /// it removes a copy in flight whose sender no longer waits for a response (`is_owed`). It
     /// removes such a copy only if the copy or a buffer may be lost, or if it would change nothing.
     pub(super) fn tidied(&self, caches: &mut Caches, mut state: AbstractState) -> AbstractState {
         let mut place = 0;
@@ -126,7 +126,7 @@ impl Abstraction {
             let facts = self.facts(caches, packet);
             let may_be_lost = state.lossy.may_lose(packet, facts.role);
             let is_sure = facts.role == Role::Answer && !may_be_lost && self.left(&state).is_none();
-            if self.is_extra(&state, packet, facts) {
+            if self.is_owed(&state, packet, facts) {
                 self.note_packet(caches, state.pool_at(packet.from()), packet);
                 if may_be_lost
                     || self.may_lose_a_buffer(&state)

@@ -145,11 +145,11 @@ impl Abstraction {
     }
 
     /// Whether all clients have finished, and no message is in flight. One kind of message may
-    /// remain: a copy for an owner, if the sender no longer waits for the response (`is_extra`).
+    /// remain: a copy for an owner, if the sender no longer waits for the response (`is_owed`).
     pub(super) fn comes_to_rest(&self, caches: &mut Caches, state: &AbstractState) -> bool {
         let mut packets = state.real.network.iter();
         self.have_finished(state)
-            && packets.all(|&packet| self.is_extra(state, packet, self.facts(caches, packet)))
+            && packets.all(|&packet| self.is_owed(state, packet, self.facts(caches, packet)))
     }
 
     /// Returns all states that result from emptying the network, by delivering or losing each

@@ -96,7 +96,7 @@ impl Abstraction {
     /// Finds every way to remove `packets` from the network, and adds the resulting states to
     /// `cleared`. Each state comes with a flag that says whether a message was lost by chance. Most messages
     /// can only be lost here. A copy for an owner can also be delivered, if its sender no longer
-    /// waits for the response (`is_extra`).
+    /// waits for the response (`is_owed`).
     pub(super) fn clear(
         &self,
         caches: &mut Caches,
@@ -106,15 +106,15 @@ impl Abstraction {
     ) {
         let [packet, rest @ ..] = packets else { return cleared.push((state, loses)) };
         let (packet, facts) = (*packet, self.facts(caches, *packet));
-        let is_extra = self.is_extra(&state, packet, facts);
+        let is_owed = self.is_owed(&state, packet, facts);
         // In two cases, removing the message costs no new fault. In the first, an earlier fault
         // explains the loss. In the second, the message is a copy whose sender no longer waits for
-        // a response (`is_extra`), and the receiver suspects the sender. In a real run, that copy
+        // a response (`is_owed`), and the receiver suspects the sender. In a real run, that copy
         // may have arrived before the suspicion began.
         let is_free = state.lossy.may_lose(packet, facts.role)
             || (facts.role == Role::Answer && self.host(&state, packet.to()).up().is_none())
-            || (is_extra && self.ends_suspicion(&state, packet));
-        if is_extra && !is_free {
+            || (is_owed && self.ends_suspicion(&state, packet));
+        if is_owed && !is_free {
             let after = self.go(caches, &state, packet.action(Kind::Deliver));
             let is_same = after.real.hosts == state.real.hosts;
             self.clear(caches, (after, loses), rest, cleared);

@@ -67,7 +67,7 @@ impl Abstraction {
     /// Whether the message carries a copy to an owner, and its coordinator no longer waits for the
     /// response. Delivering such a copy has the same effect as a background merge. So this model
     /// delivers it only when it blocks another step.
-    pub(super) fn is_extra(&self, state: &AbstractState, packet: Packet, facts: Facts) -> bool {
+    pub(super) fn is_owed(&self, state: &AbstractState, packet: Packet, facts: Facts) -> bool {
         let sender = self.host(state, packet.from()).up();
         let waits = |id| sender.is_some_and(|sender| sender.is_pending(id));
         facts.role == Role::Object && !facts.request.is_some_and(waits)

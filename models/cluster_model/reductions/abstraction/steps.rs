@@ -87,7 +87,7 @@ impl Abstraction {
         for &packet in &state.real.network {
             let facts = self.facts(caches, packet);
             if self.reaches(state, packet.from(), packet.to())
-                && !self.is_extra(state, packet, facts)
+                && !self.is_owed(state, packet, facts)
             {
                 self.deliver(caches, state, packet, Kind::Deliver, meet);
                 if self.left(state)[Fault::Duplicate] > 0 {

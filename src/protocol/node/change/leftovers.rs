@@ -17,6 +17,7 @@ use crate::limits;
 use crate::membership::{Membership, Phase};
 use crate::node::base::{Base, Place, Recovery};
 use crate::policy::{Flaw, Wrong};
+use crate::quorum::Target;
 use crate::store::{Durability, RecordKey};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -91,7 +92,7 @@ impl Change {
     pub(crate) fn settle_timer(
         &mut self,
         base: &mut Base,
-        is_being_put: impl Fn(&Key) -> bool,
+        is_being_put: impl Fn(&Key, Option<Target>) -> bool,
     ) -> bool {
         if self.settling.is_some() && gained_hints::are_awaited(base) {
             self.pass_gained_hints(base);
@@ -110,7 +111,11 @@ impl Change {
     /// Ends the cleanup of the previous change, because the next one has not waited for it: the node
     /// was declared down, or has restarted. What a few batches do not reach stays as unfetched, for the
     /// cleanup after the next change. A member with such a copy votes against reaping its key.
-    pub(crate) fn settle_the_rest(&mut self, base: &mut Base, is_being_put: impl Fn(&Key) -> bool) {
+    pub(crate) fn settle_the_rest(
+        &mut self,
+        base: &mut Base,
+        is_being_put: impl Fn(&Key, Option<Target>) -> bool,
+    ) {
         if self.settling.is_some() && !base.may_drop_copies() {
             return;
         }
@@ -131,7 +136,7 @@ impl Change {
         &mut self,
         base: &mut Base,
         first: &RecordKey,
-        is_being_put: impl Fn(&Key) -> bool,
+        is_being_put: impl Fn(&Key, Option<Target>) -> bool,
     ) -> Vec<RecordKey> {
         let mut names =
             Vec::from_iter(names(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1));
@@ -148,11 +153,11 @@ impl Change {
             }
             // An open put may have to resend its object to a replica that has not answered.
             let is_needed = match &name {
-                RecordKey::Hint { .. } if base.policy().has_flaw(Flaw::MovingFallbackDropped) => {
-                    false
-                }
-                RecordKey::Object(key) | RecordKey::Hint { key, .. } => {
-                    !base.owns(key) && is_being_put(key)
+                RecordKey::Object(key) => !base.owns(key) && is_being_put(key, None),
+                RecordKey::Hint { home, key } => {
+                    !base.policy().has_flaw(Flaw::MovingFallbackDropped)
+                        && !base.owns(key)
+                        && is_being_put(key, Some(Target { node: base.id, home: Some(*home) }))
                 }
                 _ => false,
             };

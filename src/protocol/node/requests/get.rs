@@ -216,8 +216,13 @@ impl Get {
             asked.extend(base.write_targets(&self.key, self.quorum).into_iter().filter(is_new));
         }
         if base.policy().has_flaw(Flaw::MovingFallbackDropped) {
+            // An owner that was read as a fallback counted only through a fallback of its own.
+            let voter = |&owner: &NodeId| match self.tally.home(owner) {
+                Some(_) => asked.iter().find(|one| one.home == Some(owner)).map(|one| one.node),
+                None => Some(owner),
+            };
             for owners in &mut quorums {
-                owners.retain(|owner| self.tally.home(*owner).is_none());
+                *owners = owners.iter().filter_map(voter).collect();
             }
         }
         // Wait for N-R+1 replicas, so that any later get of R replicas reads at least one of them.

@@ -337,8 +337,11 @@ impl Requests {
         self.open.keys().filter_map(|id| self.key_read_by(*id)).cloned().collect()
     }
 
-    pub(crate) fn is_being_put(&self, key: &Key) -> bool {
-        let is_it = |pending: &Pending| matches!(pending, Pending::Put(put) if put.key == *key);
+    /// Whether a put of `key` is open. With a `role`, only a put that has asked that target counts.
+    pub(crate) fn is_being_put(&self, key: &Key, role: Option<Target>) -> bool {
+        let has_role =
+            |put: &put::Put| role.is_none_or(|role| put.tally.home(role.node) == role.home);
+        let is_it = |pending: &Pending| matches!(pending, Pending::Put(put) if put.key == *key && has_role(put));
         self.open.values().any(is_it)
     }
 }
