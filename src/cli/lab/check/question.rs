@@ -100,6 +100,10 @@ impl Question {
             Vec::from_iter(settings.iter().map(|(key, value)| Choice::new(key, value)));
         choices.extend(self.flags.nodes.take().map(|nodes| Choice::new("nodes", nodes)));
         if let Some(faults) = self.faults.take() {
+            anyhow::ensure!(
+                faults.zones_down.is_empty(),
+                "down=ZONE does not change a scenario: set down in its [faults], or use --n and --zones"
+            );
             choices.push(faults.text.parse()?);
         }
         self.with.begin_with(choices);
