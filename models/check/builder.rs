@@ -48,7 +48,7 @@ pub struct Check<'a> {
     pub(super) examples: Vec<Marks>,
     pub(super) is_test: bool,
     pub(super) keeps_placement: bool,
-    /// For a caller that needs only runs: a smaller budget for the extra searches.
+    /// For a caller that needs only runs: the budget of an extra search.
     pub(crate) brief_states: Option<u64>,
     encoding: Encoding,
     engine: Option<Engine>,

@@ -32,9 +32,7 @@ pub fn counterexample_in(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let mut finder = Finder::new(limits, report);
-    finder.encoding = encoding;
-    finder.counterexample(scenario, property)
+    Finder::new(limits, report).brief(encoding).counterexample(scenario, property)
 }
 
 /// Searches for a shortest run that uses all of `mechanisms`, in any order. [`Trace::reaches`]
@@ -58,9 +56,7 @@ pub fn example_in(
     limits: Limits,
     report: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Found, ModelError> {
-    let mut finder = Finder::new(limits, report);
-    finder.encoding = encoding;
-    finder.example(scenario, mechanisms)
+    Finder::new(limits, report).brief(encoding).example(scenario, mechanisms)
 }
 
 /// Searches for the shortest continuation of `run` from `step` that violates `property`. Returns

@@ -1,6 +1,7 @@
 //! The questions of the front ends that show one run. Each is a [`Check`] of some of the goals.
 
 use super::builder::Focus;
+use super::choose::budgets::THOROUGH_STATES;
 use super::choose::goal::marks;
 use super::monitor::broken_in;
 use super::word::conclusion::Conclusion;
@@ -29,6 +30,7 @@ pub struct Finder<'a> {
     pub encoding: Encoding,
     /// See [`Check::quick`].
     pub is_quick: bool,
+    brief_states: Option<u64>,
     deadline: Deadline,
     progress: &'a mut dyn FnMut(&Progress) -> bool,
     reports: Vec<Report>,
@@ -40,10 +42,16 @@ impl<'a> Finder<'a> {
         Finder {
             encoding: Encoding::Cluster,
             is_quick: false,
+            brief_states: None,
             deadline: Deadline::start(limits),
             progress,
             reports: Vec::new(),
         }
+    }
+
+    /// For a caller that reads no [`Finder::conclusions`].
+    pub(super) fn brief(self, encoding: Encoding) -> Finder<'a> {
+        Finder { encoding, brief_states: Some(THOROUGH_STATES), ..self }
     }
 
     /// The verdicts of all questions so far.
@@ -142,6 +150,7 @@ impl<'a> Finder<'a> {
             .progress(&mut *self.progress);
         (check.focus, check.examples, check.is_quick) =
             (Some(focus), Vec::from_iter(example), self.is_quick);
+        check.brief_states = self.brief_states;
         let report = match check.run() {
             Ok(report) => report,
             Err(CheckError::Model(error)) => return Err(error),

@@ -14,6 +14,7 @@ pub use super::word::caption::{Caption, settings_line};
 pub use super::word::conclusion::{
     Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
 };
+pub use super::word::empty::has_sought_all_witnesses;
 pub use super::word::header::Label;
 pub use super::word::known::{Known, Theorem};
 pub use super::word::method::method_line;

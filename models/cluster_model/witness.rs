@@ -160,10 +160,11 @@ impl Search<'_> {
     /// Returns whether it has visited all states.
     fn depth_first(&mut self, first: &Position) -> bool {
         let (mut seen, mut stack) = (HashSet::new(), vec![first.clone()]);
+        let for_walks = self.left / 2;
         while !self.open.is_empty()
             && (self.goes_on)()
             && seen.len() < MOST_STATES
-            && self.left > 0
+            && self.left > for_walks
             && let Some(state) = stack.pop()
         {
             self.left -= 1;

@@ -21,7 +21,7 @@ use stateright::{Checker as _, Model as _};
 use std::collections::BTreeSet;
 
 fn as_actors(scenario: &Scenario) -> Report {
-    Check::new(scenario).encoding(Encoding::Actor).run().unwrap()
+    crate::verdicts_only(scenario).encoding(Encoding::Actor).run().unwrap()
 }
 
 /// Compares the Stateright actor model with the cluster model, step by step, along seeded random
@@ -81,7 +81,8 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
 fn both_encodings_give_the_same_verdicts_and_lengths() {
     let mut seen = BTreeSet::new();
     for (name, scenario) in suite_up_to(if is_thorough() { 1_500 } else { 400 }) {
-        let (actors, cluster) = (as_actors(&scenario), Check::new(&scenario).run().unwrap());
+        let (actors, cluster) =
+            (as_actors(&scenario), crate::verdicts_only(&scenario).run().unwrap());
         assert_eq!(actors.outcome(), Outcome::AsExpected, "{name}:\n{actors}");
         assert_eq!(actors.judgements.len(), cluster.judgements.len());
         for (theirs, ours) in actors.findings().zip(cluster.findings()) {

@@ -59,9 +59,9 @@ fn the_encodings_give_the_same_verdicts_within_a_bound() {
     let small = suite_up_to(150).into_iter().map(|it| it.1);
     for (place, mut scenario) in small.chain([named("reap-livelock")]).enumerate() {
         scenario.set_delays(1).unwrap();
-        let ours = statuses(Check::new(&scenario));
+        let ours = statuses(crate::verdicts_only(&scenario));
         let engine = [Engine::StaterightBfs, Engine::StaterightDfs, Engine::Dynamo][place % 3];
-        let actors = Check::new(&scenario).encoding(Encoding::Actor).engine(engine);
+        let actors = crate::verdicts_only(&scenario).encoding(Encoding::Actor).engine(engine);
         assert_eq!(statuses(actors), ours, "{}", scenario.title);
         seen.extend(ours);
     }

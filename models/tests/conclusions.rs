@@ -1,7 +1,9 @@
 //! The limits of a verdict, and the runs of a user's variant.
 
 use crate::verdicts::scenario;
-use dynamo_models::check::internal::{Finder, conclusions, searches, with_other_owners};
+use dynamo_models::check::internal::{
+    Finder, conclusions, searches, with_other_owners, with_status,
+};
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::placements::Placements;
 use dynamo_models::cluster_model::{ClusterModel, Disk};
@@ -13,6 +15,7 @@ use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::message::{Answer, Message, SameLayout};
 use dynamo_protocol::node::Node;
 use stateright::{Checker as _, Model as _};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 fn join(script: &str, rest: &str) -> Scenario {
     scenario(
@@ -96,22 +99,19 @@ fn the_bound_with_heartbeats_rises_while_it_is_cheap() {
 
 #[test]
 fn a_run_for_one_goal_decides_another() {
-    // The line drops its hopeless runs, and so needs fewer states than the properties.
     let rest = "[expect] read-your-writes='refuted' no-lost-write='holds' [outcomes] 'c0.2=v1,c0.3=v1,c0.4=none'='possible' 'c0.4=none'='possible'";
     let asked = scenario("", "nodes=3 n=3 r=1 w=1", "put k,get k,get k,get k", rest);
-    let mut helped = 0;
-    for states in (1..40).map(|it| 10 * it) {
-        let report = Check::new(&asked)
-            .limits(Limits { states: Some(states), ..Limits::default() })
-            .run()
-            .unwrap();
-        let [narrow, wide] =
-            [0, 1].map(|line| report.outcomes()[line].finding.status == Status::Reached);
-        assert!(wide || !narrow, "{report}");
-        assert!(report.finding("no-lost-write").unwrap().trace.is_none());
-        helped += searches(&report).iter().filter(|it| it.kind == "other-runs").count();
-    }
-    assert!(helped > 0);
+    // The check is interrupted as soon as the first line has its run.
+    static STOP: AtomicBool = AtomicBool::new(false);
+    let check = Check::new(&asked).limits(Limits { stop: Some(&STOP), ..Limits::default() });
+    let check = with_status(check, |known| STOP.store(!known()[0].is_open, Ordering::Relaxed));
+    let report = check.run().unwrap();
+    assert!(
+        report.outcomes().iter().all(|line| line.finding.status == Status::Reached),
+        "{report}"
+    );
+    assert!(report.finding("no-lost-write").unwrap().trace.is_none());
+    assert_eq!(searches(&report).iter().filter(|it| it.kind == "other-runs").count(), 2);
 }
 
 #[test]

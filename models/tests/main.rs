@@ -119,3 +119,9 @@ fn suite_up_to(states: u64) -> Vec<(String, Scenario)> {
 fn named(name: &str) -> Scenario {
     Scenario::load(Scenario::find(SCENARIOS, name).unwrap()).unwrap()
 }
+
+/// A check that tries no other owners of the keys, because the test reads no caveat on them.
+fn verdicts_only(scenario: &Scenario) -> dynamo_models::check::Check<'_> {
+    use dynamo_models::check::{Check, internal::with_other_owners};
+    with_other_owners(Check::new(scenario), false)
+}

@@ -1,7 +1,7 @@
 //! Tests scenarios whose nodes start with stored copies (the field `past`). Properties are checked
 //! as if a real run had written those copies.
 
-use dynamo_models::check::{Judgement, Options, Verdict, check};
+use dynamo_models::check::{Judgement, Verdict};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
@@ -35,7 +35,7 @@ fn with_past(steps: &str, writes: &str, faults: &str) -> Scenario {
 
 /// Checks `scenario`. Returns each property with `true` if it holds, and `false` if it is refuted.
 fn verdicts(scenario: &Scenario) -> Vec<(Property, bool)> {
-    let report = check(scenario, &Options::default(), &mut |_| true).expect("a cluster");
+    let report = crate::verdicts_only(scenario).run().expect("a cluster");
     assert_eq!(report.limited_by(), None);
     let holds = |it: &Judgement| (it.property, matches!(it.verdict, Verdict::Holds));
     report.judgements.iter().map(holds).collect()

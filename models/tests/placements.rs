@@ -316,14 +316,14 @@ fn no_verdict_of_a_long_story_depends_on_its_key_or_on_the_encoding() {
         let scenario = long_story(&mut Rng::seed_from_u64(seed));
         let verdicts =
             |check: Check<'_>| Vec::from_iter(check.run().unwrap().findings().map(|it| it.status));
-        let (expected, about) = (verdicts(Check::new(&scenario)), scenario.to_toml());
+        let (expected, about) = (verdicts(crate::verdicts_only(&scenario)), scenario.to_toml());
         assert_eq!(
-            verdicts(Check::new(&with_key(&scenario, &format!("key{seed}")))),
+            verdicts(crate::verdicts_only(&with_key(&scenario, &format!("key{seed}")))),
             expected,
             "renamed: {about}"
         );
         assert_eq!(
-            verdicts(Check::new(&scenario).encoding(Encoding::Actor)),
+            verdicts(crate::verdicts_only(&scenario).encoding(Encoding::Actor)),
             expected,
             "actors: {about}"
         );

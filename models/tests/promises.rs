@@ -101,19 +101,23 @@ fn a_theorem_applies_only_within_its_assumptions() {
         let (before, after) = (all(&base, 1), all(&changed, most));
         Vec::from_iter(before.into_iter().filter(|it| !after.contains(it)).map(Promise::name))
     };
-    assert_eq!(all(&base, 1).len(), 5);
-    assert_eq!(lacks(|it| it.reap = true, 0).len(), 5);
-    assert_eq!(lacks(|it| it.durability = Durability::OneDurable, 0).len(), 5);
-    assert_eq!(lacks(|it| it.versioning = Versioning::LastWriterWins, 0).len(), 5);
-    assert_eq!(lacks(|it| assert!(it.policy.choose("store", "overwrite")), 0).len(), 5);
+    assert_eq!(all(&base, 1).len(), 6);
+    assert_eq!(lacks(|it| it.reap = true, 0).len(), 6);
+    assert_eq!(lacks(|it| it.durability = Durability::OneDurable, 0).len(), 6);
+    assert_eq!(lacks(|it| it.versioning = Versioning::LastWriterWins, 0).len(), 6);
+    assert_eq!(lacks(|it| assert!(it.policy.choose("store", "overwrite")), 0).len(), 6);
     assert_eq!(lacks(|it| it.quorum = Quorum::Sloppy, 1), ["read-your-writes", "regular"]);
     assert_eq!(lacks(|it| (it.r, it.w) = (1, 2), 0), ["read-your-writes", "regular"]);
-    assert!(!all(&base, 1).iter().any(|it| it.name() == "converges"));
+    assert_eq!(lacks(|it| it.anti_entropy = false, 1), ["converges"]);
+    assert_eq!(lacks(|it| it.handoff = false, 1), ["converges"]);
+    let models = [dynamo_proofs::DYNAMO, include_str!("../proofs/converges.ivy")].concat();
     assert_eq!(lacks(|_| (), 2), ["durable-f"]);
     for promise in all(&base, 1) {
         for theorem in proved(&base, promise, 1).unwrap().theorems {
             assert!(
-                dynamo_proofs::DYNAMO.contains(&format!("export action {theorem}(")),
+                ["(", " ="]
+                    .iter()
+                    .any(|end| models.contains(&format!("export action {theorem}{end}"))),
                 "{theorem}"
             );
         }

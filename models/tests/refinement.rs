@@ -34,7 +34,7 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     assert!(2 * within >= GOLDEN.lines().filter(|line| line.contains(": ")).count(), "{within}");
     for (name, scenario) in sampled(suite_up_to(3_000).into_iter().filter(is_within), 4) {
         // A search ends early once all its properties are refuted, or at its bound on delays.
-        let found = Check::new(&scenario).run().unwrap().refinement();
+        let found = crate::verdicts_only(&scenario).run().unwrap().refinement();
         let text = scenario.to_toml();
         let ends_early = text.contains("= \"refuted\"") || text.contains("\ndelays = ");
         assert!(

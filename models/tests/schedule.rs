@@ -89,7 +89,7 @@ fn probes_spend_the_budget_and_starve_no_other_property() {
     let rest = "setup = ['call 0']\nfaults.crashes = 2\n[membership]";
     let mut pinned = scenario("nodes = 5, n = 3, r = 2, w = 2", "put k@0 pw=all, get k@3", rest);
     pinned.expect = vec![(Property::NoLostWrite, None), (Property::AvailableWrites, None)];
-    let report = Check::new(&pinned).limits(up_to(50_000)).run().unwrap();
+    let report = crate::verdicts_only(&pinned).limits(up_to(50_000)).run().unwrap();
     let first = &searches(&report)[0];
     assert_eq!((first.end, first.states, Some(first.probes)), ("budget", 1, first.budget));
     assert_eq!(

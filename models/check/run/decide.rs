@@ -99,16 +99,9 @@ pub(crate) fn ways(
 impl Strategy {
     fn question<'a>(self, model: &'a ClusterModel, asked: &[Property]) -> Question<'a> {
         let Strategy { limits, every_way, first_states } = self;
-        let (tasks, aim) = (
-            vec![Task::new(model.clone(), asked)],
-            if every_way { Aim::EveryWay } else { Aim::Verdicts },
-        );
-        Question {
-            tasks,
-            aim,
-            first_states,
-            is_brief: true,
-            ..Question::new(model.scenario(), Deadline::start(limits))
-        }
+        let tasks = vec![Task::new(model.clone(), asked)];
+        let aim = if every_way { Aim::EveryWay } else { Aim::Verdicts };
+        let usual = Question::new(model.scenario(), Deadline::start(limits));
+        Question { tasks, aim, first_states, is_brief: true, ..usual }
     }
 }

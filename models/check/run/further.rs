@@ -2,6 +2,7 @@
 //! owners of the key, and for larger answers. Each keeps to the caller's limits, and has a record.
 
 use super::summary::Searched;
+use crate::check::choose::budgets::GROWTH;
 use crate::check::choose::placed::Placed;
 use crate::check::choose::question::Question;
 use crate::check::{Deadline, Gap, Method, Report};
@@ -165,6 +166,9 @@ impl FollowUp<'_> {
         let mut question = Question::new(scenario, Deadline::start(limits));
         question.is_brief = report.details.with_all_heartbeats.is_empty();
         question.ask([&placed], Property::ALL);
+        // No limit counts the extra searches, so the placements share a budget for them.
+        let share = GROWTH * most.min(budget) / question.tasks.len() as u64;
+        question.tasks.iter_mut().for_each(|task| task.extra_states = task.extra_states.min(share));
         let before = report.passes().fold(Progress::default(), |sum, pass| sum.and(&pass.progress));
         question.answer(&mut |now| (self.progress)(&before.and(now)));
         let answer = question.report(&placed);

@@ -20,11 +20,8 @@ impl Question<'_> {
                 let search = Search::OtherRuns;
                 let plan = Plan { search, budget: UNLIMITED, is_extra: true, row: search.name() };
                 let record = Record::new(self.records().count(), plan, vec![goal]);
-                self.tasks[index].records.push(Record {
-                    end: End::AllFound,
-                    runs: vec![run],
-                    ..record
-                });
+                let record = Record { end: End::AllFound, runs: vec![run], ..record };
+                self.tasks[index].records.push(record);
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The verdict on one goal, with all that limits it. Front ends show this value, and derive none.
 
+use super::empty::has_sought_all_witnesses;
 use super::known::{Theorem, searched};
 use crate::check::choose::goal::{Goal, mechanisms};
 use crate::check::run::further::Elsewhere;
@@ -295,7 +296,7 @@ impl Report {
             line,
             scope: String::new(),
             empty: None,
-            lacks_witness_for_sure: self.further.unmet.iter().all(|one| one.1.is_certain),
+            lacks_witness_for_sure: has_sought_all_witnesses(self),
             untried: Vec::new(),
             elsewhere: None,
             placement: None,

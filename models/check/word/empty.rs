@@ -80,3 +80,8 @@ impl Report {
         Some(if is_in_all { reason.clone() } else { format!("with {down} down, {reason}") })
     }
 }
+
+/// Whether no demand lacks its witness only as far as an incomplete search can tell.
+pub fn has_sought_all_witnesses(report: &Report) -> bool {
+    report.further.unmet.iter().all(|(_, unmet)| unmet.is_certain)
+}

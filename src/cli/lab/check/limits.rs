@@ -3,7 +3,9 @@
 use super::CheckArgs;
 use crate::lab::columns::{hanging, paragraph};
 use dynamo_lab::report::suite::names;
-use dynamo_models::check::internal::{Label, brief_bounds, brief_gaps, header_rows, settings_line};
+use dynamo_models::check::internal::{
+    Label, brief_bounds, brief_gaps, has_sought_all_witnesses, header_rows, settings_line,
+};
 use dynamo_models::check::{Report, Verdict};
 use dynamo_models::cluster_model::internal::waits_for_a_change;
 use dynamo_models::scenario::internal::has_lasting_faults;
@@ -69,9 +71,13 @@ fn whole(args: &CheckArgs, report: &Report) -> String {
 pub(super) fn never_happens(report: &Report) -> Option<String> {
     let lines = Vec::from_iter(report.never_happens().iter().map(|it| paragraph("  ", it)));
     let holds = report.judgements.iter().any(|it| it.verdict == Verdict::Holds);
-    let so = if holds { ", so what holds is empty" } else { "" };
-    (!lines.is_empty())
-        .then(|| format!("A part of the scenario NEVER HAPPENS{so}:\n{}", lines.join("\n")))
+    let what = match (has_sought_all_witnesses(report), holds) {
+        (true, true) => "NEVER HAPPENS, so what holds is empty",
+        (true, false) => "NEVER HAPPENS",
+        (false, true) => "MAY NEVER HAPPEN, so what holds may be empty",
+        (false, false) => "MAY NEVER HAPPEN",
+    };
+    (!lines.is_empty()).then(|| format!("A part of the scenario {what}:\n{}", lines.join("\n")))
 }
 
 fn waiting(scenario: &Scenario) -> Option<String> {
