@@ -91,7 +91,7 @@ fn check_fact(cause: &Cause, fact: &Value) -> Checked {
             let down = cause.facts().iter().find_map(|it| run.node_set(&it["down"]).ok());
             requests::shortage(run, fact, &down.unwrap_or_default())
         }
-        "lacks" => writes::lacks(run, fact),
+        "lacks" => writes::lacks(run, fact, cause.facts()),
         "outranked" => writes::outranked(run, fact),
         "uncounted" => writes::uncounted(run, fact),
         "concurrent" => writes::concurrent(run, fact),

@@ -9,7 +9,9 @@ use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::versions::Object;
 use serde_json::Value;
 
-pub(super) fn lacks(run: &Run, fact: &Value) -> Checked {
+pub(super) fn lacks(run: &Run, fact: &Value, all: &[Value]) -> Checked {
+    let replies =
+        Vec::from_iter(all.iter().filter_map(|read| read["replies"].as_array()).flatten());
     let write = run.write(&fact["write"])?;
     ensure!(!list(&fact["at"])?.is_empty(), "it names no node");
     for at in list(&fact["at"])? {
@@ -38,6 +40,13 @@ pub(super) fn lacks(run: &Run, fact: &Value) -> Checked {
         };
         ensure!(is_true, "the reason is false for {node}");
         ensure!(!run.has(before, node, write), "{node} has the write before step {step}");
+        // Such a reason is true for several steps. It explains a get only in the step of the reply.
+        let is_now = |reply: &&Value| reply["node"] == at["node"] && reply["step"] == at["step"];
+        let explains_a_get = !replies.is_empty() && step <= run.trace.steps.len();
+        ensure!(
+            !explains_a_get || replies.iter().any(is_now),
+            "{node} does not reply in step {step}"
+        );
     }
     Ok(())
 }
