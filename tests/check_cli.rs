@@ -316,7 +316,7 @@ fn a_smaller_question_is_suggested_after_a_limit() {
     assert_eq!(again["unique"], smaller["unique"], "{command}");
     let (_, stdout, _) = run(&[&large[..], &["--max-states", "800"]].concat());
     assert!(stdout.contains("What can be explored completely:\n  without "), "{stdout}");
-    assert!(!stdout.contains("NEVER HAPPEN"), "{stdout}");
+    assert!(stdout.contains("MAY NEVER HAPPEN"), "{stdout}");
     let (_, stdout, _) =
         run(&[&large[..], &["--max-states", "800", "--reductions", "off"]].concat());
     assert!(stdout.contains("no violation in any run of the model of up to "), "{stdout}");
