@@ -8,8 +8,9 @@ use super::facts::Side;
 use super::state::Followed;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
+use dynamo_protocol::internal::was_declared_down;
 use dynamo_protocol::level::Count;
-use dynamo_protocol::membership::{Phase, View};
+use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Replicas};
 use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Ring;
@@ -18,6 +19,8 @@ use std::collections::BTreeSet;
 /// A view that the node has during the step.
 struct Stage<'a> {
     view: View,
+    /// `None` if the layout cannot change.
+    membership: Option<&'a Membership>,
     /// The present ring, and the one that data moves to.
     rings: [&'a Ring; 2],
     /// The request, if it was open in this view before the step. Answers of other views are void.
@@ -40,9 +43,15 @@ impl Step<'_> {
                 continue;
             }
             let open = self.open(Side::Before, *id);
-            let fixed = Stage { view: self.node.view(), rings: [self.node.ring(); 2], open };
+            let fixed = Stage {
+                view: self.node.view(),
+                membership: None,
+                rings: [self.node.ring(); 2],
+                open,
+            };
             let stages = path.iter().map(|it| Stage {
                 view: it.view,
+                membership: Some(&it.membership),
                 rings: [&it.rings[0], &it.rings[1]],
                 open: open.filter(|_| it.view == path[0].view),
             });
@@ -83,12 +92,19 @@ impl Step<'_> {
         for ring in stage.rings {
             let list = ring.preference_list(key);
             let has_vote = |owner: &&NodeId| voters.iter().any(|voter| votes_for(*voter, **owner));
-            // A next owner keeps its copy, so it may be a fallback of the old layout. The answer says so.
+            // A next owner keeps its copy, so it may stand in for an old owner that gets no longer read.
+            // An open put keeps that vote if the operator takes the declaration back.
+            let is_skipped = |owner: &&NodeId| {
+                !has_vote(owner)
+                    && stage.membership.is_some_and(|known| was_declared_down(known, **owner))
+            };
+            let skipped = list.primaries().iter().filter(is_skipped).count();
             let stands_in =
                 |node: &&NodeId| !list.contains_primary(**node) && named.fallbacks.contains(node);
             let heirs =
                 voters.iter().filter(|voter| next.contains_primary(**voter)).filter(stands_in);
-            let votes = list.primaries().iter().filter(has_vote).count() + heirs.count();
+            let votes =
+                list.primaries().iter().filter(has_vote).count() + heirs.count().min(skipped);
             self.demand(
                 id,
                 key,

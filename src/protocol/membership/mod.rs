@@ -233,6 +233,10 @@ impl Membership {
         change.map(Change::down).unwrap_or_default()
     }
 
+    pub(crate) fn has_declaration(&self, node: NodeId) -> bool {
+        self.known.change.as_ref().is_some_and(|change| change.declared.contains_key(&node))
+    }
+
     /// Returns this membership with its layout change advanced by one stage. If the change ends,
     /// the members that are declared down are remembered for [`Membership::is_absent`].
     #[must_use]
