@@ -1,4 +1,4 @@
-//! What a check asks.
+//! The goals of a check, such as a property to refute or a mechanism to reach.
 
 use crate::cluster_model::Class;
 use crate::scenario::{Mechanism, Property, Scenario, Sought};

@@ -1,5 +1,6 @@
 //! The short searches that follow the verdicts, and change only their words: for witnesses, for other
-//! owners of the key, and for larger answers. Each keeps to the caller's limits, and has a record.
+//! owners of the key, and for larger answers. Each has a record, and a budget within the caller's limits.
+//! As in any check, their extra searches count towards no limit, and the record omits those states.
 
 use super::summary::Searched;
 use crate::check::choose::budgets::GROWTH;

@@ -41,9 +41,10 @@ A node that joins a running cluster has the same [cluster] and [[nodes]], and in
 Start it with --bootstrap. It serves no clients until `dynamo admin join` and `commit`.
 
 [cluster] has the settings that `dynamo cluster --help` lists. The file must keep these from the first
-start: n, r, w, quorum, versioning, strategy, partitions, tokens, placement, and the [[nodes]]. The
-others can change at any start. `dynamo admin replication` changes N, R and W of a running cluster;
-the files keep the first values. To change any other fixed setting, move the data to a new cluster:
+start: name, n, r, w, quorum, versioning, clock-limit, strategy, partitions, tokens, placement, and
+the [[nodes]]. The others can change at any start.
+`dynamo admin replication` changes N, R and W of a running cluster; the files keep the first values.
+To change any other fixed setting, move the data to a new cluster:
   dynamo export - --node OLD | dynamo import - --node NEW
 
 `secrets = "member.secrets"` seals all datagrams (`dynamo secrets --help`).
