@@ -6,7 +6,7 @@
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_models::check::{Options, Refinement, check};
+use dynamo_models::check::{Check, Refinement, internal::with_other_owners};
 use dynamo_models::cluster_model::internal::uncompared;
 use dynamo_models::search::Limits;
 use dynamo_models::scenario::{Property, Scenario, Tier};
@@ -28,7 +28,8 @@ fn main() -> ExitCode {
         (scenario.expect, scenario.reaches) = (vec![(Property::Refines, None)], Vec::new());
         // Skip the scenario if the planted bug prevents its setup steps. That error does not show
         // that a node deviates from the proved model.
-        let Ok(report) = check(&scenario, &Options::from(limits), &mut |_| true) else { continue };
+        let check = with_other_owners(Check::new(&scenario), false);
+        let Ok(report) = check.limits(limits).run() else { continue };
         if report.refinement() == Refinement::Refuted {
             let trace = report.finding("refines").and_then(|finding| finding.trace);
             let of_setup = || "a step of the setup is not one of models/proofs/*.ivy".into();

@@ -1,14 +1,15 @@
 //! Checks scenarios as `dynamo check` does, the smallest first and the generated ones last. Fails
 //! as soon as `DYNAMO_SCENARIOS` scenarios (default 1) have an unexpected verdict. If
 //! `DYNAMO_PROPERTY` is set, other properties are ignored. `DYNAMO_ONLY=written` selects the
-//! hand-written scenarios, and `DYNAMO_ONLY=generated` the generated ones.
+//! hand-written scenarios, and `DYNAMO_ONLY=generated` the generated ones. `DYNAMO_ONLY=own` checks the
+//! hand-written ones as a user's own files, which turn to the abstraction sooner.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are
 //! scenarios or folders; without arguments it checks the default suite. For named scenarios it also
 //! prints the setup, and the counterexamples of unexpected verdicts.
 
-use dynamo_models::check::internal::as_test;
+use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::internal::{coarse, coarse_form};
 use dynamo_models::cluster_model::Abstraction;
@@ -46,15 +47,21 @@ fn main() -> ExitCode {
         println!("{name}");
         // Skip the scenario if the planted bug prevents its setup steps. That error is not a
         // violation of a property.
-        let check = Check::new(scenario).limits(limits);
-        let report = if tells { check } else { as_test(check) }.run().ok()?;
+        let mut check = Check::new(scenario).limits(limits);
+        if only == "own" {
+            // Other owners change no verdict, only its caveat.
+            check = with_other_owners(check, false);
+        } else if !tells {
+            check = as_test(check);
+        }
+        let report = check.run().ok()?;
         println!("{name}: {} states", report.unique());
         if tells {
             tell(&report);
         }
         Some((name.clone(), report))
     });
-    let drawn = draws(0).into_iter().filter(|_| !tells && only != "written");
+    let drawn = draws(0).into_iter().filter(|_| !tells && only != "written" && only != "own");
     let generated =
         drawn.filter_map(|it| Some((format!("generated-{}", it.name()), it.sample().refuted?)));
     let mut noticed = Vec::new();
