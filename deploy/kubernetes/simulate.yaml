@@ -24,7 +24,7 @@ spec:
       restartPolicy: Never
       containers:
         - name: simulate
-          image: dynamo-lab:0.1.4
+          image: dynamo-lab:0.1.5
           imagePullPolicy: IfNotPresent
           # Exit code 1 (a run violated a property) is a result, not a failure of the job.
           command: ["/bin/sh", "-c"]

@@ -47,7 +47,7 @@ spec:
       subdomain: dynamo-workers
       containers:
         - name: worker
-          image: dynamo-lab:0.1.4
+          image: dynamo-lab:0.1.5
           imagePullPolicy: IfNotPresent
           # Exit code 1 (unexpected verdict) is a result, not a failure of the job.
           command: ["/bin/sh", "-c"]
