@@ -5,7 +5,7 @@
 #![cfg(feature = "lab")]
 
 use dynamo_judge::long::{Begun, History, Write};
-use dynamo_models::check::{Options, Verdict, check};
+use dynamo_models::check::{Check, Verdict, internal::with_other_owners};
 use dynamo_models::cluster_model::{Action, ClusterModel, Host, Phase, Puts, State};
 use dynamo_models::scenario::{Museum, Property, Scenario, Versioning};
 use dynamo_models::search::Limits;
@@ -379,7 +379,7 @@ fn the_history_agrees_with_the_model() {
         let limits = Limits { states: Some(3_000), ..Limits::default() };
         let expect = PROPERTIES.map(|property| (property, None)).to_vec();
         let asked = Scenario { expect, ..scenario.clone() };
-        let report = check(&asked, &Options::from(limits), &mut |_| true).expect("a cluster");
+        let report = with_other_owners(Check::new(&asked), false).limits(limits).run().unwrap();
         for judgement in &report.judgements {
             if let Verdict::Refuted(trace) = &judgement.verdict {
                 // The run may be of another placement of the keys.

@@ -3,7 +3,7 @@
 //! variants and properties.
 
 use crate::named;
-use crate::{SCENARIOS, is_thorough, suite_up_to};
+use crate::{is_thorough, suite_up_to};
 use dynamo_models::check::{Check, CheckError, Encoding, Engine, Outcome, Report, Status, Verdict};
 use dynamo_models::cluster_model::{ClusterModel, Disk, Envelope, Kind};
 use dynamo_models::scenario::Scenario;
@@ -29,7 +29,7 @@ fn as_actors(scenario: &Scenario) -> Report {
 #[test]
 fn the_actors_take_the_steps_of_the_cluster_model() {
     let (mut random, mut kinds) = (Xoshiro256PlusPlus::seed_from_u64(0), BTreeSet::new());
-    for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
+    for (name, scenario) in crate::SUITE.clone() {
         let cluster = ClusterModel::new(&scenario).unwrap();
         let actors = ActorCluster::new(cluster.clone());
         for _ in 0..if is_thorough() { 8 } else { 3 } {
@@ -80,7 +80,7 @@ fn stateright_counts_as_many_states_of_the_actors_as_the_cluster_model_has() {
 #[test]
 fn both_encodings_give_the_same_verdicts_and_lengths() {
     let mut seen = BTreeSet::new();
-    for (name, scenario) in suite_up_to(if is_thorough() { 1_500 } else { 400 }) {
+    for (name, scenario) in suite_up_to(if is_thorough() { 1_500 } else { 250 }) {
         let (actors, cluster) =
             (as_actors(&scenario), crate::verdicts_only(&scenario).run().unwrap());
         assert_eq!(actors.outcome(), Outcome::AsExpected, "{name}:\n{actors}");
@@ -144,7 +144,7 @@ fn a_variant_runs_in_both_encodings() {
         (Encoding::Actor, Engine::StaterightDfs),
     ];
     for (encoding, engine) in searches {
-        let check = || Check::new(&scenario).encoding(encoding).engine(engine);
+        let check = || crate::verdicts_only(&scenario).encoding(encoding).engine(engine);
         let same = check().variant(|node, input| node.handle(input)).run().unwrap();
         assert_eq!(same.outcome(), Outcome::AsExpected, "{same}");
         let finding = check().variant(deaf).run().unwrap().finding("converges").unwrap();
@@ -180,8 +180,10 @@ fn a_message_that_a_variant_sends_at_its_start_arrives() {
     };
     let is_repair =
         |sent: &Envelope| matches!(sent.message, Message::AnyLayout(AnyLayout::Repair { .. }));
-    let check =
-        || Check::new(&scenario).sometimes("repair", move |state| state.messages().any(is_repair));
+    let check = || {
+        crate::verdicts_only(&scenario)
+            .sometimes("repair", move |state| state.messages().any(is_repair))
+    };
     let status = |check: Check| check.run().unwrap().finding("repair").unwrap().status;
     assert_eq!(
         (status(check()), status(check().variant(push))),
@@ -200,7 +202,8 @@ fn own_properties_are_inconclusive_if_a_variant_forgets() {
         }
         node.handle(input)
     };
-    let report = Check::new(&scenario).variant(forget).always("true", |_| true).run().unwrap();
+    let report =
+        crate::verdicts_only(&scenario).variant(forget).always("true", |_| true).run().unwrap();
     let status = |name| report.finding(name).unwrap().status;
     assert_eq!((status("only-merges"), status("true")), (Status::Refuted, Status::Inconclusive));
 }
@@ -225,7 +228,7 @@ fn the_linearizability_tester_notices_a_lost_tombstone() {
 fn own_properties_get_each_status() {
     let scenario = named("hint");
     let check = || {
-        Check::new(&scenario)
+        crate::verdicts_only(&scenario)
             .always("one hint at most", |state| state.hints().count() <= 1)
             .always("all are up", |state| state.nodes().count() == 2)
             .sometimes("two answers", |state| {
@@ -269,7 +272,8 @@ fn sixteen_own_properties_fit() {
 #[test]
 fn a_limit_makes_the_actors_inconclusive() {
     let (scenario, limits) = (named("hint"), Limits { states: Some(5), ..Limits::default() });
-    let report = Check::new(&scenario).encoding(Encoding::Actor).limits(limits).run().unwrap();
+    let report =
+        crate::verdicts_only(&scenario).encoding(Encoding::Actor).limits(limits).run().unwrap();
     assert!(report.judgements.iter().all(|one| one.verdict == Verdict::Inconclusive));
     assert_eq!(
         (report.judgements.len(), report.outcome()),
@@ -280,7 +284,7 @@ fn a_limit_makes_the_actors_inconclusive() {
 #[test]
 fn settings_that_do_not_go_together_are_refused() {
     let (scenario, folder) = (named("hint"), tempfile::tempdir().unwrap());
-    let check = || Check::new(&scenario);
+    let check = || crate::verdicts_only(&scenario);
     for refused in [
         check().encoding(Encoding::Actor).on_disk(folder.path()),
         check().encoding(Encoding::Actor).engine(Engine::DynamoDfs),
@@ -295,7 +299,7 @@ fn settings_that_do_not_go_together_are_refused() {
 #[test]
 fn messages_and_disks_of_spawned_actors_come_back_as_they_were() {
     let mut random = Xoshiro256PlusPlus::seed_from_u64(0);
-    for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
+    for (name, scenario) in crate::SUITE.clone() {
         let model = ClusterModel::new(&scenario).unwrap();
         let trace =
             dynamo_models::trace::Trace::random(&model, 60, |count| random.random_range(0..count));

@@ -1,7 +1,7 @@
 //! Tests two applications of the store: create-if-absent and shopping carts. The tests cover what
 //! the expected verdicts in `scenarios/questions/` do not.
 
-use dynamo_models::check::{Check, Encoding, Status};
+use dynamo_models::check::{Encoding, Status};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario, Step};
 
@@ -65,7 +65,7 @@ fn an_item_that_is_added_again_has_not_returned() {
     let expect = "expect = { no-lost-item = 'holds', no-returned-item = 'holds' }";
     for merge in ["union", "observed-remove"] {
         let scenario = scenario(&[&steps], &format!("cart = '{merge}'\n{expect}"));
-        let report = Check::new(&scenario).run().unwrap();
+        let report = crate::verdicts_only(&scenario).run().unwrap();
         assert!(report.findings().all(|it| it.status == Status::Holds), "{merge}: {report}");
     }
 }
@@ -74,7 +74,7 @@ fn an_item_that_is_added_again_has_not_returned() {
 fn both_encodings_explain_the_item_that_resurfaces() {
     let scenario = Scenario::load(Scenario::find(crate::SCENARIOS, "cart-union").unwrap()).unwrap();
     for encoding in [Encoding::Cluster, Encoding::Actor] {
-        let report = Check::new(&scenario).encoding(encoding).run().unwrap();
+        let report = crate::verdicts_only(&scenario).encoding(encoding).run().unwrap();
         let why = report.finding("no-returned-item").unwrap().trace.unwrap().why().unwrap();
         assert_eq!(why, "the item milk was removed, but the merged cart holds eggs, milk");
     }

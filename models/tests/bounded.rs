@@ -2,7 +2,7 @@
 
 use crate::verdicts::scenario;
 use crate::{SCENARIOS, named, suite_up_to, thinned};
-use dynamo_models::check::{Check, Method, Outcome, Runs, Verdict, refutes};
+use dynamo_models::check::{Method, Outcome, Runs, Verdict, refutes};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::internal::search_in_single_steps;
 use dynamo_models::cluster_model::{Bound, Bounded, ClusterModel, Violated};
@@ -121,7 +121,7 @@ fn more_delays_reach_more_outcomes() {
 fn the_two_bounds_miss_only_wrong_answers_of_a_cluster_that_stands_still() {
     let museum = Museum::load(format!("{SCENARIOS}/../museum")).unwrap().worlds.into_iter();
     let mut known = Vec::from_iter(museum.map(|it| (it.bug, it.broken, it.property)));
-    for (name, scenario) in Scenario::load_all(SCENARIOS).unwrap() {
+    for (name, scenario) in crate::SUITE.clone() {
         let refuted = scenario.expect.iter().filter(|it| it.1 == Some(Expectation::Refuted));
         known.extend(refuted.map(|it| (name.clone(), scenario.clone(), it.0)));
     }
@@ -165,17 +165,17 @@ fn a_bound_is_part_of_the_scenario() {
     let mut scenario = named("resize-three-to-five-at-once");
     scenario.set_delays(1).unwrap();
     assert_eq!(Scenario::parse(&scenario.to_toml(), "printed").unwrap(), scenario);
-    let report = Check::new(&scenario).run().unwrap();
+    let report = crate::verdicts_only(&scenario).run().unwrap();
     assert_eq!(report.method(Property::Regular), Some(Method::Bounded));
     assert!(report.to_string().contains("regular: holds with up to 1 delay"), "{report}");
     scenario.set_delays(2).unwrap();
-    assert_eq!(Check::new(&scenario).run().unwrap().outcome(), Outcome::AsExpected);
+    assert_eq!(crate::verdicts_only(&scenario).run().unwrap().outcome(), Outcome::AsExpected);
 }
 
 #[test]
 fn a_bounded_search_that_does_not_end_clears_nothing() {
     let limits = Limits { states: Some(3_000), ..Limits::default() };
-    let report = Check::new(&named("defaults-join")).limits(limits).run().unwrap();
+    let report = crate::verdicts_only(&named("defaults-join")).limits(limits).run().unwrap();
     assert_eq!(report.outcome(), Outcome::Inconclusive);
     for one in &report.judgements {
         assert_eq!(one.verdict, Verdict::Inconclusive);

@@ -33,7 +33,7 @@ fn status(report: &Report, name: &str) -> Status {
 
 #[test]
 fn stateright_counts_the_states_of_the_bounded_cluster_model() {
-    let scenario = join("faults = { crashes = 1 }");
+    let scenario = join(if crate::is_thorough() { "faults = { crashes = 1 }" } else { "" });
     let placed =
         dynamo_models::cluster_model::placements::Placements::of(&scenario).unwrap().scenarios;
     let mut models = placed.iter().map(|it| ClusterModel::new(it).unwrap());
@@ -79,7 +79,7 @@ fn stateright_decides_the_outcomes() {
             outcomes = {{ 'c0.2 = none' = 'possible', 'c0.1 = failed' = 'never' }}
             {bound}"
         ));
-        let report = Check::new(&scenario).encoding(Encoding::Actor).run().unwrap();
+        let report = crate::verdicts_only(&scenario).encoding(Encoding::Actor).run().unwrap();
         assert_eq!(status(&report, "c0.2 = none"), Status::Reached);
         assert_eq!(status(&report, "c0.1 = failed"), Status::Unreachable);
         assert_eq!(report.coverage().all().steps, 0, "only our engine counts the kinds of step");
@@ -89,7 +89,8 @@ fn stateright_decides_the_outcomes() {
 #[test]
 fn own_properties_get_the_bound_and_its_interim_answers() {
     let (scenario, mut told) = (join("search = { delays = 2 }"), Vec::new());
-    let check = Check::new(&scenario).always("one key", |state| state.keys().count() == 1);
+    let check =
+        crate::verdicts_only(&scenario).always("one key", |state| state.keys().count() == 1);
     let report = check.early_findings(|it| told.push((it.status, it.cleared()[0].runs))).run();
     let text = report.unwrap().to_string();
     assert!(text.contains("one key: holds with up to 2 delays\n"), "{text}");
@@ -104,7 +105,8 @@ const PUT: &str = "cluster = { n = 3, r = 1, w = 1, anti-entropy = 'off' }
 #[test]
 fn own_properties_see_the_states_amid_forced_steps() {
     let scenario = parsed(&format!("{PUT}\nsearch = {{ delays = 1 }}"));
-    let check = Check::new(&scenario).always("not two", |state| state.copies().count() != 2);
+    let check =
+        crate::verdicts_only(&scenario).always("not two", |state| state.copies().count() != 2);
     let report = check.run().unwrap();
     let refuting = searches(&report).iter().find(|it| it.refuted == ["not two"]).unwrap();
     assert_eq!(refuting.delays, Some(0));
@@ -118,7 +120,7 @@ fn own_properties_see_the_messages_that_pruning_would_remove() {
             && state.messages().any(|it| it.message.is_answer())
     };
     for encoding in [Encoding::Cluster, Encoding::Actor] {
-        let check = Check::new(&scenario).encoding(encoding).sometimes("late", is_late);
+        let check = crate::verdicts_only(&scenario).encoding(encoding).sometimes("late", is_late);
         assert_eq!(status(&check.run().unwrap(), "late"), Status::Reached);
     }
 }
@@ -126,7 +128,7 @@ fn own_properties_see_the_messages_that_pruning_would_remove() {
 #[test]
 fn own_properties_are_searched_with_heartbeats() {
     let scenario = parsed(&format!("{PUT}\nfaults = {{ crashes = 1 }}"));
-    let report = Check::new(&scenario).always("trusts until a put", |state| {
+    let report = crate::verdicts_only(&scenario).always("trusts until a put", |state| {
         state.copies().count() > 0 || state.nodes().all(|node| node.suspects().next().is_none())
     });
     assert_eq!(status(&report.run().unwrap(), "trusts until a put"), Status::Refuted);
@@ -138,7 +140,8 @@ fn a_limit_on_memory_applies_to_own_properties() {
     let scenario = join("");
     for (bytes, expected) in [(1, Status::Inconclusive), (1 << 30, Status::Holds)] {
         let limits = Limits { memory_bytes: Some(bytes), ..Limits::default() };
-        let report = Check::new(&scenario).always("true", |_| true).limits(limits).run().unwrap();
+        let report =
+            crate::verdicts_only(&scenario).always("true", |_| true).limits(limits).run().unwrap();
         assert_eq!(status(&report, "true"), expected);
     }
 }
@@ -151,6 +154,7 @@ fn own_properties_tell_zones_apart() {
         expect = { no-lost-write = 'holds' }",
     );
     let in_west = |state: &Snapshot| state.copies().filter(|it| it.node.0 >= 3).count();
-    let report = Check::new(&scenario).always("one", move |state| in_west(state) <= 1).run();
+    let report =
+        crate::verdicts_only(&scenario).always("one", move |state| in_west(state) <= 1).run();
     assert_eq!(status(&report.unwrap(), "one"), Status::Refuted);
 }

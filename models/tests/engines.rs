@@ -175,7 +175,7 @@ fn a_limit_ends_depth_first_too() {
 
 mod stateright {
     use super::*;
-    use dynamo_models::check::{CheckError, Judgement, Options, check};
+    use dynamo_models::check::{CheckError, Judgement};
     use dynamo_models::scenario::Switch;
     use dynamo_models::stateright::{Order, can_judge, check as check_by, run};
 
@@ -218,7 +218,7 @@ mod stateright {
         for (scenario, question) in
             suite_up_to(SMALL).into_iter().filter(|(name, _)| is_small(name))
         {
-            let ours = check(&question, &Options::default(), &mut |_| true).expect("a model");
+            let ours = crate::verdicts_only(&question).run().expect("a model");
             if ours.history.as_ref().is_some_and(|pass| pass.progress.unique >= SMALL) {
                 continue;
             }

@@ -41,7 +41,7 @@ fn expiry_is_the_same_in_both_encodings_and_without_reductions() {
         ["grace-period-kept", "grace-period-repaired", "hint-window-missed", "hint-window-repaired"]
     {
         let scenario = named(name);
-        let check = || Check::new(&scenario);
+        let check = || crate::verdicts_only(&scenario);
         let [cluster, actor, whole] =
             [check(), check().encoding(Encoding::Actor), check().reductions(Switch::Off)]
                 .map(|it| it.run().unwrap());

@@ -3,7 +3,7 @@
 
 use dynamo_models::analyses::families::internal::pairs;
 use dynamo_models::analyses::families::{FAMILIES, SCENARIOS, sample};
-use dynamo_models::check::{Check, Status, Verdict};
+use dynamo_models::check::{Status, Verdict};
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
 use std::collections::BTreeSet;
@@ -68,7 +68,7 @@ fn the_small_scenarios_of_a_change_refute_nothing() {
 }
 
 fn statuses(scenario: &Scenario) -> Vec<Status> {
-    Check::new(scenario).run().unwrap().findings().map(|finding| finding.status).collect()
+    crate::verdicts_only(scenario).run().unwrap().findings().map(|finding| finding.status).collect()
 }
 
 /// `dynamo check` gives the pairs only random runs.
@@ -117,7 +117,7 @@ fn fails_beside_a_dead_node(
         policy.moving-fallback = '{choice}'
         outcomes = {{ 'c0.1 = failed' = 'never' }}"
     );
-    let report = Check::new(&Scenario::parse(&text, "dead").unwrap()).run().unwrap();
+    let report = crate::verdicts_only(&Scenario::parse(&text, "dead").unwrap()).run().unwrap();
     assert!(report.judgements.is_empty(), "a premise is violated: {report}");
     let finding = &report.outcomes()[0].finding;
     assert_ne!(finding.status, Status::Inconclusive);

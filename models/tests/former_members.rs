@@ -1,11 +1,11 @@
 //! Tests that a former member breaks a property only through a client or a member.
 
 use crate::verdicts::scenario;
-use dynamo_models::check::{Check, Outcome};
+use dynamo_models::check::Outcome;
 
 fn expect(cluster: &str, script: &str, rest: &str) {
     let rest = format!("[search] delays=2 [membership] {rest}");
-    let report = Check::new(&scenario("", cluster, script, &rest)).run().unwrap();
+    let report = crate::verdicts_only(&scenario("", cluster, script, &rest)).run().unwrap();
     assert_eq!(report.outcome(), Outcome::AsExpected, "{report}");
 }
 
@@ -33,7 +33,8 @@ fn the_old_copy_of_a_member_counts_and_the_reason_names_its_node() {
     let rest = "[search] delays=2 [membership] founders=1 operators=[['join_1@0']] [expiry] tombstones='on' \
                 [expect] no-resurrection='refuted'";
     let cluster = "nodes=2 n=1 r=1 w=1 partitions=8 versioning='last-writer-wins'";
-    let report = Check::new(&scenario("", cluster, "put k@0,delete k", rest)).run().unwrap();
+    let report =
+        crate::verdicts_only(&scenario("", cluster, "put k@0,delete k", rest)).run().unwrap();
     let why = report.finding("no-resurrection").and_then(|it| it.trace?.why()).unwrap();
     assert!(why.starts_with("nothing hides the old v1 on n0 "), "{why}");
 }

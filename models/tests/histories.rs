@@ -9,7 +9,6 @@ use dynamo_models::trace::{Found, Trace, counterexample, model_for};
 use std::collections::BTreeMap;
 
 const MUSEUM: &str = concat!(models!(), "/museum");
-const SCENARIOS: &str = concat!(models!(), "/scenarios");
 
 /// After a counterexample, the run continues with a last get of a key. At most this many steps may
 /// come before that get.
@@ -125,7 +124,7 @@ fn broken() -> Vec<(String, Scenario, Property)> {
     let museum = Museum::load(MUSEUM).expect("a museum").worlds.into_iter();
     let mut all: Vec<_> =
         museum.map(|exhibit| (exhibit.bug, exhibit.broken, exhibit.property)).collect();
-    for (name, scenario) in Scenario::load_all(SCENARIOS).expect("scenarios") {
+    for (name, scenario) in crate::SUITE.clone() {
         for &(property, _) in
             scenario.expect.iter().filter(|(_, expected)| *expected == Some(Expectation::Refuted))
         {
@@ -185,7 +184,7 @@ const UNSEEN: &[&str] = &[
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn where_the_checker_finds_nothing_the_judge_finds_nothing() {
     let (mut judged, mut wrong) = (BTreeMap::<Property, u32>::new(), vec![]);
-    let mut worlds = Scenario::load_all(SCENARIOS).expect("scenarios");
+    let mut worlds = crate::SUITE.clone();
     let museum = Museum::load(MUSEUM).expect("a museum").worlds.into_iter();
     worlds.extend(museum.map(|exhibit| (exhibit.bug, exhibit.safe)));
     // Skip scenarios that start with data: the history checker must see every write.

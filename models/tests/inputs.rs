@@ -1,6 +1,5 @@
 //! The model gives the core every kind of input that the shell gives it, or names it as a gap.
 
-use dynamo_models::check::Check;
 use dynamo_models::check::Gap;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::Scenario;
@@ -58,7 +57,7 @@ fn each_input_is_given_by_the_model_or_named_as_a_gap() {
 #[test]
 fn only_a_message_that_starts_a_request_reads_the_clock() {
     let (mut rng, mut reading) = (StdRng::seed_from_u64(1), 0);
-    for (name, scenario) in Scenario::load_all(crate::SCENARIOS).unwrap() {
+    for (name, scenario) in crate::SUITE.clone() {
         let model = ClusterModel::new(&scenario).unwrap();
         let mut state = model.initial();
         for _ in 0..150 {
@@ -104,7 +103,7 @@ fn no_step_reads_the_origin_of_an_answered_put() {
         expect.no-lost-write = 'holds'";
     let cluster = "nodes = 4, n = 2, r = 1, w = 1, read-repair = 'off', anti-entropy = 'off'";
     let forwarded = crate::false_holds::scenario(cluster, "put k@3", faults);
-    let check = Check::new(&forwarded).variant(|node, input| {
+    let check = crate::verdicts_only(&forwarded).variant(|node, input| {
         let mut forgetful = node.clone();
         forget_spent_origins(&mut forgetful);
         COMPARED.fetch_add(usize::from(forgetful != *node), Ordering::Relaxed);

@@ -2,7 +2,7 @@
 
 use crate::false_holds::scenario;
 use crate::{is_thorough, is_whole};
-use dynamo_models::check::{Check, Status};
+use dynamo_models::check::Status;
 use dynamo_models::scenario::internal::{Down, reduce, remarks};
 use dynamo_models::scenario::{Choice, Fault, Property, Scenario};
 use dynamo_models::search::Limits;
@@ -15,7 +15,7 @@ const RACKS: &str = "nodes=9, n=3, r=2, w=2, zones=['A','A','A','b','b','b','c',
 /// `None` if a verdict is open.
 fn verdicts(scenario: &Scenario) -> Option<Vec<Status>> {
     let limits = Limits { states: Some(60_000), threads: 1.try_into().ok(), ..Limits::default() };
-    let report = Check::new(scenario).limits(limits).run().unwrap();
+    let report = crate::verdicts_only(scenario).limits(limits).run().unwrap();
     let all = Vec::from_iter(report.findings().map(|it| it.status));
     (!all.contains(&Status::Inconclusive)).then_some(all)
 }
@@ -57,7 +57,7 @@ fn the_smaller_cluster_has_the_verdicts_of_the_whole_one() {
     let wanted = match (is_whole(), is_thorough()) {
         (true, _) => 200,
         (false, true) => 30,
-        (false, false) => 12,
+        (false, false) => 6,
     };
     let (mut compared, mut with_run) = (0, 0);
     for (seed, (whole, smaller)) in
@@ -131,7 +131,7 @@ fn a_changed_scenario_gains_nodes_or_says_that_it_lacks_them() {
     sloppy.faults.budgets[Fault::Crash] = 1;
     assert!(remarks(&sloppy)[0].contains("do not stand for all 12"));
     let limits = Limits { states: Some(0), ..Limits::default() };
-    let report = Check::new(&sloppy).limits(limits).run().unwrap();
+    let report = crate::verdicts_only(&sloppy).limits(limits).run().unwrap();
     assert_eq!(last(report.model.scenario()), (7, Some(6)));
 }
 

@@ -71,9 +71,14 @@ mod why;
 use dynamo_allocator as _;
 use dynamo_models::scenario::Scenario;
 use dynamo_sample::{is_thorough, is_whole};
+use std::sync::LazyLock;
 
 const SCENARIOS: &str = concat!(models!(), "/scenarios");
 const GOLDEN: &str = include_str!("golden/suite.txt");
+
+/// Each scenario of the suite, with its name.
+static SUITE: LazyLock<Vec<(String, Scenario)>> =
+    LazyLock::new(|| Scenario::load_all(SCENARIOS).unwrap_or_else(|error| panic!("{error}")));
 
 /// Returns every fourth case of a slow test, or all cases in a thorough run.
 fn thinned<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
@@ -99,15 +104,13 @@ fn sampled<T>(worlds: impl IntoIterator<Item = T>, n: usize) -> impl Iterator<It
 /// Returns the suite's scenarios that have at most `states` states, according to the golden file.
 /// With `WHOLE=1`, returns all scenarios.
 fn all_up_to(states: u64) -> Vec<(String, Scenario)> {
-    let mut suite = Scenario::load_all(SCENARIOS).unwrap_or_else(|error| panic!("{error}"));
     let is_small = |name: &str| {
         let line = GOLDEN.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "));
         let passes = line.into_iter().flat_map(|line| line.split(" | "));
         let unique = passes.filter_map(|pass| pass.split('/').next()?.parse::<u64>().ok());
         line.is_some() && unique.sum::<u64>() <= states
     };
-    suite.retain(|(name, _)| is_whole() || is_small(name));
-    suite
+    SUITE.iter().filter(|(name, _)| is_whole() || is_small(name)).cloned().collect()
 }
 
 /// Like [`all_up_to`], without the scenarios that bound their delays: their full model is too large.

@@ -16,7 +16,7 @@ fn covered(scenario: &Scenario) -> String {
 
 #[test]
 fn no_theorem_covers_a_refuted_property_of_the_suite_or_a_bug_of_the_museum() {
-    let mut all = Scenario::load_all(crate::SCENARIOS).unwrap();
+    let mut all = crate::SUITE.clone();
     for exhibit in Museum::load(concat!(models!(), "/museum")).unwrap().worlds {
         all.extend([exhibit.broken, exhibit.safe].map(|it| (it.title.clone(), it)));
     }

@@ -1,7 +1,7 @@
 //! Tests that every step of the protocol core is allowed by the proved abstract model (refinement).
 //! Also tests that this check detects known bugs from the museum.
 
-use crate::{GOLDEN, SCENARIOS, sampled, suite_up_to};
+use crate::{GOLDEN, sampled, suite_up_to};
 use dynamo_models::check::{Check, Encoding, Outcome, Outside, Refinement, Status};
 use dynamo_models::cluster_model::internal::uncompared;
 use dynamo_models::scenario::{Museum, Property, Scenario};
@@ -30,7 +30,7 @@ fn at_least_half_of_the_suite_is_within_the_model_and_follows_it() {
     let is_within = |(_, scenario): &(String, Scenario)| {
         uncompared(scenario).is_none() && scenario.cluster.policy.unsafe_choices().next().is_none()
     };
-    let within = Scenario::load_all(SCENARIOS).unwrap().into_iter().filter(is_within).count();
+    let within = crate::SUITE.clone().into_iter().filter(is_within).count();
     assert!(2 * within >= GOLDEN.lines().filter(|line| line.contains(": ")).count(), "{within}");
     for (name, scenario) in sampled(suite_up_to(3_000).into_iter().filter(is_within), 4) {
         // A search ends early once all its properties are refuted, or at its bound on delays.
@@ -66,7 +66,7 @@ fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
             println!("{}: outside the model: {outside}", exhibit.bug);
             continue;
         }
-        let report = Check::new(&asking_refines(&exhibit.broken)).run().unwrap();
+        let report = crate::verdicts_only(&asking_refines(&exhibit.broken)).run().unwrap();
         let is_allowed = ALLOWED.iter().any(|(_, bugs)| bugs.contains(&exhibit.bug.as_str()));
         let expected = if is_allowed { Refinement::Holds } else { Refinement::Refuted };
         assert_eq!(report.refinement(), expected, "{}", exhibit.bug);
@@ -80,7 +80,7 @@ fn the_bugs_of_the_museum_deviate_unless_no_theorem_speaks_of_them() {
 fn a_deviation_is_a_shortest_trace_that_names_the_guard_in_both_encodings() {
     for encoding in [Encoding::Cluster, Encoding::Actor] {
         let scenario = asking_refines(&scenario(""));
-        let check = Check::new(&scenario).encoding(encoding).variant(|node, input| {
+        let check = crate::verdicts_only(&scenario).encoding(encoding).variant(|node, input| {
             let Input::Client { request, .. } = &input else { return node.handle(input) };
             let (id, answer) = (request.id, Answer::Stored { replicas: Replicas::default() });
             let mut effects = node.handle(input);
@@ -108,7 +108,7 @@ fn a_bug_of_a_change_or_a_removal_is_refused_by_the_guard_against_it() {
         ("E15", "changes.ivy", "leads to confirmed(n0)"),
     ] {
         let exhibit = museum.worlds.iter().find(|it| it.bug == bug).unwrap();
-        let report = Check::new(&asking_refines(&exhibit.broken)).run().unwrap();
+        let report = crate::verdicts_only(&asking_refines(&exhibit.broken)).run().unwrap();
         let why = report.finding("refines").unwrap().trace.unwrap().why().unwrap();
         assert!(why.contains(model) && why.contains(reason), "{bug}: {why}");
     }
@@ -127,7 +127,7 @@ fn a_sloppy_put_needs_its_votes_in_each_layout() {
         let (setup, cluster) =
             ("setup=['order_0','moving']", "nodes=3 n=2 r=1 w=2 quorum='sloppy'");
         let scenario = asking_refines(&crate::verdicts::scenario(setup, cluster, "put k@0", &rest));
-        let why = why_refuted(Check::new(&scenario));
+        let why = why_refuted(crate::verdicts_only(&scenario));
         assert!(why.contains(&format!("1 of the 2 answers that it needs from {owners}")), "{why}");
     }
 }
@@ -151,7 +151,7 @@ fn each_kind_of_work_needs_its_timer() {
     ] {
         let cluster = format!("nodes=2 r=1 w=1 {cluster}");
         let scenario = asking_refines(&crate::verdicts::scenario("", &cluster, steps, rest));
-        let why = why_refuted(Check::new(&scenario).variant(move |node, input| {
+        let why = why_refuted(crate::verdicts_only(&scenario).variant(move |node, input| {
             let mut effects = node.handle(input);
             effects
                 .0
@@ -205,7 +205,7 @@ fn a_recovering_node_must_keep_to_its_table() {
     for (rest, forge, breach) in cases {
         let scenario =
             asking_refines(&crate::verdicts::scenario("", "nodes=3 n=2 r=1 w=1", "get k", rest));
-        let why = why_refuted(Check::new(&scenario).variant(move |node, input| {
+        let why = why_refuted(crate::verdicts_only(&scenario).variant(move |node, input| {
             let forged = forge(node, &input);
             let mut effects = node.handle(input);
             effects.0.extend(forged);
@@ -236,7 +236,7 @@ fn stored(input: &Input) -> Option<Effect> {
 #[test]
 fn a_write_that_a_crash_can_undo_deviates() {
     let scenario = asking_refines(&scenario(""));
-    let check = Check::new(&scenario).variant(|node, input| {
+    let check = crate::verdicts_only(&scenario).variant(|node, input| {
         let (effects, name) = (node.handle(input), RecordKey::Session(ClientId(99)));
         node.store_mut().put(name, Record::Session(1), Durability::Buffered);
         effects
@@ -248,10 +248,10 @@ fn a_write_that_a_crash_can_undo_deviates() {
 #[test]
 fn a_scenario_outside_the_model_says_why_and_cannot_ask_for_refinement() {
     let scenario = scenario(", durability = 'buffered'");
-    let report = Check::new(&scenario).run().unwrap();
+    let report = crate::verdicts_only(&scenario).run().unwrap();
     assert_eq!(report.refinement(), Refinement::Outside(Outside::Buffering));
     assert_eq!(report.outcome(), Outcome::AsExpected);
-    let error = Check::new(&asking_refines(&scenario)).run().unwrap_err().to_string();
+    let error = crate::verdicts_only(&asking_refines(&scenario)).run().unwrap_err().to_string();
     assert!(error.contains("the proved model has no buffered writes"), "{error}");
 }
 
@@ -264,7 +264,7 @@ fn no_request_of_one_stage_has_the_view_of_the_next() {
         assert!(scenario.cluster.policy.choose("earlier-answer", choice));
         let found = std::sync::Arc::new(AtomicBool::new(false));
         let seen = found.clone();
-        let check = Check::new(&scenario).variant(move |node, input| {
+        let check = crate::verdicts_only(&scenario).variant(move |node, input| {
             let (before, effects) = (node.view(), node.handle(input));
             let stage = effects.0.iter().position(|it| matches!(it, Effect::Note(Note::Layout(_))));
             for effect in &effects.0[..stage.unwrap_or(0)] {

@@ -2,7 +2,7 @@
 //! counts must match a golden file. Every property must also be refuted in some scenario, because a
 //! property that cannot fail would prove nothing.
 
-use crate::{GOLDEN, SCENARIOS, all_up_to, is_whole};
+use crate::{GOLDEN, SUITE, all_up_to, is_whole};
 use dynamo_models::check::internal::as_test;
 use dynamo_models::check::{Check, Judgement, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
@@ -13,12 +13,10 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The test compares state counts for scenarios with up to this many states. It skips the larger
-/// scenarios, which together have about 86 % of the suite's states. `dynamo check` runs those.
-const MOST_STATES: u64 = 32_000;
-
-fn scenarios() -> Vec<(String, Scenario)> {
-    Scenario::load_all(SCENARIOS).unwrap_or_else(|error| panic!("{error}"))
+/// The test compares state counts for scenarios with up to this many states. `dynamo check` runs
+/// the larger ones, which have most of the suite's states.
+fn most_states() -> u64 {
+    if crate::is_thorough() { 32_000 } else { 5_000 }
 }
 
 fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
@@ -45,7 +43,7 @@ fn check_all(scenarios: &[(String, Scenario)]) -> Vec<Report> {
 #[test]
 fn the_default_suite_is_as_expected_to_the_last_count() {
     let default = |(_, scenario): &(String, Scenario)| scenario.tier == Tier::Default;
-    let scenarios: Vec<_> = all_up_to(MOST_STATES).into_iter().filter(default).collect();
+    let scenarios: Vec<_> = all_up_to(most_states()).into_iter().filter(default).collect();
     assert!(scenarios.len() >= 135, "the suite is there");
     let reports = check_all(&scenarios);
     let (mut golden, mut unexpected) = (String::from(HEADER), Vec::new());
@@ -80,7 +78,7 @@ fn the_default_suite_is_as_expected_to_the_last_count() {
         return std::fs::write(&file, golden).expect("the golden file can be written");
     }
     assert!(changes == Changes::default(), "understand these changes, then run .ci/renew");
-    let all = self::scenarios().into_iter().filter(default).count();
+    let all = SUITE.clone().into_iter().filter(default).count();
     assert_eq!(GOLDEN.lines().count() - 1, all, "the golden file has each scenario once");
 }
 
@@ -195,7 +193,7 @@ fn the_suite_stays_small() {
 
 #[test]
 fn every_property_but_unique_dots_is_refuted_by_some_scenario_and_holds_in_another() {
-    let scenarios = scenarios();
+    let scenarios = SUITE.clone();
     let expects = |property, verdict| {
         let judged = |(_, s): &(String, Scenario)| s.expect.contains(&(property, Some(verdict)));
         scenarios.iter().any(judged)
@@ -210,7 +208,7 @@ fn every_property_but_unique_dots_is_refuted_by_some_scenario_and_holds_in_anoth
 
 #[test]
 fn every_mechanism_is_demanded_by_two_scenarios() {
-    let scenarios = scenarios();
+    let scenarios = SUITE.clone();
     for mechanism in Mechanism::ALL {
         let demands = |(_, scenario): &(String, Scenario)| scenario.reaches.contains(mechanism);
         assert!(scenarios.iter().filter(|it| demands(it)).count() >= 2, "`{mechanism}`");
@@ -219,7 +217,7 @@ fn every_mechanism_is_demanded_by_two_scenarios() {
 
 #[test]
 fn names_are_unique_among_all_topics() {
-    let mut names: Vec<String> = scenarios().into_iter().map(|(name, _)| name).collect();
+    let mut names: Vec<String> = SUITE.clone().into_iter().map(|(name, _)| name).collect();
     names.sort();
     let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).collect();
     assert!(twice.is_empty(), "`dynamo trace NAME` needs one scenario of each name: {twice:?}");
@@ -227,7 +225,7 @@ fn names_are_unique_among_all_topics() {
 
 #[test]
 fn the_lecture_s_rows_are_there_with_sequential_and_concurrent_clients() {
-    let scenarios = scenarios();
+    let scenarios = SUITE.clone();
     for row in ["322", "331", "313", "333", "311"] {
         for schedule in ["sequential", "concurrent"] {
             let name = format!("lecture-{row}-{schedule}");

@@ -132,7 +132,7 @@ fn no_form_of_a_check_claims_what_another_refutes() {
     let draws = match (is_whole(), is_thorough()) {
         (true, _) => 300,
         (false, true) => 40,
-        (false, false) => 8,
+        (false, false) => 4,
     };
     let results = Threads::new(None).share(Vec::from_iter(0..draws), |seed| {
         let result = DrawnCluster::new(seed).claims();

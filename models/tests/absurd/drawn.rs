@@ -58,7 +58,8 @@ fn an_absurd_store_breaks_each_verdict_that_is_not_marked_as_empty() {
             let mut asking = scenario.clone();
             asking.expect.retain(|it| open.contains(&it.0.name()));
             if !open.is_empty() {
-                let report = Check::new(&asking).limits(limits).variant(row.store).run().unwrap();
+                let report =
+                    crate::verdicts_only(&asking).limits(limits).variant(row.store).run().unwrap();
                 open.retain(|name| !has_run(report.finding(name).unwrap().status));
             }
         }

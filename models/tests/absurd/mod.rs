@@ -3,7 +3,7 @@
 mod drawn;
 mod stores;
 
-use dynamo_models::check::{Check, Encoding, Outcome, Report, Status};
+use dynamo_models::check::{Encoding, Outcome, Report, Status};
 use dynamo_models::scenario::{Property, Scenario};
 use stores::*;
 
@@ -96,7 +96,7 @@ fn assert_table(encoding: Encoding) {
         {
             let cluster = format!("versioning = '{versioning}', durability = '{durability}'");
             let scenario = row.scenario(&cluster);
-            let check = || Check::new(&scenario).encoding(encoding);
+            let check = || crate::verdicts_only(&scenario).encoding(encoding);
             let control = check().run().unwrap();
             assert_eq!(
                 control.outcome(),
@@ -137,7 +137,7 @@ fn each_property_has_a_row() {
 fn report(store: Store, steps: &'static str, refutes: &'static str, encoding: Encoding) -> Report {
     let row = Row { name: "absurd", store, steps, refutes, outcome: "", versionings: ALL };
     let scenario = row.scenario("quorum = 'strict'");
-    Check::new(&scenario).encoding(encoding).variant(store).run().unwrap()
+    crate::verdicts_only(&scenario).encoding(encoding).variant(store).run().unwrap()
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn a_run_names_the_value_that_no_client_has_sent() {
 fn an_outcome_has_the_values_that_the_client_sees() {
     let row = TABLE.iter().find(|it| it.name == "adds_a_sibling").unwrap();
     let scenario = row.scenario("quorum = 'strict'");
-    let list = Check::new(&scenario).variant(row.store).outcomes().unwrap();
+    let list = crate::verdicts_only(&scenario).variant(row.store).outcomes().unwrap();
     let lines = Vec::from_iter(list.outcomes.iter().map(ToString::to_string));
     assert_eq!(lines, ["c0.1 = stored, c0.2 = v1|invented"]);
     let parse = |text| dynamo_models::scenario::ClientOutcome::parse(text, &scenario).unwrap();

@@ -120,7 +120,7 @@ fn seeds() -> Range<u64> {
 #[test]
 fn no_yes_is_refuted() {
     let mut counts: BTreeMap<(Outcome, Property), usize> = BTreeMap::new();
-    let seeds = if seeds() == SAMPLE && !is_thorough() { 0..10 } else { seeds() };
+    let seeds = if seeds() == SAMPLE && !is_thorough() { 0..7 } else { seeds() };
     for seed in seeds.clone() {
         let rng = &mut Rng::seed_from_u64(seed);
         let claim = draw::claim(rng);

@@ -10,8 +10,8 @@ use dynamo_protocol::node::Node;
 fn assert_only_refuted_with(scenario: &str, mistake: fn(&mut Node<Disk>, Input) -> Effects) {
     let scenario = Scenario::parse(scenario, "later.rs").unwrap();
     let status = |check: Check<'_>| check.run().unwrap().findings().next().unwrap().status;
-    assert_eq!(status(Check::new(&scenario)), Status::Holds);
-    assert_eq!(status(Check::new(&scenario).variant(mistake)), Status::Refuted);
+    assert_eq!(status(crate::verdicts_only(&scenario)), Status::Holds);
+    assert_eq!(status(crate::verdicts_only(&scenario).variant(mistake)), Status::Refuted);
 }
 
 #[test]

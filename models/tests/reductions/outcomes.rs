@@ -1,7 +1,7 @@
 //! No reduction adds or loses an outcome.
 
 use super::random;
-use dynamo_models::check::{Check, Method, Strategy, Verdict, decide};
+use dynamo_models::check::{Method, Strategy, Verdict, decide};
 use dynamo_models::cluster_model::hashed::long_fingerprint;
 use dynamo_models::cluster_model::{Abstraction, Action, ClusterModel, client_of, request_id};
 use dynamo_models::scenario::{Property, Scenario, Sought, Switch};
@@ -88,12 +88,16 @@ fn the_outcomes_are_those_of_the_unreduced_model() {
         }
         let Some(expected) = plain(&scenario) else { continue };
         let limits = Limits { states: Some(20_000), ..Limits::default() };
-        let whole =
-            Check::new(&scenario).reductions(Switch::Off).limits(limits).outcomes().unwrap();
+        let whole = crate::verdicts_only(&scenario)
+            .reductions(Switch::Off)
+            .limits(limits)
+            .outcomes()
+            .unwrap();
         if !whole.is_complete {
             continue;
         }
-        let (list, about) = (Check::new(&scenario).outcomes().unwrap(), scenario.to_bare_toml());
+        let (list, about) =
+            (crate::verdicts_only(&scenario).outcomes().unwrap(), scenario.to_bare_toml());
         assert!(list.is_complete && list.outcomes == whole.outcomes, "{about}");
         let names = BTreeSet::from_iter(list.outcomes.iter().map(ToString::to_string));
         // Heartbeats and other placements add runs to those of the plain search.
@@ -144,7 +148,7 @@ fn a_condition_is_judged_in_every_state_with_and_without_reductions() {
         let scenario = scenario(orders, verdict);
         assert_eq!(Scenario::parse(&scenario.to_toml(), "it").unwrap(), scenario);
         for reductions in [Switch::On, Switch::Off] {
-            let report = Check::new(&scenario).reductions(reductions).run().unwrap();
+            let report = crate::verdicts_only(&scenario).reductions(reductions).run().unwrap();
             assert_eq!(report.outcomes()[0].name(), verdict);
         }
     }
@@ -160,7 +164,8 @@ fn the_abstraction_keeps_after() {
         let scripts = "get k@1 after c1.1|get k@0|put k@0";
         let mut scenario =
             crate::verdicts::scenario("", &cluster, scripts, &format!("[faults] {faults}"));
-        let whole = Check::new(&scenario).reductions(Switch::Off).outcomes().unwrap().outcomes;
+        let whole =
+            crate::verdicts_only(&scenario).reductions(Switch::Off).outcomes().unwrap().outcomes;
         scenario.set_outcomes(whole.into_iter().map(|it| (it, true)));
         for line in 0..scenario.outcomes().len() {
             let (found, name) =

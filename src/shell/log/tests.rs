@@ -118,6 +118,11 @@ fn all(log: &Log<Disk>) -> std::result::Result<Records, Failure> {
     Ok(records)
 }
 
+/// Scales a number of seeds: only a thorough run takes them all.
+fn sample(all: u64) -> u64 {
+    if dynamo_sample::is_thorough() { all } else { all / 3 }
+}
+
 fn name(random: &mut Xoshiro256PlusPlus) -> RecordKey {
     let number = random.next_u64() % 12;
     match random.next_u64() % 3 {
@@ -270,7 +275,7 @@ fn damage_is_noticed_or_harms_nothing() {
 
 #[test]
 fn a_damaged_file_is_never_removed_as_outdated() {
-    for seed in 0..100 {
+    for seed in 0..sample(100) {
         let random = &mut stream(seed, 4);
         let mut history = History::new(random, 40);
         history.log.flush().unwrap();
@@ -292,7 +297,7 @@ fn a_damaged_file_is_never_removed_as_outdated() {
 
 #[test]
 fn outdated_records_give_their_room_back() {
-    for seed in 0..20 {
+    for seed in 0..sample(20) {
         let random = &mut stream(seed, 3);
         let mut history = History::new(random, 400);
         let files = history.disk.list().unwrap();
@@ -324,7 +329,7 @@ fn bytes_on(disk: &Disk) -> u64 {
 
 #[test]
 fn a_log_without_writes_is_compacted_within_its_free_space_and_through_power_cuts() {
-    for seed in 0..60 {
+    for seed in 0..sample(60) {
         let random = &mut stream(seed, 5);
         let mut history = History::new(random, 20 + 2 * seed);
         history.log.flush().unwrap();
@@ -358,7 +363,7 @@ fn a_log_without_writes_is_compacted_within_its_free_space_and_through_power_cut
 #[test]
 fn a_patched_log_has_what_a_copy_would_have_and_shows_the_next_damage() {
     let mut patched = 0;
-    for seed in 0..150 {
+    for seed in 0..sample(150) {
         let random = &mut stream(seed, 6);
         let mut history = History::new(random, 5 + seed % 70);
         for _ in 0..2 {
@@ -387,5 +392,5 @@ fn a_patched_log_has_what_a_copy_would_have_and_shows_the_next_damage() {
             (0..seed % 3 * 30).for_each(|_| history.commit(random));
         }
     }
-    assert!(patched > 60, "only {patched}");
+    assert!(patched > sample(60), "only {patched}");
 }

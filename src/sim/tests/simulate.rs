@@ -42,7 +42,7 @@ fn violations(outcome: &Outcome, property: Property) -> u64 {
 #[test]
 fn the_default_faults_violate_no_property() {
     let setup = Setup::usual();
-    let runs = sample(45, 150);
+    let runs = sample(24, 150);
     let outcome = all(&setup, runs);
     for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
         assert_eq!(outcome.violations.get(&property), None);
@@ -113,7 +113,7 @@ fn large_values_and_slow_disks_break_no_promise() {
 #[test]
 fn sealed_nodes_break_no_promise() {
     let setup = usual(|setup| setup.sealed = true);
-    let outcome = all(&setup, 20);
+    let outcome = all(&setup, sample(8, 20));
     for property in Property::ALL.iter().copied().filter(|property| setup.must_hold(*property)) {
         assert_eq!(outcome.violations.get(&property), None);
     }

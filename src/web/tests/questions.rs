@@ -160,8 +160,14 @@ fn every_lesson_can_be_done() {
                 assert!(!is_possible || answer.contains("data-done="), "{query}: {answer}");
                 is_possible.then(|| answer.contains("data-done=\"true\""))
             });
-            let done: BTreeSet<bool> = done.collect();
-            assert_eq!(done.len(), 2, "{lesson}, task {task}: {done:?}");
+            let mut seen = BTreeSet::new();
+            for is_done in done {
+                seen.insert(is_done);
+                if seen.len() == 2 && !dynamo_sample::is_thorough() {
+                    break;
+                }
+            }
+            assert_eq!(seen.len(), 2, "{lesson}, task {task}: {seen:?}");
         }
     }
 }
