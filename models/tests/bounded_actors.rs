@@ -38,18 +38,29 @@ fn stateright_counts_the_states_of_the_bounded_cluster_model() {
         dynamo_models::cluster_model::placements::Placements::of(&scenario).unwrap().scenarios;
     let mut models = placed.iter().map(|it| ClusterModel::new(it).unwrap());
     let whole = models.find(ClusterModel::moves_a_key).unwrap().packed();
-    let count = |actors| {
-        run(actors, &[], Order::BreadthFirst, Limits::default(), &mut |_| true).progress.unique
+    let count = |actors, limits| {
+        run(actors, &[], Order::BreadthFirst, limits, &mut |_| true).progress.unique
     };
     let counts = [0, 1].map(|delays| {
         let space = Bounded::new(&whole, Bound::Delays(delays));
         let ours = search_in_single_steps(space, &[Property::NoLostWrite]).progress.unique;
-        assert_eq!(count(ActorCluster::with_delays(&scenario, delays).unwrap()), ours);
+        assert_eq!(
+            count(ActorCluster::with_delays(&scenario, delays).unwrap(), Limits::default()),
+            ours
+        );
         ours
     });
     assert!(counts[0] < counts[1], "{counts:?}");
-    let unbounded = |more| count(ActorCluster::of(&join(more)).unwrap());
-    assert_eq!(unbounded("search = { delays = 1 }"), unbounded(""));
+    // A model that kept the bound would end far below this limit.
+    let states = (!crate::is_thorough()).then_some(2 * counts[1]);
+    let limits = Limits { states, threads: 1.try_into().ok(), ..Limits::default() };
+    let unbounded = |more| count(ActorCluster::of(&join(more)).unwrap(), limits);
+    let with_key = unbounded("search = { delays = 1 }");
+    if crate::is_thorough() {
+        assert_eq!(with_key, unbounded(""));
+    } else {
+        assert!(with_key > counts[1], "{with_key} {counts:?}");
+    }
 }
 
 #[test]

@@ -200,7 +200,7 @@ fn what_was_given_up_is_not_known() {
     let model = ClusterModel::new(&long()).expect("a model");
     let limits = Limits { states: Some(256), ..Limits::default() };
     let mut given_up = 0;
-    for walk in 0..2_000 {
+    for walk in crate::thinned(0..2_000) {
         let mut state = model.initial();
         for step in 0..12 {
             let actions = model.actions(&state);

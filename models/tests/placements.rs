@@ -312,7 +312,7 @@ fn long_story(rng: &mut Rng) -> Scenario {
 #[test]
 fn no_verdict_of_a_long_story_depends_on_its_key_or_on_the_encoding() {
     let mut seen = Vec::new();
-    for seed in crate::thinned(0..48) {
+    for seed in crate::thinned(0..if crate::is_thorough() { 48 } else { 24 }) {
         let scenario = long_story(&mut Rng::seed_from_u64(seed));
         let verdicts =
             |check: Check<'_>| Vec::from_iter(check.run().unwrap().findings().map(|it| it.status));

@@ -84,6 +84,7 @@ fn rival_layouts_race() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn probes_spend_the_budget_and_starve_no_other_property() {
     // With `[membership]`, a probe searches all its retries.
     let rest = "setup = ['call 0']\nfaults.crashes = 2\n[membership]";

@@ -165,7 +165,7 @@ fn the_coarse_form_misses_nothing_of_a_random_scenario() {
     } else if is_thorough() {
         100
     } else {
-        20
+        12
     };
     let (mut compared, mut all) = (Compared::default(), (0..).filter_map(random::ordinary));
     while compared.scenarios < wanted

@@ -194,6 +194,7 @@ fn no_step_of_a_change_reads_many_large_values() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_closing_test_has_room_for_more_members_than_siblings() {
     let mut simulation = changing();
     simulation.changes = None;
@@ -213,6 +214,7 @@ fn a_former_member_hands_off_its_hints_once_its_stale_file_is_corrected() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_change_of_sixty_nodes_ends_within_seconds_of_simulated_time() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let text = "nodes = 60\nsettle-ms = 3000\ncluster = { n = 3, r = 2, w = 2 }\nload.duration-ms = 500\nchanges = { founders = 59, every-ms = 50 }";

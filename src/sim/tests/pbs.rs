@@ -123,7 +123,9 @@ fn published_shares_are_reproduced() {
         ("ymmr-code", 3, 0, 0.893),
         ("wan", 3, 0, 0.33),
     ] {
-        let ours = shares(&run(&study(&named(name), (n, 1, 1), 1_000_000, 1), 2))[at];
+        let ours =
+            shares(&run(&study(&named(name), (n, 1, 1), crate::sample(300_000, 1_000_000), 1), 2))
+                [at];
         let deviation = (published * (1.0 - published) / 50_000.0f64).sqrt();
         let error = (ours - published).abs();
         assert!(error < 3.0 * deviation + 0.000_5, "{name} {n} {at}: {ours}, not {published}");
