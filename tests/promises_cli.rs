@@ -232,12 +232,11 @@ fn the_assumed_quorum_is_named_in_the_first_lines() {
 #[test]
 fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
     let folder = tempfile::tempdir().unwrap();
-    let halves = if dynamo_sample::is_thorough() { "aaaaabbbbb" } else { "aabb" };
     for (settings, zones, expected) in [
         ("n = 4\nr = 2\nw = 3\nquorum = 'strict'", "ababa", ["refuted"; 3]),
         ("n = 3\nr = 1\nw = 3\nquorum = 'strict'", "aabb", ["holds", "refuted", "holds"]),
         ("n = 3\nr = 2\nw = 2\nquorum = 'strict'", "aaaabbbbcccc", ["holds"; 3]),
-        ("n = 2\nr = 2\nw = 2\nquorum = 'sloppy'", halves, ["holds"; 3]),
+        ("n = 2\nr = 2\nw = 2\nquorum = 'sloppy'", "aaaaabbbbb", ["holds"; 3]),
     ] {
         let mut text = format!("node = 'm0'\ndata = 'data'\n[cluster]\n{settings}\n");
         for (id, zone) in zones.chars().enumerate() {

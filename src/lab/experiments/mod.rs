@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn every_figure_has_a_plot_a_table_and_an_explanation() {
-        let figures = figures(&Lab { samples: 4_000, ..lab() }).unwrap();
+        let figures = figures(&Lab { samples: 10_000, ..lab() }).unwrap();
         let names: BTreeSet<&str> = figures.iter().map(|figure| figure.name).collect();
         assert_eq!(names.len(), figures.len(), "names are used twice");
         assert_eq!(names.len(), 19);
