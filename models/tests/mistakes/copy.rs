@@ -24,8 +24,17 @@ pub fn planted(number: usize) -> bool {
 "#;
 
 /// The files and folders that the copy of the workspace needs in order to build.
-const PARTS: [&str; 8] =
-    ["Cargo.toml", "Cargo.lock", "src", "models", "tests", "benches", "examples", "reports"];
+const PARTS: [&str; 9] = [
+    "Cargo.toml",
+    "Cargo.lock",
+    "src",
+    "models",
+    "tests",
+    "benches",
+    "examples",
+    "reports",
+    "docs",
+];
 
 /// Returns the source files in which bugs can be planted: those of the protocol core, of the node
 /// around it (the shell), of the client, and of the state-space reductions. Tests are excluded.
