@@ -142,9 +142,9 @@ impl<'a> Measurement<'a> {
         let place = of.parse().unwrap_or(0);
         let requests = setup.load.requests.unwrap_or(0) / u64::from(setup.load.clients);
         Ok(match what {
-            "after" => self.simulate(setup)?.probes[place].after_ms,
+            "after" => self.probe(setup, place)?.after_ms,
             "fresh" => {
-                let probe = self.simulate(setup)?.probes[place];
+                let probe = self.probe(setup, place)?;
                 100.0 * wilson(probe.fresh, probe.gets.max(1)).p
             }
             "gets" => self.simulate(setup)?.probes.iter().map(|probe| probe.gets as f64).sum(),
@@ -259,6 +259,12 @@ impl<'a> Measurement<'a> {
             self.simulated.push((setup.clone(), outcome));
         }
         Ok(&self.simulated[known.unwrap_or(self.simulated.len() - 1)].1)
+    }
+
+    /// Returns the simulated gets with the delay at `place` in `probes_ms`.
+    fn probe(&mut self, setup: &Setup, place: usize) -> Result<Probe> {
+        let probe = self.simulate(setup)?.probes.get(place).copied();
+        probe.with_context(|| format!("{}: too few samples to try every delay", self.figure.name))
     }
 
     /// Estimates staleness with the PBS model, using the message delays and the quorum of `setup`.

@@ -182,6 +182,12 @@ mod tests {
         assert!(read("seeds/simulator-1-1.svg").contains("<polyline"));
     }
 
+    #[test]
+    fn too_few_samples_are_an_error() {
+        let error = figures(&Lab { samples: 1, ..lab() }).err().unwrap();
+        assert!(format!("{error:#}").contains("too few samples"), "{error:#}");
+    }
+
     /// Each key of the table `means` in `figures.toml` must occur in some figure's table. Without
     /// this test, a misspelled key would be ignored silently.
     #[test]
