@@ -250,6 +250,10 @@ fn a_nodes_file_is_asked_about_the_loss_of_a_zone() {
         let flags = format!("--config {} --anti-entropy off --read-repair off", file.display());
         let verdicts = |list: &Value| [0, 1, 2].map(|place| list[place]["verdict"].clone());
         assert_eq!(verdicts(&json(&flags)["zones"]), expected, "{zones}");
+        // The largest cluster takes longer to check than all others together.
+        if zones.len() > 10 && !dynamo_sample::is_thorough() {
+            continue;
+        }
         let asked = "--property durable-f --property available-writes --property available-reads";
         let found: Value =
             serde_json::from_str(&checked(&format!("{flags} {asked} --json"))).expect("JSON");

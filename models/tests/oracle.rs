@@ -22,6 +22,9 @@ use std::collections::HashMap;
 /// A set of nodes or puts, as a bit mask.
 type Set = u8;
 
+/// The most owners of the key.
+const MAX_N: usize = 3;
+
 /// A cluster with strict quorums, and the single fault that may happen to it.
 #[derive(Clone, Copy)]
 struct World {
@@ -42,7 +45,7 @@ struct World {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct State {
     /// The puts that each owner holds.
-    copies: Vec<Set>,
+    copies: [Set; MAX_N],
     down: Set,
     /// The progress of an owner that lost its disk and fetches its data again; `None` at other
     /// times. The tuple holds that owner, the nodes that it has copied from, and the copies in
@@ -87,7 +90,7 @@ struct Get {
     /// The owners that hold the merged result of the get. `None` until R owners have answered.
     holders: Option<Set>,
     /// For each owner, the copy that it sent in its answer to the get.
-    told: Vec<Set>,
+    told: [Set; MAX_N],
     acknowledged: Set,
     after: Set,
 }
@@ -100,7 +103,7 @@ impl World {
     /// Whether some run makes `is_broken` true.
     fn breaks(&self, is_broken: Violation) -> bool {
         let start = State {
-            copies: vec![0; self.n.into()],
+            copies: [0; MAX_N],
             down: 0,
             refill: None,
             is_faulty: false,
@@ -115,7 +118,8 @@ impl World {
                 return true;
             }
             for next in self.next(&state) {
-                if seen.insert(next.clone()) {
+                if next != state && !seen.contains(&next) {
+                    seen.insert(next.clone());
                     left.push(next);
                 }
             }
@@ -206,7 +210,7 @@ impl World {
 
     fn begin_get(&self, state: &mut State, reader: usize, by: usize) {
         let (acknowledged, after) = (state.acknowledged, state.ended);
-        let told = vec![0; self.n.into()];
+        let told = [0; MAX_N];
         let get = Get { by, answered: 0, merged: 0, holders: None, told, acknowledged, after };
         state.readers[reader].open = Some(get);
         if by < self.n.into() {
@@ -395,7 +399,8 @@ fn compare(((n, r, w), has_bystander): ((u8, u8, u8), bool)) -> (u32, u32) {
 
 #[test]
 fn a_search_that_shares_no_code_gives_the_same_answers() {
-    let sizes = (1..=3).flat_map(|n| (1..=n).flat_map(move |r| (1..=n).map(move |w| (n, r, w))));
+    let sizes =
+        (1..=MAX_N as u8).flat_map(|n| (1..=n).flat_map(move |r| (1..=n).map(move |w| (n, r, w))));
     let sizes = sizes.flat_map(|size| [(size, false), (size, true)]);
     let all = Threads::new(None).share(sizes.collect(), compare).into_iter();
     let (compared, broken) = all.fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1));
