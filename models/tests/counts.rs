@@ -136,7 +136,7 @@ fn the_number_of_threads_changes_nothing() {
             (progress, found.stopped, found.refuted, found.marks)
         };
         let alone = explore(1);
-        for threads in [2, 3, 8] {
+        for threads in crate::thinned([3, 2, 8]) {
             assert_eq!(explore(threads), alone, "{name} by {threads} threads");
         }
         println!("{name}: {} states", alone.0.unique);

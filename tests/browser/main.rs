@@ -1,7 +1,7 @@
 //! Tests the page of `dynamo web` (with and without a server) and the Explorer in a real browser.
 //! The tests are ignored if Chromium is missing. The test without a server also needs the Rust
 //! target `wasm32-unknown-unknown`. It compiles the checker again, so it runs only if `THOROUGH` is
-//! set, as in `.ci/thorough`.
+//! set, as in `.ci/thorough`. So does the test of the largest cluster.
 
 mod ask;
 mod chromium;
@@ -55,7 +55,7 @@ fn main() {
         trial(
             "sixty_nodes_and_ten_thousand_requests_do_not_stop_the_page",
             served::large,
-            has_browser,
+            has_browser && is_thorough,
         ),
     ];
     libtest_mimic::run(&arguments, trials).exit();
