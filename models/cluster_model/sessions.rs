@@ -1,7 +1,7 @@
 //! Says when a "never" may be true only because the model's clients keep their sessions.
 //!
 //! A node that restarts with lost writes fails the puts of all earlier sessions. A client of the model
-//! begins a new session only after such a failure, but each `dynamo put` has its own.
+//! begins a new session only after a failure, but each `dynamo put` has its own.
 
 use crate::{Action, ClusterModel};
 use dynamo_protocol::ids::NodeId;
