@@ -9,13 +9,13 @@
 //!
 //! `stages.rs` adds a twin for each other state of a request.
 
-use super::Abstraction;
+use super::Packets;
 use super::hints::keeps_its_put;
-use super::met::Met;
-use super::premises::Packets;
-use super::roles::Role;
-use super::sessions::records_only_its_put;
 use super::stages::NodeSteps;
+use crate::abstraction::Abstraction;
+use crate::abstraction::coarse::sessions::records_only_its_put;
+use crate::abstraction::met::Met;
+use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, GoesOn, each, ensure};
 use crate::state::event::{self, Event, Handled};
 use crate::state::plan::request_id;

@@ -5,10 +5,10 @@
 //! take a hint away. A crash, a lost disk or a refill can as well come before the get, which reads each
 //! node once. So can the silent merges of its coordinator.
 
-use super::caches::{Caches, cached};
-use super::roles::Role;
-use super::steps::Meet;
-use super::{AbstractState, Abstraction};
+use crate::abstraction::caches::{Caches, cached};
+use crate::abstraction::roles::Role;
+use crate::abstraction::steps::Meet;
+use crate::abstraction::{AbstractState, Abstraction};
 use crate::packed::cache::key;
 use crate::packed::parts::Packet;
 use crate::state::{Client, Hashed, Host, Process};
@@ -20,7 +20,7 @@ use dynamo_scenario::{Kind, Property};
 
 /// The requests that are real in the rest of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Focus {
+pub(in crate::abstraction) enum Focus {
     /// All requests: the abstraction is not coarse.
     Everything,
     AllPuts,
@@ -39,12 +39,12 @@ pub(super) enum Focus {
 }
 
 impl Focus {
-    pub(super) fn is_on_a_get(self) -> bool {
+    pub(in crate::abstraction) fn is_on_a_get(self) -> bool {
         matches!(self, Focus::NextGet { .. } | Focus::Get { .. } | Focus::Judged)
     }
 
     /// A distinct number for each value, for fingerprints and cache keys.
-    pub(super) fn number(self) -> u8 {
+    pub(in crate::abstraction) fn number(self) -> u8 {
         match self {
             Focus::Everything => 0,
             Focus::AllPuts => 1,
@@ -58,7 +58,7 @@ impl Focus {
         }
     }
 
-    pub(super) fn guessed_puts(self) -> Puts {
+    pub(in crate::abstraction) fn guessed_puts(self) -> Puts {
         match self {
             Focus::Everything | Focus::AllPuts => Puts::default(),
             Focus::Put(put) => Puts(u32::MAX).without(Puts::one(put.into())),
@@ -68,21 +68,29 @@ impl Focus {
 }
 
 impl Abstraction {
-    pub(super) fn script(&self, state: &AbstractState, client: usize) -> &Client {
+    pub(in crate::abstraction) fn script(&self, state: &AbstractState, client: usize) -> &Client {
         &self.real.parts.scenes[state.real.scene].run.clients[client]
     }
 
-    pub(super) fn present_put(&self, state: &AbstractState, client: usize) -> Option<usize> {
+    pub(in crate::abstraction) fn present_put(
+        &self,
+        state: &AbstractState,
+        client: usize,
+    ) -> Option<usize> {
         self.model().plan().put(client, self.script(state, client).done.into())
     }
 
-    pub(super) fn is_guessed_put(&self, focus: Focus, request: Option<RequestId>) -> bool {
+    pub(in crate::abstraction) fn is_guessed_put(
+        &self,
+        focus: Focus,
+        request: Option<RequestId>,
+    ) -> bool {
         let (guessed, put) =
             (focus.guessed_puts(), || self.model().plan().put_of_request(request?));
         !guessed.is_empty() && put().is_some_and(|put| guessed.has(put))
     }
 
-    pub(super) fn has_guessed_a_put(&self, state: &AbstractState) -> bool {
+    pub(in crate::abstraction) fn has_guessed_a_put(&self, state: &AbstractState) -> bool {
         if let Focus::NextGet { has_guessed_a_put, .. } = state.focus {
             return has_guessed_a_put;
         }
@@ -91,14 +99,25 @@ impl Abstraction {
     }
 
     /// Whether silent merges stand for this message.
-    pub(super) fn is_silent(&self, caches: &mut Caches, focus: Focus, packet: Packet) -> bool {
+    pub(in crate::abstraction) fn is_silent(
+        &self,
+        caches: &mut Caches,
+        focus: Focus,
+        packet: Packet,
+    ) -> bool {
         let facts = self.facts(caches, packet);
         facts.role == Role::Repair
             || (facts.role != Role::Forward && self.is_guessed_put(focus, facts.request))
     }
 
     /// `host` without its suspects and its guessed puts.
-    pub(super) fn coarsened(&self, caches: &mut Caches, focus: Focus, node: u8, host: u32) -> u32 {
+    pub(in crate::abstraction) fn coarsened(
+        &self,
+        caches: &mut Caches,
+        focus: Focus,
+        node: u8,
+        host: u32,
+    ) -> u32 {
         if !self.is_coarse() {
             return host;
         }
@@ -121,7 +140,11 @@ impl Abstraction {
     }
 
     /// Ends all suspicions of `host`, and drops the requests that `is_meant` selects.
-    pub(super) fn forget(&self, host: &mut Host, is_meant: &dyn Fn(RequestId) -> bool) {
+    pub(in crate::abstraction) fn forget(
+        &self,
+        host: &mut Host,
+        is_meant: &dyn Fn(RequestId) -> bool,
+    ) {
         for timer in Vec::from_iter(host.timers.iter().copied()) {
             match (timer, &mut host.process) {
                 (Timer::Request(id) | Timer::Straggler(id), Process::Up(node)) if is_meant(id) => {
@@ -137,7 +160,7 @@ impl Abstraction {
     }
 
     /// Whether the answer to the present get of `client` could violate an open property.
-    pub(super) fn is_judged(&self, state: &AbstractState, client: usize) -> bool {
+    pub(in crate::abstraction) fn is_judged(&self, state: &AbstractState, client: usize) -> bool {
         let memory = &self.script(state, client).memory;
         self.open.iter().any(|property| match property {
             Property::Regular | Property::Linearizable => true,
@@ -151,7 +174,7 @@ impl Abstraction {
     }
 
     /// Makes the next get of `client` the real one. In this step many states become one.
-    pub(super) fn focus_on_get(
+    pub(in crate::abstraction) fn focus_on_get(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -197,7 +220,7 @@ impl Abstraction {
         self.set_scene(&mut state.real, scene);
     }
 
-    pub(super) fn steps_of_the_get(
+    pub(in crate::abstraction) fn steps_of_the_get(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -226,7 +249,11 @@ impl Abstraction {
         }
     }
 
-    pub(super) fn coordinates_the_get(&self, state: &AbstractState, node: u8) -> bool {
+    pub(in crate::abstraction) fn coordinates_the_get(
+        &self,
+        state: &AbstractState,
+        node: u8,
+    ) -> bool {
         let Focus::Get { client } = state.focus else { return false };
         self.script(state, client.into())
             .waiting

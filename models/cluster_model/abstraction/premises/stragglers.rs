@@ -5,19 +5,19 @@
 //! must have the same effects at both, and they must end equal, apart from merges. Gets with the same id and the same effect on
 //! their own node are of one *sort*. One get of each sort is taken to each later state.
 
-use super::Abstraction;
-use super::backups::keep_in_buffer;
 use super::commutes::request_of;
-use super::met::Met;
-use super::roles::Role;
+use crate::abstraction::Abstraction;
+use crate::abstraction::backups::keep_in_buffer;
+use crate::abstraction::met::Met;
+use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, GoesOn, PremiseError, each, ensure};
 use crate::properties::shown::objects;
 use crate::state::event::{self, Event};
 use crate::state::hashed::fingerprint;
 use crate::state::plan::client_of;
-use crate::state::{Envelope, Hashed, Host};
+use crate::state::{Hashed, Host};
 use dynamo_engine::Threads;
-use dynamo_protocol::door::{Ambient, Effect, Timer};
+use dynamo_protocol::door::{Effect, Timer};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message::AnyLayout;
 use dynamo_protocol::node::OpenRequest;
@@ -198,18 +198,6 @@ impl Abstraction {
             })?;
         }
         Ok(())
-    }
-
-    /// The events in which `answer` reaches `host` from each replica that it still waits for.
-    pub(super) fn arrivals(&self, host: &Host, answer: &AnyLayout) -> Vec<Event> {
-        let Some(node) = host.up() else { return Vec::new() };
-        let event = |from| {
-            let (to, view, message) = (node.id(), node.view(), answer.clone().into());
-            let envelope = Envelope { from, to, view, message, orphan: false, dying: 0 };
-            Event::Message(Hashed::new(envelope), Ambient::default())
-        };
-        let peers = self.nodes().map(|from| NodeId(from.into()));
-        peers.filter(|from| node.waits_for(*from)).map(event).collect()
     }
 }
 

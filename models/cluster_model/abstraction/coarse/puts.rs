@@ -1,23 +1,23 @@
 //! In the coarse form, **one put is real.** Each other put makes its version with the protocol code, at any coordinator.
-//! Its node then forgets it, and silent merges spread the version. It leaves no new hint (`hints.rs`). Fewer copies of
+//! Its node then forgets it, and silent merges spread the version. It leaves no new hint (`premises/hints.rs`). Fewer copies of
 //! the other puts make it only harder for the real put to survive, and to be read. A forwarded put stays
 //! in flight, because a later step can overtake it.
 
-use super::caches::{Caches, cached};
 use super::focus::Focus;
-use super::hints::restore_hint;
-use super::steps::Meet;
-use super::{AbstractState, Abstraction};
+use crate::abstraction::caches::{Caches, cached};
+use crate::abstraction::steps::Meet;
+use crate::abstraction::{AbstractState, Abstraction};
 use crate::packed::PackedAction;
 use crate::packed::cache::key;
 use crate::packed::parts::Packet;
-use crate::state::Action;
-use dynamo_protocol::store::{RecordKey, Store as _};
+use crate::state::{Action, Host, Process};
+use dynamo_protocol::door::Timer;
+use dynamo_protocol::store::{Durability, RecordKey, Store as _};
 use dynamo_scenario::{Fault, Kind, Schedule};
 
 impl Abstraction {
     /// Takes a client's action that is not part of a guessed get.
-    pub(super) fn step_of_a_put(
+    pub(in crate::abstraction) fn step_of_a_put(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -91,7 +91,7 @@ impl Abstraction {
 
     /// `new` without the hints that a guessed put has added to `old` in `action`. A hint that it has
     /// changed stays, because it may have held the real put.
-    pub(super) fn without_new_hints(
+    pub(in crate::abstraction) fn without_new_hints(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -128,4 +128,17 @@ impl Abstraction {
             _ => false,
         }
     }
+}
+
+/// Gives `new` the hint `name` as `old` has it, with its timer.
+pub(in crate::abstraction) fn restore_hint(new: &mut Host, old: &Host, name: RecordKey) {
+    let (Process::Up(node), &RecordKey::Hint { home, .. }) = (&mut new.process, &name) else {
+        return;
+    };
+    match old.disk().get(&name) {
+        Some(hint) => node.store_mut().put(name, hint, Durability::Durable),
+        None => node.store_mut().remove(&name, Durability::Durable),
+    }
+    new.timers.remove(&Timer::Handoff(home));
+    new.timers.extend(old.timers.get(&Timer::Handoff(home)));
 }

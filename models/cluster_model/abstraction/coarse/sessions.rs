@@ -4,9 +4,9 @@
 //! session is then only a name, with one exception: a node with a new disk refuses the sessions that have
 //! begun. Here that node takes every put, and any put may fail without an effect instead (`puts.rs`).
 //!
-//! `commutes.rs` checks that the records change no step in another way, and never the probe of a new client.
+//! `premises/commutes.rs` checks that the records change no step in another way, and never the probe of a new client.
 
-use super::Abstraction;
+use crate::abstraction::Abstraction;
 use crate::state::event::Event;
 use crate::state::{Disk, Host};
 use dynamo_protocol::door::Effect;
@@ -15,12 +15,12 @@ use dynamo_protocol::message::{Answer, AnyLayout, Message};
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
 
 impl Abstraction {
-    pub(super) fn has_needless_sessions(&self, host: &Host) -> bool {
+    pub(in crate::abstraction) fn has_needless_sessions(&self, host: &Host) -> bool {
         self.is_coarse() && records(host.disk()).next().is_some()
     }
 
     /// Whether the records of `host` rightly keep it from the put in `event`.
-    pub(super) fn declines_put(&self, host: &Host, event: &Event) -> bool {
+    pub(in crate::abstraction) fn declines_put(&self, host: &Host, event: &Event) -> bool {
         let Some(id) = event.request().filter(|_| self.is_coarse()) else { return false };
         // The search has met this put in another run, or its client has in truth begun a new session.
         let record = host.disk().get(&RecordKey::Session(id.client));
@@ -40,7 +40,7 @@ impl Abstraction {
 }
 
 /// Whether a node without records has at most that of the put in `event` after it.
-pub(super) fn records_only_its_put(after: &Host, event: &Event) -> bool {
+pub(in crate::abstraction) fn records_only_its_put(after: &Host, event: &Event) -> bool {
     after.disk().records().all(|it| match it {
         (&RecordKey::Session(client), &Record::Session(sequence)) => {
             event.request() == Some(RequestId { client, sequence })
@@ -65,7 +65,7 @@ fn records(disk: &Disk) -> impl Iterator<Item = &RecordKey> {
         .filter(|name| matches!(name, RecordKey::Session(_) | RecordKey::Sessions))
 }
 
-pub(super) fn forget_sessions(disk: &mut Disk) {
+pub(in crate::abstraction) fn forget_sessions(disk: &mut Disk) {
     for name in Vec::from_iter(records(disk).cloned()) {
         disk.remove(&name, Durability::Durable);
     }

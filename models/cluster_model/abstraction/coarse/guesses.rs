@@ -1,15 +1,15 @@
 //! The answers that the coarse form guesses. A guessed put that needs a second replica fails. A guessed
 //! get fails, or returns what the protocol code makes of any two objects of the pool.
 //!
-//! A real get has three more effects. Its repair is a silent merge (`reads.rs`). Its faults only take
+//! A real get has three more effects. Its repair is a silent merge (`premises/reads.rs`). Its faults only take
 //! runs away. And `suspects.rs` allows the suspicions that it leaves.
 //!
 //! For `linearizable`, a guess begins and ends in two steps, and is regular. The first get that is
 //! not regular can be the real one, and is then not linearizable either.
 
-use super::caches::{Caches, cached};
-use super::steps::Meet;
-use super::{AbstractState, Abstraction};
+use crate::abstraction::caches::{Caches, cached};
+use crate::abstraction::steps::Meet;
+use crate::abstraction::{AbstractState, Abstraction};
 use crate::packed::cache::key;
 use crate::state::event::Event;
 use crate::state::plan::request_id;
@@ -23,14 +23,18 @@ use dynamo_scenario::Property;
 
 /// The clients and the history after a guess.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) struct Guess {
+pub(in crate::abstraction) struct Guess {
     scene: u32,
     is_linearizable: bool,
 }
 
 impl Abstraction {
     /// Whether a guess only lets other steps happen, so that it can come before them all.
-    pub(super) fn is_idle_guess(&self, state: &AbstractState, client: usize) -> bool {
+    pub(in crate::abstraction) fn is_idle_guess(
+        &self,
+        state: &AbstractState,
+        client: usize,
+    ) -> bool {
         client < self.model().plan().clients()
             && !self.is_judged(state, client)
             && !self.is_answer_read(state, client)
@@ -48,7 +52,7 @@ impl Abstraction {
     }
 
     /// Takes the next step of the guessed request of `client`. The final read is never guessed.
-    pub(super) fn guess(
+    pub(in crate::abstraction) fn guess(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -103,7 +107,7 @@ impl Abstraction {
     }
 
     /// The request that a guess has begun between two states.
-    pub(super) fn guessed_call(
+    pub(in crate::abstraction) fn guessed_call(
         &self,
         before: &AbstractState,
         after: &AbstractState,

@@ -1,5 +1,5 @@
 //! Checks that the protocol code meets the assumptions (*premises*) of the over-approximating
-//! model. The check runs after a search, on everything that the search has visited (`met.rs`). The
+//! model. The check runs after a search, on everything that the search has visited (`abstraction/met.rs`). The
 //! premises are:
 //!
 //! 1. **Repair only merges.** The model replaces repair messages by background merges. The check
@@ -13,15 +13,22 @@
 //! 4. **A restart after a crash does not depend on when it happens.**
 //! 5. **A store only merges, and a node makes progress** (`progress.rs`).
 //! 6. **A late response changes nothing** (`packed/late.rs`).
-//! 7. In the coarse form, **an open request leaves the steps of another alone** (`isolation.rs`), and the
-//!    copy of a put for a fallback only adds to its hints (`hints.rs`).
+//! 7. In the coarse form, **an open request leaves the steps of another alone** (`isolation.rs`, `stages.rs`),
+//!    and the copy of a put for a fallback only adds to its hints (`hints.rs`).
 //!
 //! Premise 3 is checked only against a node's next step.
 
-use super::Abstraction;
-use super::met::{InPool, Met};
-use super::roles::Role;
-use super::stragglers::late_copies;
+mod commutes;
+mod hints;
+mod isolation;
+mod progress;
+mod reads;
+mod stages;
+mod stragglers;
+
+use crate::abstraction::Abstraction;
+use crate::abstraction::met::{InPool, Met};
+use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, GoesOn, each, ensure};
 use crate::state::event::{self, Event};
 use crate::state::{Envelope, Hashed, Host};
@@ -33,8 +40,9 @@ use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet};
+use stragglers::late_copies;
 
-pub(super) type Packets = BTreeSet<Hashed<Envelope>>;
+type Packets = BTreeSet<Hashed<Envelope>>;
 
 impl Abstraction {
     /// Checks that the protocol code meets the assumptions (*premises*) of this over-approximating
@@ -250,12 +258,12 @@ impl Abstraction {
 
 /// Describes what background repair is allowed to do at one node: the states that the node may
 /// reach, and the objects that it may send.
-pub(super) struct Site<'a> {
-    pub(super) node: NodeId,
+struct Site<'a> {
+    node: NodeId,
     /// The states that the node can reach by merging objects in the background, or by ending
-    /// suspicions (`silent.rs`). The first entry is the current state.
-    pub(super) closure: Vec<&'a Host>,
-    pub(super) objects: &'a [(Key, Object, u128)],
+    /// suspicions (`abstraction/silent.rs`). The first entry is the current state.
+    closure: Vec<&'a Host>,
+    objects: &'a [(Key, Object, u128)],
 }
 
 impl Site<'_> {
@@ -265,7 +273,7 @@ impl Site<'_> {
     /// Adds the messages to `sent`, so that the caller checks them next. Two kinds are not added.
     /// Responses are skipped, because `late.rs` checks them. Pages of
     /// data for a node that lost its disk are skipped, because the search delivers them explicitly.
-    pub(super) fn sends(
+    fn sends(
         &self,
         effects: &Effects,
         is_allowed: impl Fn(&Envelope) -> bool,

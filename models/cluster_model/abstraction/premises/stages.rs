@@ -10,9 +10,9 @@
 //!
 //! All pairs would take far longer than the coarse form. So steps that differ only in their objects count as one.
 
-use super::Abstraction;
 use super::isolation::{said, set_disk};
-use super::suspects::Peers;
+use crate::abstraction::Abstraction;
+use crate::abstraction::coarse::suspects::Peers;
 use crate::packed::premise::{Checked, GoesOn, each, ensure};
 use crate::state::event::Event;
 use crate::state::hashed::{fingerprint, long_fingerprint};

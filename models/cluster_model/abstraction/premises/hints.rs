@@ -1,15 +1,16 @@
 //! The coarse form leaves out the hints of guessed puts, so the real put never meets one. These premises
 //! check on single nodes that two hints do not disturb each other.
 
-use super::Abstraction;
+use crate::abstraction::Abstraction;
+use crate::abstraction::coarse::puts::restore_hint;
 use crate::properties::shown::objects;
 use crate::state::event::{self, Event, Handled};
-use crate::state::{Envelope, Hashed, Host, Process};
+use crate::state::{Envelope, Hashed, Host};
 use dynamo_protocol::door::{Ambient, Timer};
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::merkle::Hash;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
-use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
+use dynamo_protocol::store::{Record, RecordKey, Store as _};
 use dynamo_protocol::versions::Object;
 
 impl Abstraction {
@@ -61,17 +62,4 @@ pub(super) fn keeps_its_put(step: &Handled) -> bool {
 fn all_of(host: &Host, key: &Key) -> Option<Object> {
     let held = objects(host.disk()).filter(|it| it.0 == key).map(|it| it.1.clone());
     held.reduce(|all, it| all.merge(&it))
-}
-
-/// Gives `new` the hint `name` as `old` has it, with its timer.
-pub(super) fn restore_hint(new: &mut Host, old: &Host, name: RecordKey) {
-    let (Process::Up(node), &RecordKey::Hint { home, .. }) = (&mut new.process, &name) else {
-        return;
-    };
-    match old.disk().get(&name) {
-        Some(hint) => node.store_mut().put(name, hint, Durability::Durable),
-        None => node.store_mut().remove(&name, Durability::Durable),
-    }
-    new.timers.remove(&Timer::Handoff(home));
-    new.timers.extend(old.timers.get(&Timer::Handoff(home)));
 }

@@ -4,10 +4,10 @@
 //!
 //! The second check ignores steps that store a new hint, because a late copy of a put can re-create
 //! a hint that was already handed off. This could repeat for ever only if some node sent copies for
-//! ever. The convergence check in `judge.rs` rules that out, but only for one order of steps.
+//! ever. The convergence check in `abstraction/judge.rs` rules that out, but only for one order of steps.
 
-use super::Abstraction;
-use super::met::Met;
+use crate::abstraction::Abstraction;
+use crate::abstraction::met::Met;
 use crate::packed::premise::{Checked, ensure};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,16 +10,21 @@
 //! | `guesses.rs` | all gets but one |
 //! | `suspects.rs` | whom a node suspects. So this form also covers missed heartbeats |
 //! | `sessions.rs` | the records of client sessions |
-//! | `losses.rs` | the sides of a partition |
-//! | `chores.rs` | the order of a refill's empty pages |
+//! | `abstraction/losses.rs` | the sides of a partition |
+//! | `abstraction/chores.rs` | the order of a refill's empty pages |
 //!
-//! `isolation.rs` and `stages.rs` check the further premises. A violation here is only a candidate. If no real run
+//! The last premise in `premises/` is that of this form. A violation here is only a candidate. If no real run
 //! confirms it, the usual form of the abstraction has its turn.
 
-use super::caches::Caches;
-use super::focus::Focus;
-use super::steps::Meet;
-use super::{AbstractState, Abstraction, has_fallbacks};
+pub(super) mod focus;
+pub(super) mod guesses;
+pub(super) mod puts;
+pub(super) mod sessions;
+pub(super) mod suspects;
+
+use crate::abstraction::caches::Caches;
+use crate::abstraction::steps::Meet;
+use crate::abstraction::{AbstractState, Abstraction, has_fallbacks};
 use crate::packed::PackedAction;
 use crate::rules::ClusterModel;
 use crate::state::Action;
@@ -29,6 +34,7 @@ use dynamo_scenario::internal::let_faults_end;
 use dynamo_scenario::{
     Batches, Durability, Fault, FaultMode, Kind, Op, Property, ReadRepair, Versioning,
 };
+use focus::Focus;
 
 /// The puts whose messages a search of the coarse form follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

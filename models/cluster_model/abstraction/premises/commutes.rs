@@ -4,9 +4,9 @@
 //! This module swaps each such step with the node's next step. Both orders must give the same
 //! messages, answers and node state.
 
-use super::Abstraction;
-use super::met::Met;
-use super::roles::Role;
+use crate::abstraction::Abstraction;
+use crate::abstraction::met::Met;
+use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, GoesOn, each, ensure};
 use crate::state::event::{Event, Handled};
 use crate::state::hashed::fingerprint;

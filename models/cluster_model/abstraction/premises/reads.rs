@@ -3,10 +3,10 @@
 //! The read begins at each idle node at which the search could have begun it. All other replicas then
 //! return one object of the pool, or no object, or stay silent. Its messages go on to premise 1.
 
-use super::Abstraction;
-use super::premises::Site;
-use super::roles::Role;
+use super::Site;
 use super::stragglers::late_copies;
+use crate::abstraction::Abstraction;
+use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, ensure};
 use crate::state::event::Event;
 use crate::state::{Envelope, Hashed, Host};

@@ -1,14 +1,14 @@
 //! In the coarse form no node stores a suspicion. Its suspects are chosen before each step that reads
-//! them, and `isolation.rs` checks that no other step does.
+//! them, and `premises/isolation.rs` checks that no other step does.
 //!
-//! A node may suspect a peer if a fault explains that, as for a lost message (`losses.rs`). A crash, a
+//! A node may suspect a peer if a fault explains that, as for a lost message (`abstraction/losses.rs`). A crash, a
 //! lost disk and a partition do so by missed heartbeats. A dropped message and an early timeout do so
 //! by a request that has timed out, whether real or guessed.
 
-use super::caches::{Caches, cached};
 use super::focus::Focus;
-use super::roles::Role;
-use super::{AbstractState, Abstraction};
+use crate::abstraction::caches::{Caches, cached};
+use crate::abstraction::roles::Role;
+use crate::abstraction::{AbstractState, Abstraction};
 use crate::packed::PackedAction;
 use crate::packed::cache::key;
 use crate::state::event::{self, Event};
@@ -21,10 +21,10 @@ use dynamo_scenario::{Fault, Kind, Op};
 use smallvec::SmallVec;
 
 /// A set of nodes, as bits.
-pub(super) type Peers = u8;
+pub(in crate::abstraction) type Peers = u8;
 
 impl Abstraction {
-    pub(super) fn reads_suspects(&self, action: PackedAction) -> bool {
+    pub(in crate::abstraction) fn reads_suspects(&self, action: PackedAction) -> bool {
         self.is_coarse()
             && match action.kind {
                 Kind::Call | Kind::FinalRead => true,
@@ -35,7 +35,7 @@ impl Abstraction {
     }
 
     /// Like [`Self::reads_suspects`], for the event of an action.
-    pub(super) fn may_read_suspects(&self, event: &Event) -> bool {
+    pub(in crate::abstraction) fn may_read_suspects(&self, event: &Event) -> bool {
         match event {
             Event::Request(..) => true,
             Event::Timer(Timer::Request(_) | Timer::Straggler(_)) => self.has_fallbacks,
@@ -45,7 +45,7 @@ impl Abstraction {
     }
 
     /// Like [`Self::lazily`], for each set of suspects.
-    pub(super) fn with_any_suspects(
+    pub(in crate::abstraction) fn with_any_suspects(
         &self,
         caches: &mut Caches,
         state: &AbstractState,
@@ -179,17 +179,23 @@ impl Abstraction {
         (long_fingerprint(&(host, sent, effects.0)), recipients)
     }
 
-    pub(super) fn peers_of(&self, node: u8) -> Peers {
+    pub(in crate::abstraction) fn peers_of(&self, node: u8) -> Peers {
         ((1 << self.nodes().end) - 1) & !(1 << node)
     }
 
-    pub(super) fn suspect(&self, host: &mut Host, peers: Peers) {
+    pub(in crate::abstraction) fn suspect(&self, host: &mut Host, peers: Peers) {
         for peer in members(peers) {
             host.take(self.model().variant(), &Event::Suspect(NodeId(peer.into())));
         }
     }
 
-    pub(super) fn suspecting(&self, caches: &mut Caches, node: u8, host: u32, peers: Peers) -> u32 {
+    pub(in crate::abstraction) fn suspecting(
+        &self,
+        caches: &mut Caches,
+        node: u8,
+        host: u32,
+        peers: Peers,
+    ) -> u32 {
         if peers == 0 {
             return host;
         }
@@ -203,12 +209,12 @@ impl Abstraction {
 
     /// Without fallbacks and levels, a suspicion only chooses the owner that gets a forwarded put.
     /// Allowing every suspicion then takes fewer states than explaining each.
-    pub(super) fn suspects_freely(&self) -> bool {
+    pub(in crate::abstraction) fn suspects_freely(&self) -> bool {
         self.is_coarse() && !self.has_fallbacks && self.model().scenario().levels().next().is_none()
     }
 
     /// Lets `node` have its present suspects again later.
-    pub(super) fn remember_suspects(&self, state: &mut AbstractState, node: u8) {
+    pub(in crate::abstraction) fn remember_suspects(&self, state: &mut AbstractState, node: u8) {
         let suspects = self.host(state, node).up().into_iter().flat_map(|it| it.suspects());
         state.lossy = state.lossy.with_suspects(node, suspects.fold(0, |set, it| set | 1 << it.0));
     }
@@ -276,7 +282,7 @@ impl Abstraction {
         owners.fold(0, |set, it| set | 1 << it.0)
     }
 
-    pub(super) fn most_faults(&self) -> u8 {
+    pub(in crate::abstraction) fn most_faults(&self) -> u8 {
         self.model().faults().budgets.total() + self.model().down().nodes().count() as u8
     }
 }
