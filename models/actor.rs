@@ -4,9 +4,9 @@
 //! The actor contains no protocol logic. It passes each event to [`Node::handle`], saves what is
 //! durable, and then turns the effects into Stateright's commands.
 
+use crate::cluster_model::stateright::{Msg, OwnedTimer};
 use crate::cluster_model::{ClusterModel, Disk, ModelError, Variant, expire};
 use crate::scenario::Scenario;
-use crate::stateright::{Msg, OwnedTimer};
 use ::stateright::actor::{Actor, Id, Out};
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Ambient, Delay, Effect, Effects, Input, Start, Timer};

@@ -21,6 +21,10 @@
 mod actor;
 #[cfg(feature = "stateright")]
 mod actor_model;
+#[cfg(feature = "stateright")]
+mod actor_search;
+#[cfg(feature = "stateright")]
+mod actor_state;
 #[doc(hidden)]
 pub mod analyses;
 pub mod check;

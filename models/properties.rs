@@ -10,13 +10,12 @@
 //! `converges` is not checked with Stateright's `eventually`. In Stateright 0.31, `eventually`
 //! misses cycles, and its result depends on the order of actions.
 
-use crate::actor_model::{ActorCluster, ActorState};
+use crate::actor_state::ActorState;
 use crate::cluster_model::ClusterModel;
 use crate::scenario::{Mechanism, Property};
-use crate::search::{Goal, Space};
+use crate::search::{Goal, Marks, Space};
 use crate::snapshot::Snapshot;
-use crate::stateright::numbered::{Numbered, numbered};
-use ::stateright::Expectation;
+use ::stateright::{Expectation, Model};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -27,7 +26,7 @@ const MAX_OWN: usize = 16;
 pub(crate) enum Claim {
     Holds(Property),
     Reaches(Mechanism),
-    /// Asks for a single run that exercises all protocol mechanisms in [`ActorCluster::goal`].
+    /// Asks for a single run that exercises all protocol mechanisms in `ActorCluster::goal`.
     Goal,
     /// The outcome that the scenario seeks.
     Outcome,
@@ -57,8 +56,8 @@ impl UserProperty {
         }
     }
 
-    pub(crate) fn is_true(&self, actors: &ActorCluster, state: &ActorState) -> bool {
-        let (keys, reads_messages) = (actors.cluster.plan().keys(), &*self.reads_messages);
+    pub(crate) fn is_true(&self, cluster: &ClusterModel, state: &ActorState) -> bool {
+        let (keys, reads_messages) = (cluster.plan().keys(), &*self.reads_messages);
         (self.condition)(&Snapshot { state, keys, reads_messages })
     }
 
@@ -100,6 +99,23 @@ impl Claim {
             .collect()
     }
 
+    /// Evaluates the claim in one state. `goal` has the mechanisms of [`Claim::Goal`].
+    pub(crate) fn is_true(&self, cluster: &ClusterModel, goal: Marks, state: &ActorState) -> bool {
+        match self {
+            Claim::Holds(Property::Converges) => {
+                let has_to_happen = |action| cluster.duty(&state.cluster, action).is_some();
+                !state.cluster.network.is_empty()
+                    || cluster.actions(&state.cluster).iter().any(has_to_happen)
+                    || cluster.goal(&state.cluster) != Goal::Missed
+            }
+            Claim::Holds(property) => !state.cluster.violated.has(*property),
+            Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
+            Claim::Goal => state.reached.include(goal),
+            Claim::Outcome => state.cluster.violated.has(Property::Linearizable),
+            Claim::User(own) => own.is_true(cluster, state),
+        }
+    }
+
     /// The flag of the cluster model that a discovery of this claim stands for.
     pub(crate) fn flag(&self) -> Option<Property> {
         match self {
@@ -121,64 +137,35 @@ impl Claim {
     }
 }
 
-impl Numbered for ActorCluster {
-    fn is_true(&self, number: usize, state: &ActorState) -> bool {
-        match &self.claims[number] {
-            Claim::Holds(Property::Converges) => {
-                let has_to_happen = |action| self.duty(state, action).is_some();
-                !state.cluster.network.is_empty()
-                    || self.cluster.actions(&state.cluster).iter().any(has_to_happen)
-                    || self.goal(state) != Goal::Missed
-            }
-            Claim::Holds(property) => !state.cluster().violated.has(*property),
-            Claim::Reaches(mechanism) => state.reached.has(*mechanism as u32),
-            Claim::Goal => state.reached.include(self.goal),
-            Claim::Outcome => state.cluster.violated.has(Property::Linearizable),
-            Claim::User(own) => own.is_true(self, state),
-        }
-    }
+/// A model whose properties are closures. Stateright accepts only plain functions, which cannot
+/// capture data. So each property gets a separate function that looks up the closure by a fixed index.
+pub(crate) trait Numbered: Model {
+    /// Evaluates the condition of the property with this number.
+    fn is_true(&self, number: usize, state: &Self::State) -> bool;
 }
 
-impl ActorCluster {
-    /// Adds an invariant: a condition that must be true in every state.
-    ///
-    /// # Panics
-    /// If the name is already in use, or the model already has 16 user-defined properties and
-    /// goals.
-    #[must_use]
-    pub fn always(
-        self,
-        name: &'static str,
-        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
-    ) -> ActorCluster {
-        self.with(UserProperty::new(name, false, condition))
-    }
+/// The maximum number of properties in one model.
+pub(crate) const MAX_PROPERTIES: usize = 64;
 
-    /// Adds a goal: a condition that must be true in some state. Panics in the same cases as
-    /// [`ActorCluster::always`].
-    #[must_use]
-    pub fn sometimes(
-        self,
-        name: &'static str,
-        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
-    ) -> ActorCluster {
-        self.with(UserProperty::new(name, true, condition))
+/// Builds a Stateright property for each pair of expectation and name in `headings`. The condition
+/// of the n-th property calls [`Numbered::is_true`] with n.
+///
+/// # Panics
+/// If there are more than [`MAX_PROPERTIES`].
+pub(crate) fn numbered<M: Numbered>(
+    headings: impl Iterator<Item = (Expectation, &'static str)>,
+) -> Vec<::stateright::Property<M>> {
+    macro_rules! conditions {
+        ($($number:literal)*) => { [$(|model, state| model.is_true($number, state)),*] };
     }
-
-    pub(crate) fn with(mut self, own: UserProperty) -> ActorCluster {
-        let earlier = self.claims.iter().filter_map(|claim| match claim {
-            Claim::User(own) => Some(own.clone()),
-            _ => None,
-        });
-        if let Some(why) = UserProperty::refusal(&Vec::from_iter(earlier.chain([own.clone()]))) {
-            panic!("`{}`: {why}", own.name);
-        }
-        self.keep_answers();
-        self.claims.push(Claim::User(own));
-        self
-    }
-
-    pub(crate) fn stateright_properties(&self) -> Vec<::stateright::Property<ActorCluster>> {
-        numbered(self.claims.iter().map(Claim::heading))
-    }
+    let conditions: [fn(&M, &M::State) -> bool; MAX_PROPERTIES] = conditions!(
+        0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
+        32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63
+    );
+    let property = |(number, (expectation, name)): (usize, _)| ::stateright::Property {
+        expectation,
+        name,
+        condition: conditions[number],
+    };
+    headings.enumerate().map(property).collect()
 }

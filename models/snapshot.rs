@@ -1,6 +1,6 @@
 //! The view of a state that user-defined properties inspect.
 
-use crate::actor_model::ActorState;
+use crate::actor_state::ActorState;
 use crate::cluster_model::{Disk, Envelope, client_of};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::Stage;

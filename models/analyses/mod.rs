@@ -14,8 +14,11 @@
 //! | `moment` | turns the state of a key in a real cluster into a scenario |
 //! | `situation` | compares the steps of real nodes with those of a state space |
 
+mod compat;
 pub mod families;
 pub mod incident;
+#[doc(hidden)]
+pub mod internal;
 pub mod moment;
 pub mod museum;
 pub mod promises;

@@ -24,7 +24,7 @@ use std::str::FromStr;
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::Way;
+pub use super::compat::Way;
 
 /// A configuration: one row of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

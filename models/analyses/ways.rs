@@ -9,7 +9,7 @@ use std::time::Duration;
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::ways::How;
+pub use super::compat::How;
 
 /// A set of faults that breaks a property, with a run that has exactly these faults.
 #[derive(Clone, Debug)]

@@ -18,7 +18,7 @@ use crate::scenario::internal::refit;
 use crate::scenario::{Property, Scenario, Sought, Switch};
 use crate::search::{Exploration, Limits, Marks, Progress, Spill, Team};
 #[cfg(feature = "stateright")]
-use crate::stateright::{self, Snapshot, UserProperty};
+use crate::{actor_search, properties::UserProperty, snapshot::Snapshot};
 use dynamo_protocol::door::{Effects, Input};
 use dynamo_protocol::node::Node;
 use std::collections::BTreeSet;
@@ -395,7 +395,7 @@ fn search_with(
 ) -> Exploration<Action> {
     #[cfg(feature = "stateright")]
     if let Some(order) = engine.order() {
-        return stateright::run(model.clone(), asked, order, limits, report);
+        return actor_search::run(model.clone(), asked, order, limits, report);
     }
     assert_eq!(engine, Engine::DynamoDfs);
     model.search_depth_first(asked, limits, report)

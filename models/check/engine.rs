@@ -53,7 +53,9 @@ impl Engine {
             Engine::Dynamo => true,
             Engine::DynamoDfs => can_judge_depth_first(property),
             #[cfg(feature = "stateright")]
-            Engine::StaterightBfs | Engine::StaterightDfs => crate::stateright::can_judge(property),
+            Engine::StaterightBfs | Engine::StaterightDfs => {
+                crate::actor_search::can_judge(property)
+            }
         }
     }
 }

@@ -18,8 +18,6 @@ pub use super::word::empty::has_sought_all_witnesses;
 pub use super::word::header::Label;
 pub use super::word::known::{Known, Theorem};
 pub use super::word::method::method_line;
-pub use crate::analyses::promises::scope::without_forwarding;
-pub use crate::analyses::why::words::brief_ending;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
     report.conclusions()

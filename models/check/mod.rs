@@ -13,6 +13,8 @@
 mod ahead;
 mod builder;
 pub(crate) mod choose;
+#[doc(hidden)]
+mod compat;
 mod deadline;
 mod delays;
 mod engine;
@@ -55,9 +57,7 @@ use std::time::Duration;
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::check::{
-    How, check_depth_first, check_spilled, check_watched, refute_in_part, repair,
-};
+pub use compat::{How, check_depth_first, check_spilled, check_watched, refute_in_part, repair};
 
 /// The result for one property. `Holds` is not a general proof: it applies only to the cluster,
 /// requests and faults of the scenario.

@@ -5,9 +5,9 @@ use crate::cluster_model::internal::model_like;
 use crate::cluster_model::{Action, Class, ClusterModel, State};
 use crate::scenario::{OutcomeClaim, Property, Scenario, Sought};
 use crate::search::{Marks, Space};
-#[cfg(feature = "stateright")]
-use crate::stateright::{ActorCluster, ActorState, UserProperty};
 use crate::trace::Trace;
+#[cfg(feature = "stateright")]
+use crate::{actor_model::ActorCluster, actor_state::ActorState, properties::UserProperty};
 
 /// Each goal has its own model, which records what the goal reads.
 #[derive(Clone)]
@@ -137,7 +137,9 @@ impl Monitor {
             Monitor::Flag { state, flag, .. } => state.violated.has(*flag),
             Monitor::Mechanisms { wanted, of_last_step, .. } => of_last_step.include(*wanted),
             #[cfg(feature = "stateright")]
-            Monitor::Own { actors, state, own } => own.is_true(actors, state) == own.is_goal,
+            Monitor::Own { actors, state, own } => {
+                own.is_true(&actors.cluster, state) == own.is_goal
+            }
         }
     }
 }

@@ -4,23 +4,21 @@
 //! |---|---|---|
 //! | actor | [`ActorCluster`], of [`NodeActor`]s | Stateright's `ActorModel` |
 //! | cluster | [`ClusterModel`](crate::cluster_model::ClusterModel) | the model itself, with a cache |
+//!
+//! In the source, `explorer/` has the [`Explorer`], [`json`] the wire format of spawned actors, and
+//! `compat.rs` the names of earlier releases.
 
-mod actor_space;
-mod checker;
-pub(crate) mod explorer;
-pub(crate) mod history;
+#[doc(hidden)]
+mod compat;
+mod explorer;
 pub mod json;
-pub(crate) mod numbered;
-mod passes;
-pub(crate) mod steps;
 
 pub use crate::actor::{LocalEvent, NodeActor, NodeState};
-pub use crate::actor_model::{ActorCluster, ActorState};
+pub use crate::actor_model::ActorCluster;
+pub use crate::actor_search::{Order, can_judge, run};
+pub use crate::actor_state::ActorState;
 pub use crate::cluster_model::stateright::{EXPLORE_EVERYTHING, Judged, Msg, OwnedTimer};
-#[doc(hidden)]
-pub use crate::compat::stateright::*;
-pub(crate) use crate::properties::UserProperty;
 pub use crate::snapshot::{Snapshot, Stored};
-pub use checker::{Order, can_judge, check, run};
+#[doc(hidden)]
+pub use compat::*;
 pub use explorer::{Encodes, Explorer, ExplorerError, free_address, listen};
-pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};

@@ -2,14 +2,16 @@
 
 use super::caches::Extras;
 use super::searches::Searcher;
+use crate::actor_model::ActorCluster;
+use crate::actor_search::{Order, on_actors, own_on_actors};
 use crate::check::Engine;
 use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
 use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::{Run, Search};
 use crate::cluster_model::{Action, ClusterModel, ModelError};
+use crate::properties::UserProperty;
 use crate::search::Progress;
-use crate::stateright::{ActorCluster, Order, UserProperty, on_actors, own_on_actors};
 
 impl Question<'_> {
     /// Adds the user's properties in each placement. They may tell clients apart, so symmetry is off.

@@ -102,9 +102,9 @@ impl Searcher<'_> {
         let mut done = match (self.record.plan.search.delays(), self.question.actors) {
             #[cfg(feature = "stateright")]
             (delays, Some(_)) => {
-                let actors = crate::stateright::ActorCluster::over(packed, model.clone(), delays);
+                let actors = crate::actor_model::ActorCluster::over(packed, model.clone(), delays);
                 let (run, mut done) =
-                    crate::stateright::example_on_actors(actors, goal, limits, self.progress);
+                    crate::actor_search::example_on_actors(actors, goal, limits, self.progress);
                 done.refuted.extend(run.map(|run| (GOAL, run)));
                 done
             }

@@ -5,7 +5,7 @@ use crate::cluster_model::{self as model, Violated};
 use crate::scenario::{Fault, FaultCounts, Property};
 use crate::search::{self, Duty, Goal, Known, Marks, Spent};
 #[cfg(feature = "stateright")]
-use crate::stateright::{ActorCluster, ActorState};
+use crate::{actor_model::ActorCluster, actor_state::ActorState};
 use dynamo_engine as engine;
 
 /// Forwards the methods that both traits share to `$To`, whose receiver is `$to(self)`.

@@ -1,5 +1,7 @@
 //! The module `explore`, whose searches took a trait of their own. Each function forwards to
 //! [`dynamo_engine::Search`].
+//!
+//! `space.rs` has that trait, and `adapter.rs` translates between it and the trait of the engine.
 
 mod adapter;
 mod space;

@@ -22,8 +22,8 @@ mod verdicts;
 pub use ports::{free_address, listen};
 pub use verdicts::Explorer;
 
-use super::Explorable;
 use crate::cluster_model::Action;
+use crate::compat::explorable::Explorable;
 use crate::search::{Marks, Space};
 use ::stateright::Model;
 use std::net::SocketAddr;

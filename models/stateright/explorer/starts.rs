@@ -8,8 +8,8 @@
 use super::{Encodes, joined};
 use crate::check::choose::goal::Goal;
 use crate::cluster_model::Action;
+use crate::compat::explorable::space;
 use crate::search::{Marks, Space as _};
-use crate::stateright::space;
 use crate::trace::Trace;
 use ::stateright::Model;
 

@@ -13,9 +13,9 @@ use crate::cluster_model::internal::{
     BEYOND_THE_BOUND, WithinBound, explored_diagram, in_flight, refuting,
 };
 use crate::cluster_model::{Action, ClusterModel};
+use crate::compat::explorable::space;
 use crate::scenario::{Property, Sought};
 use crate::search::{Marks, Space as _};
-use crate::stateright::space;
 use crate::trace::{Trace, svg};
 use ::stateright::Model;
 use serde_json::{Value, json};

@@ -1,13 +1,12 @@
 //! Checks scenarios with Stateright's own checkers. They give a second opinion on verdicts and
 //! counts, and a baseline for the speed of our engine.
 
-use super::numbered::{MAX_PROPERTIES, Numbered, numbered};
 use crate::actor_model::ActorCluster;
-use crate::check::{Check, CheckError, Engine, Report};
 use crate::clock::Instant;
 use crate::cluster_model::Violated;
 use crate::cluster_model::stateright::{Judged, properties, with_dummy};
-use crate::scenario::{Property as Question, Scenario, Switch};
+use crate::properties::{MAX_PROPERTIES, Numbered, numbered};
+use crate::scenario::Property as Question;
 use crate::search::{Exploration, Limits, Marks, Progress, Stopped};
 use ::stateright::{Checker, Expectation, Model, Property};
 use std::collections::HashMap;
@@ -125,22 +124,6 @@ impl<M: Judged> Numbered for Watched<M> {
 #[doc(hidden)]
 pub fn can_judge(property: Question) -> bool {
     !property.is_about_continuations()
-}
-
-/// Runs a [`Check`] of the cluster model, using one of Stateright's checkers as the engine.
-#[doc(hidden)]
-pub fn check(
-    scenario: &Scenario,
-    reductions: Switch,
-    order: Order,
-    limits: Limits,
-    report: &mut dyn FnMut(&Progress) -> bool,
-) -> Result<Report, CheckError> {
-    let engine = match order {
-        Order::BreadthFirst => Engine::StaterightBfs,
-        Order::DepthFirst => Engine::StaterightDfs,
-    };
-    Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
 /// Explores a whole model with Stateright's checker. Uses one thread, because results would differ

@@ -1,59 +1,40 @@
-//! The Explorer of a bare model, and the earlier actor model. `stateright::Explorer` and
-//! `ActorCluster` replace them. `Explorer` was released with the bound [`Explorable`], so it still
-//! reaches its model through [`space`].
+//! The Explorer of a bare model, the earlier actor model, and a shorthand for a check. `Explorer`,
+//! `ActorCluster` and `Check` replace them.
+
+#![allow(deprecated)]
 
 pub use crate::cluster_model::stateright::{
     ActorEncoding, DynamoNode, Encoded, EncodedAction, EncodedState, EncodingError, Participant,
     ParticipantState, Saved, observed, seen,
 };
+pub use crate::compat::explorable::Explorable;
 
-use super::explore::{Adapter, Space, explore};
-use crate::cluster_model::{ClusterModel, Violated};
-use crate::scenario::Property;
-use crate::search::{self, Exploration, Limits, Marks, Progress, Stopped};
-use crate::stateright::explorer::front::{self, Corrections};
-use crate::stateright::explorer::{follow, indexes, joined};
-use crate::stateright::{ActorCluster, EXPLORE_EVERYTHING, ExplorerError, Judged as _, listen};
+use super::explorer::front::{self, Corrections};
+use super::explorer::{follow, indexes, joined};
+use super::{EXPLORE_EVERYTHING, ExplorerError, Order, listen};
+use crate::check::{Check, CheckError, Engine, Report};
+use crate::cluster_model::ClusterModel;
+use crate::compat::explorable::space;
+use crate::scenario::{Property, Scenario, Switch};
+use crate::search::{Limits, Progress, Stopped};
 use ::stateright::Model;
 use serde_json::Value;
-use std::fmt::Debug;
-use std::hash::Hash;
 use std::net::SocketAddr;
 
-/// A model that both Stateright's Explorer and our own engine can explore. The cluster model and
-/// both actor models implement this trait.
-pub trait Explorable:
-    Model<
-        State: Debug + Hash + Clone + PartialEq + Send + Sync,
-        Action: Debug + Clone + PartialEq + Send + Sync,
-    > + Space<State = <Self as Model>::State, Action = <Self as Model>::Action>
-    + Clone
-    + Send
-    + Sync
-    + 'static
-{
-    /// Searches with our engine.
-    fn explore(
-        &self,
-        asked: &[Property],
-        limits: Limits,
-        report: &mut dyn FnMut(&Progress) -> bool,
-    ) -> Exploration<<Self as Model>::Action> {
-        explore(self, asked, limits, report)
-    }
-}
-
-impl Explorable for ClusterModel {}
-
-impl Explorable for ActorCluster {}
-
-impl Explorable for Encoded {}
-
-/// The model as a space of the engine.
-pub(crate) fn space<M: Explorable>(
-    model: &M,
-) -> impl search::Space<State = <M as Model>::State, Action = <M as Model>::Action> {
-    Adapter(model)
+/// Runs a [`Check`] of the cluster model, using one of Stateright's checkers as the engine.
+#[doc(hidden)]
+pub fn check(
+    scenario: &Scenario,
+    reductions: Switch,
+    order: Order,
+    limits: Limits,
+    report: &mut dyn FnMut(&Progress) -> bool,
+) -> Result<Report, CheckError> {
+    let engine = match order {
+        Order::BreadthFirst => Engine::StaterightBfs,
+        Order::DepthFirst => Engine::StaterightDfs,
+    };
+    Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
 /// The page at which to open the Explorer.
@@ -158,30 +139,5 @@ pub fn explorer_path<M: Explorable>(model: &M, actions: &[<M as Model>::Action])
     match actions {
         [] => "/#/steps".into(),
         _ => format!("/#/steps/{}", joined(&[vec![0], indexes(&space(model), actions)].concat())),
-    }
-}
-
-/// Lets our own engine explore the actors too, because it finds shortest traces.
-impl Space for Encoded {
-    type State = EncodedState;
-    type Action = EncodedAction;
-
-    fn initial(&self) -> EncodedState {
-        self.init_states().remove(0)
-    }
-
-    fn actions(&self, state: &EncodedState) -> Vec<EncodedAction> {
-        let mut actions = Vec::new();
-        Model::actions(self, state, &mut actions);
-        actions
-    }
-
-    /// Applies an action. If Stateright ignores the action, returns the unchanged state.
-    fn step(&self, state: &EncodedState, action: &EncodedAction, _: &mut Marks) -> EncodedState {
-        self.next_state(state, action.clone()).unwrap_or_else(|| state.clone())
-    }
-
-    fn violated(&self, state: &EncodedState) -> Violated {
-        self.false_at(state)
     }
 }

@@ -3,10 +3,10 @@
 //! A step depends only on the event and on the actor's own part of the state. A search meets the same
 //! few steps in many states, so it runs each once, and compares it with the proved model once.
 
-use super::{Msg, OwnedTimer};
 use crate::actor::{LocalEvent, Machine, NodeActor, NodeState};
 use crate::cluster_model::hashed::{Hashed, fingerprint};
 use crate::cluster_model::internal::note_step;
+use crate::cluster_model::stateright::{Msg, OwnedTimer};
 use crate::cluster_model::{
     ClusterModel, Disk, Event, Handled, Host, Packed, Process, Table, client_of,
 };

@@ -1,7 +1,8 @@
 //! The actors as our engine searches them: with a user's properties, and with the fairness that
 //! `cluster_model/subsets/bounded/` defines for a bound on delays.
 
-use crate::actor_model::{ActorCluster, ActorState};
+use crate::actor_model::ActorCluster;
+use crate::actor_state::ActorState;
 use crate::cluster_model::Action;
 use crate::cluster_model::internal::{DelayBound, Delayed};
 use crate::properties::UserProperty;
@@ -57,7 +58,7 @@ impl Space for ActorSpace<'_> {
         if self.own.is_empty() {
             return self.actors.violated(state);
         }
-        let is_found = |own: &UserProperty| own.is_true(self.actors, state) == own.is_goal;
+        let is_found = |own: &UserProperty| own.is_true(&self.actors.cluster, state) == own.is_goal;
         Violated((0..).zip(self.own).map(|(place, own)| u64::from(is_found(own)) << place).sum())
     }
 
