@@ -30,6 +30,8 @@ pub mod analyses;
 pub mod check;
 #[doc(hidden)]
 mod compat;
+#[doc(hidden)]
+mod guarantees;
 #[cfg(feature = "stateright")]
 mod properties;
 #[cfg(feature = "stateright")]

@@ -6,52 +6,26 @@
 //! Each property is checked in the standard scenarios of its guarantee (`promises/worlds.rs`). All
 //! usual faults may happen, up to a total.
 
-use crate::analyses::promises::{Promise, enough_nodes};
 use crate::analyses::ways::{Aim, Search, SearchOptions};
 use crate::cluster_model::{ClusterModel, ModelError};
+use crate::guarantees::Promise;
 use crate::scenario::{
-    Cluster, Fault, FaultCounts, Faults, Op, Property, Quorum, ReadRepair, Scenario, Settings,
-    Step, Subject, Switch,
+    Fault, FaultCounts, Faults, Op, Property, Quorum, ReadRepair, Scenario, Step, Subject, Switch,
 };
 use crate::search::{Limits, Progress};
 use crate::trace::{Mismatch, Trace, TraceFile, model_for, replay_on_core};
 use dynamo_protocol::named;
-use dynamo_protocol::policy::Policy;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
-use std::str::FromStr;
 
 #[doc(hidden)]
 #[allow(deprecated)]
 pub use super::compat::Way;
-
-/// A configuration: one row of the table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Configuration {
-    pub n: u8,
-    pub r: u8,
-    pub w: u8,
-    /// The kind of quorum. With a sloppy quorum, the cluster has more than N nodes.
-    pub quorum: Quorum,
-    pub read_repair: ReadRepair,
-}
+pub use crate::guarantees::configuration::{Configuration, PROPERTIES};
 
 /// The five (N,R,W) triples that the `lecture-*` scenarios use. The table of theorems combines each
 /// triple with every kind of quorum and every kind of read repair.
 pub const LECTURE: [(u8, u8, u8); 5] = [(3, 1, 1), (3, 1, 3), (3, 2, 2), (3, 3, 1), (3, 3, 3)];
-
-/// The properties in the table.
-pub const PROPERTIES: [Property; 8] = [
-    Property::NoLostWrite,
-    Property::ReadYourWrites,
-    Property::MonotonicReads,
-    Property::Regular,
-    Property::Linearizable,
-    Property::DurableF,
-    Property::NoResurrection,
-    Property::Converges,
-];
 
 named! {
     /// The number of gets in the scenarios that are searched.
@@ -139,15 +113,6 @@ pub fn required() -> impl Iterator<Item = Configuration> {
 }
 
 impl Configuration {
-    /// Builds the cluster to check. Anti-entropy is off, because it would repair the differences
-    /// that the faults cause, and so hide them.
-    fn cluster(&self) -> Cluster {
-        let Configuration { n, r, w, quorum, read_repair } = *self;
-        let settings =
-            Settings { quorum, read_repair, anti_entropy: false, ..Settings::new(n, r, w) };
-        Cluster { nodes: enough_nodes(&settings), settings, policy: Policy::default() }
-    }
-
     /// Builds the scenario for [`Gets::Three`], with at most `total` faults. One client puts a key
     /// and then gets it, while a second client gets the key twice. The gets may go to any node.
     pub fn scenario(&self, total: u8) -> Scenario {
@@ -321,38 +286,5 @@ impl Broken {
         let letters: String = self.faults.iter().map(letters).collect();
         let letters = if letters.is_empty() { "0" } else { &letters };
         format!("{letters}:{}", self.counterexample.steps.len())
-    }
-}
-
-impl fmt::Display for Configuration {
-    /// Prints a name such as `322-strict-async`.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Configuration { n, r, w, quorum, read_repair } = self;
-        write!(f, "{n}{r}{w}-{quorum}-{read_repair}")
-    }
-}
-
-impl FromStr for Configuration {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || {
-            format!(
-                "{text:?} is not a configuration; write NRW-QUORUM-REPAIR, as in 322-sloppy-async (strict or sloppy; \
-                 off, async or blocking)"
-            )
-        };
-        let [sizes, quorum, read_repair] = text.split('-').collect::<Vec<_>>()[..] else {
-            return Err(bad());
-        };
-        let digit = |c: char| c.to_digit(10).and_then(|digit| u8::try_from(digit).ok());
-        let sizes: Option<Vec<u8>> = sizes.chars().map(digit).collect();
-        let Some([n, r, w]) = sizes.as_deref() else { return Err(bad()) };
-        let (Ok(quorum), Ok(read_repair)) = (quorum.parse(), read_repair.parse()) else {
-            return Err(bad());
-        };
-        let configuration = Configuration { n: *n, r: *r, w: *w, quorum, read_repair };
-        configuration.scenario(0).cluster.check().map_err(|problem| problem.to_string())?;
-        Ok(configuration)
     }
 }

@@ -7,7 +7,6 @@ pub use super::choose::schedule::schedule;
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
-pub use super::proved::theorems_for;
 pub use super::run::decide::decide_with_searches;
 pub use super::run::summary::Searched;
 pub use super::word::caption::{Caption, settings_line};
@@ -18,6 +17,7 @@ pub use super::word::empty::has_sought_all_witnesses;
 pub use super::word::header::Label;
 pub use super::word::known::{Known, Theorem};
 pub use super::word::method::method_line;
+pub use crate::guarantees::proved::theorems_for;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
     report.conclusions()

@@ -5,7 +5,6 @@
 //! | `builder.rs`, `finder.rs` | the two ways in: a whole check, and the questions of front ends that show one run |
 //! | `choose/` | the question, the records of its searches, and what follows from them: the verdicts and the next search |
 //! | `run/` | the loop, each search, and the [`Report`] |
-//! | `proved.rs` | the theorems that cover a cluster or a scenario |
 //! | `word/` | a verdict with its limits, as every front end shows it |
 //!
 //! Each folder uses only those above it.
@@ -25,7 +24,6 @@ mod gaps;
 #[doc(hidden)]
 pub mod internal;
 pub(crate) mod monitor;
-pub(crate) mod proved;
 pub(crate) mod run;
 pub(crate) mod word;
 

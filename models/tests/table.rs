@@ -1,4 +1,4 @@
-//! The table of known theorems, `models/analyses/promises/theorems.jsonl`, and the report that shows it.
+//! The table of known theorems, `models/guarantees/theorems.jsonl`, and the report that shows it.
 //!
 //! ```text
 //! cargo test --test models table::measure -- --ignored    searches every row again and writes the table
@@ -12,7 +12,7 @@ use dynamo_models::search::Limits;
 use std::fs;
 use std::iter::repeat_n;
 
-const TABLE: &str = concat!(models!(), "/analyses/promises/theorems.jsonl");
+const TABLE: &str = concat!(models!(), "/guarantees/theorems.jsonl");
 const REPORT: &str = concat!(models!(), "/../reports/theorems.md");
 
 /// Runs the searches for `configuration` again, and returns the resulting table row.

@@ -1,7 +1,8 @@
 //! Suggests settings that give a cluster a guarantee that it lacks. It tries the cluster's
 //! *neighbours*: the same cluster with some settings made stronger.
 
-use super::{Promise, explored, is_searchable, settled, smallest};
+use super::{Promise, explored, is_searchable, smallest};
+use crate::guarantees::settled::settled;
 use crate::scenario::{Cluster, Durability, FaultCounts, Quorum, ReadRepair, Settings, Versioning};
 use crate::search::{Limits, Progress};
 use dynamo_protocol::settings::Given;

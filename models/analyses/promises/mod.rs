@@ -1,15 +1,16 @@
 //! Computes the guarantees of a cluster configuration, for `dynamo promises`. For each [`Promise`],
-//! it finds all minimal sets of faults that break the guarantee. An answer has one of four sources:
+//! it finds all minimal sets of faults that break the guarantee.
 //!
-//! | source | covers |
+//! An answer comes from `models/guarantees/` if a proof, the [`table`] or a rule has one. Otherwise it is
+//! [`explored`] in the standard scenarios ([`Promise::scenarios`]), which also give all counterexamples.
+//!
+//! | file | job |
 //! |---|---|
-//! | `proved` | what the theorems of `dynamo prove` guarantee, for any size; it comes first |
-//! | [`table`] | most settings with N up to 3, precomputed by searches that take minutes |
-//! | `rules` | larger N, where a search does not finish, and the cases that the table lacks |
-//! | [`explored`] | all other settings: a search of the standard scenarios ([`Promise::scenarios`]) |
-//!
-//! Counterexamples always come from the standard scenarios. [`Terms`] lists the conditions of each
-//! "Yes" answer. [`zones`] answers questions about the loss of a zone.
+//! | `worlds.rs` | the standard scenarios |
+//! | `terms.rs`, `scope.rs`, `bounds.rs` | the conditions of a "Yes"; what it does not cover; the limits of all answers |
+//! | `tolerance.rs`, `zones.rs`, `levels.rs`, `deletes.rs` | questions about nodes that are down, zones, levels and deleted values |
+//! | `advice.rs` | the settings that give a missing guarantee |
+//! | `words.rs`, `basis.rs` | the answers in sentences; their sources |
 
 mod advice;
 mod basis;
@@ -17,80 +18,36 @@ mod bounds;
 mod deletes;
 #[doc(hidden)]
 pub mod levels;
-mod proved;
-mod rules;
 pub(crate) mod scope;
-pub mod table;
 mod terms;
 mod tolerance;
 pub mod words;
 mod worlds;
 pub mod zones;
 
+pub use crate::guarantees::proved::{Proved, proved};
+pub use crate::guarantees::rules::broken_by as by_rule;
+pub use crate::guarantees::settled::{LARGEST_SEARCHED, Source, is_settled, known};
+pub use crate::guarantees::sizes::{enough_nodes, smallest, without_bystanders};
+pub use crate::guarantees::{Promise, table};
 pub use advice::{Remedy, changes, remedies};
 #[doc(hidden)]
 pub use deletes::{Deletes, Removal, deletes};
-pub use proved::{Proved, proved};
-pub use rules::broken_by as by_rule;
 pub use terms::{Condition, Terms};
-pub use worlds::{enough_nodes, smallest, without_bystanders};
 
 pub(crate) use advice::cost;
-use worlds::ample_nodes;
 
 use crate::analyses::ways::{Aim, Search, SearchOptions};
 use crate::check::{Verdict, check};
 use crate::cluster_model::{ClusterModel, ModelError};
+use crate::guarantees::rules::{self, minimal, needs_fault};
 use crate::scenario::{
-    Cluster, Durability, FaultCounts, Faults, MAX_NODES, Property, Quorum, ReadRepair, Settings,
-    Subject, Switch, Versioning,
+    Cluster, FaultCounts, Faults, MAX_NODES, Property, Quorum, ReadRepair, Settings, Switch,
 };
 use crate::search::{Limits, Progress};
 use crate::trace::{self, Found, model_for};
-use dynamo_protocol::named;
-
-named! {
-    /// A guarantee that clients may want to rely on.
-    pub enum Promise: "promise" {
-        /// An acknowledged write is not lost.
-        NoLostWrite = "no-lost-write",
-        /// An acknowledged write survives even the loss of one more disk, on top of other faults.
-        DurableF = "durable-f",
-        /// If two clients write a key at the same time, neither write is lost.
-        ConcurrentWrites = "concurrent-writes",
-        /// A client reads its own writes.
-        ReadYourWrites = "read-your-writes",
-        /// A read sees every write that was acknowledged before the read began, by any client.
-        Regular = "regular",
-        /// A client does not read a new value and then an old one.
-        MonotonicReads = "monotonic-reads",
-        /// Clients cannot tell the replicas from a single copy.
-        Linearizable = "linearizable",
-        /// The replicas eventually agree again after faults.
-        Converges = "converges",
-    }
-}
 
 impl Promise {
-    /// The property that the checker evaluates for this guarantee.
-    pub const fn property(self) -> Property {
-        match self {
-            Promise::NoLostWrite | Promise::ConcurrentWrites => Property::NoLostWrite,
-            Promise::DurableF => Property::DurableF,
-            Promise::ReadYourWrites => Property::ReadYourWrites,
-            Promise::Regular => Property::Regular,
-            Promise::MonotonicReads => Property::MonotonicReads,
-            Promise::Linearizable => Property::Linearizable,
-            Promise::Converges => Property::Converges,
-        }
-    }
-
-    /// Whether the guarantee is about the results of gets. The scenarios for such a guarantee have
-    /// many more states.
-    pub const fn is_about_reads(self) -> bool {
-        matches!(self.property().subject(), Subject::Answer)
-    }
-
     /// Chooses between searching for all minimal sets of faults that break the guarantee, and
     /// searching for one example. Chooses one example for `linearizable`, and for guarantees about
     /// reads with sloppy quorums. In these cases a full search takes minutes, and almost any fault
@@ -104,118 +61,11 @@ impl Promise {
     }
 }
 
-/// Looks up the faults that break the guarantee in the precomputed table (`table.rs`). Each
-/// returned set has at most one fault. Returns `None` if the table does not apply to this cluster.
-pub fn known(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
-    let in_table = in_table(cluster, promise)?;
-    (settled(cluster, promise)?.by == in_table).then_some(in_table)
-}
-
-/// Returns the sets of faults that break the guarantee, from the precomputed table. Returns `None`
-/// if the table does not cover the case. The lookup assumes that the key is written only once, so
-/// the versioning scheme usually does not matter.
-fn in_table(cluster: &Cluster, promise: Promise) -> Option<&'static [FaultCounts]> {
-    let property = match promise {
-        Promise::ConcurrentWrites => return None,
-        // The precomputed table assumes that anti-entropy is off. Anti-entropy only adds copies, so
-        // `converges` is the only guarantee whose answer it changes.
-        Promise::Converges if cluster.anti_entropy => return None,
-        // The precomputed table assumes dotted versions. The versioning scheme matters only if a
-        // key is written twice. Of the table's scenarios, only those for `linearizable` do that.
-        Promise::Linearizable if cluster.versioning != Versioning::Dotted => return None,
-        _ => promise.property(),
-    };
-    let has_hints = cluster.quorum == Quorum::Sloppy;
-    if cluster.durability != Durability::Durable || (has_hints && !cluster.handoff) {
-        return None;
-    }
-    // For guarantees about reads, the precomputed table does not apply in two cases. The first is a
-    // sloppy cluster that is so small that its read and write quorums always intersect. The second
-    // is a strict cluster with more than N nodes.
-    let has_bystanders = !has_hints && cluster.nodes > cluster.n;
-    if promise.is_about_reads() && (cluster.nodes < enough_nodes(cluster) || has_bystanders) {
-        return None;
-    }
-    table::of(cluster)?.broken_by(property)
-}
-
-/// The source of an answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// The table of precomputed search results (`table.rs`).
-    Table,
-    /// A closed-form rule (`rules.rs`). Tests compare these rules with the results of searches.
-    Rule,
-    /// A search that was run for this answer.
-    Search,
-    /// A proof about the abstract model of the protocol. It holds for clusters of any size.
-    Proof,
-}
-
-/// An answer that needs no search.
-#[derive(Clone, Debug)]
-pub(crate) struct Settled {
-    /// The sets of faults that break the guarantee. Empty if the guarantee holds.
-    pub by: Vec<FaultCounts>,
-    /// True if `by` lists only examples, so that other faults may also break the guarantee.
-    pub is_example: bool,
-    pub source: Source,
-    /// The number of states that were explored to get the answer.
-    pub states: u64,
-}
-
-/// Returns the answer for runs with at most one fault, taken from a proof, the precomputed table or
-/// a closed-form rule. Returns `None` if none of these applies, so that a search is needed.
-pub(crate) fn settled(cluster: &Cluster, promise: Promise) -> Option<Settled> {
-    if proved(cluster, promise, 1).is_some() {
-        let (by, source) = (Vec::new(), Source::Proof);
-        return Some(Settled { by, is_example: false, source, states: 0 });
-    }
-    let own = settled_for_one_put(cluster, promise)?;
-    let ways = |promise| settled_for_one_put(cluster, promise).map(|it| (it.by, it.is_example));
-    let (by, is_example) = rules::with_replaced_writes(cluster, promise, &ways)?;
-    let is_own = by == own.by && is_example == own.is_example;
-    Some(if is_own { own } else { Settled { by, is_example, source: Source::Rule, states: 0 } })
-}
-
-/// Like [`settled`], but ignores violations in which one put replaces another.
-fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
-    // Use the settings of the smallest equivalent cluster, but keep the real number of nodes. The
-    // rules need that number to tell whether some node does not own the key.
-    let cluster = &Cluster { nodes: cluster.nodes, ..smallest(*cluster) };
-    let row = || {
-        let (by, row) = (in_table(cluster, promise)?.to_vec(), table::of(cluster)?);
-        let is_example = row.is_example(promise.property());
-        Some(Settled { by, is_example, source: Source::Table, states: row.states })
-    };
-    // The precomputed table has no rows for the following cases. Closed-form rules (`rules.rs`)
-    // answer them instead.
-    let is_ruled = matches!(promise, Promise::ConcurrentWrites | Promise::Converges)
-        || (promise == Promise::Linearizable && cluster.versioning == Versioning::LastWriterWins)
-        || (cluster.quorum == Quorum::Strict && cluster.nodes > cluster.n)
-        || cluster.durability == Durability::Buffered;
-    let is_searched = cluster.n <= LARGEST_SEARCHED && !is_ruled;
-    let rule = || {
-        let (by, is_example) = rules::for_one_put(cluster, promise).filter(|_| !is_searched)?;
-        Some(Settled { by, is_example, source: Source::Rule, states: 0 })
-    };
-    row().or_else(rule)
-}
-
-/// Whether the answer is known without a search, if `most` faults may happen.
-pub fn is_settled(cluster: &Cluster, promise: Promise, most: u8) -> bool {
-    proved(cluster, promise, most).is_some()
-        || settled(cluster, promise).is_some_and(|known| most <= 1 || !known.by.is_empty())
-}
-
 /// Whether this cluster can be reduced to a size that the model checker supports.
 #[doc(hidden)]
 pub fn is_searchable(cluster: &Cluster) -> bool {
     smallest(*cluster).nodes <= MAX_NODES
 }
-
-/// The largest replication factor N for which the search for an answer takes only seconds.
-pub const LARGEST_SEARCHED: u8 = 3;
 
 /// The result of searching for the faults that break one guarantee.
 #[derive(Clone, Debug)]
@@ -248,23 +98,6 @@ pub fn explored(
     let is_example = (is_open || own.is_example || gets.is_example) && needs_fault(&ways);
     let broken_by = (!is_open || !ways.is_empty()).then_some(ways);
     Ok(Explored { broken_by, is_example, states: own.states + gets.states })
-}
-
-/// Removes duplicates from `ways`, and every set of faults that contains another set in the list.
-fn minimal(mut ways: Vec<FaultCounts>) -> Vec<FaultCounts> {
-    ways.sort_by_key(|way| way.total());
-    ways.into_iter().fold(Vec::new(), |mut minimal, way| {
-        if !minimal.iter().any(|less: &FaultCounts| less.is_within(way)) {
-            minimal.push(way);
-        }
-        minimal
-    })
-}
-
-/// Whether the guarantee holds in fault-free runs, but can be broken by faults. `ways` lists the
-/// minimal sets of faults that break the guarantee.
-fn needs_fault(ways: &[FaultCounts]) -> bool {
-    ways.first().is_some_and(|way| !way.is_none())
 }
 
 /// Searches only the scenarios of `promise` itself. With vector clocks, a stale read can also

@@ -4,7 +4,7 @@
 use super::Source;
 use super::words::Answer;
 use crate::check::Outside;
-use crate::check::proved::needs_strict_requests;
+use crate::guarantees::proved::needs_strict_requests;
 use crate::scenario::{Fault, Scenario};
 use std::fmt;
 

@@ -4,8 +4,10 @@
 //! The printed answer and the random scenarios of `tests/falsifier/` are both generated from these
 //! terms. So if the answer omits a necessary condition, the random tests can find a counterexample.
 
-use super::{Promise, ample_nodes, proved, settled};
+use super::{Promise, proved};
 use crate::cluster_model::numbers::counted;
+use crate::guarantees::settled::{Settled, settled};
+use crate::guarantees::sizes::ample_nodes;
 use crate::scenario::{Cluster, Fault, Faults, Quorum, Versioning};
 use dynamo_protocol::words::listed;
 
@@ -52,7 +54,7 @@ impl Terms {
         let larger =
             Cluster { nodes: ample_nodes(cluster).max(cluster.n.saturating_add(1)), ..*cluster };
         let is_ample = cluster.nodes >= larger.nodes;
-        let is_within = |it: super::Settled| it.by.iter().any(|way| way.total() <= most);
+        let is_within = |it: Settled| it.by.iter().any(|way| way.total() <= most);
         let larger_breaks = settled(&larger, promise).filter(|_| !is_ample).map(is_within);
         conditions.extend((larger_breaks == Some(true)).then_some(Condition::FewNodes));
         let covers_all = is_ample

@@ -5,10 +5,12 @@ pub use super::tolerance::down;
 
 use super::{
     Condition, Explored, Promise, Remedy, Source, Terms, enough_nodes, explored, is_searchable,
-    needs_fault, proved, settled, smallest,
+    proved, smallest,
 };
 use crate::cluster_model::ModelError;
 use crate::cluster_model::numbers::counted;
+use crate::guarantees::rules::needs_fault;
+use crate::guarantees::settled::{Settled, settled};
 use crate::scenario::{Cluster, Durability, Fault, FaultCounts, Faults, Quorum};
 use crate::search::{Limits, Progress};
 use dynamo_protocol::words::listed;
@@ -79,7 +81,7 @@ impl Answer {
         // the answer for two faults needs a search.
         let settled = settled(cluster, promise).filter(|it| most <= 1 || !it.by.is_empty());
         let answer = match settled {
-            Some(super::Settled { by, is_example, source, states }) => {
+            Some(Settled { by, is_example, source, states }) => {
                 let by: Vec<_> = by.into_iter().filter(|way| way.total() <= most).collect();
                 let is_example = is_example && !by.is_empty();
                 let found = Explored { broken_by: Some(by), is_example, states };

@@ -1,13 +1,12 @@
 //! The price of a remedy, and the reasons for which it may give less than it seems to.
 
-use crate::analyses::promises::{
-    Promise, cost as of_stronger, enough_nodes, may_be_down_by_rule, settled,
-};
+use crate::analyses::promises::{Promise, cost as of_stronger, enough_nodes, may_be_down_by_rule};
 use crate::check::internal::Conclusion;
 use crate::check::run::shorten::states_of;
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::numbers::counted;
+use crate::guarantees::settled::settled;
 use crate::scenario::{Choice, Cluster, Property, Quorum, Scenario, Step};
 use crate::trace::Trace;
 

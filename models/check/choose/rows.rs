@@ -8,9 +8,9 @@ use super::record::Search::{self, Delays, Heartbeats};
 use super::record::{Plan, Record};
 use super::turn::{Mode, Phase, Turn};
 use crate::check::Gap;
-use crate::check::proved::theorems_for;
 use crate::cluster_model::Class::{Availability, Convergence, Safety};
 use crate::cluster_model::internal::has_requests_before_last_put;
+use crate::guarantees::proved::theorems_for;
 use crate::scenario::MAX_BUDGET;
 
 /// The search for a shortest counterexample goes up to this many steps deeper than the first search.

@@ -7,12 +7,12 @@
 use crate::check::choose::goal::Goal;
 use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::Record;
-use crate::check::proved::theorems_for;
 use crate::check::{Method, Report};
 use crate::cluster_model::DEVIATED;
 use crate::cluster_model::internal::{
     FALSE_REFUSAL, judging_only_refusals, may_refuse_falsely, uncompared,
 };
+use crate::guarantees::proved::theorems_for;
 use crate::scenario::Property;
 use crate::trace::varied_model_for;
 pub use dynamo_proofs::refinement::Outside;

@@ -4,8 +4,9 @@
 //! clients cannot break all that the settings allow. So their "holds" stands alone only if the theorems,
 //! the table or the rules of `dynamo promises` agree. `tests/overclaims/drawn.rs` tests that.
 
-use crate::analyses::promises::{Promise, settled};
-use crate::check::proved::theorems_for;
+use crate::guarantees::Promise;
+use crate::guarantees::proved::theorems_for;
+use crate::guarantees::settled::settled;
 use crate::scenario::internal::{Down, all_nodes, has_chosen_clients, is_calm};
 use crate::scenario::{Cluster, FaultCounts, Property, Quorum, Scenario, Versioning};
 

@@ -2,10 +2,10 @@
 
 use crate::check::choose::goal::Goal;
 use crate::check::choose::question::Question;
-use crate::check::proved::{CONVERGENCE, theorems_for};
 use crate::check::{Cleared, Outcome, Runs, Verdict, with_delays};
 use crate::cluster_model::internal::Explanation;
 use crate::cluster_model::numbers::grouped;
+use crate::guarantees::proved::{CONVERGENCE, theorems_for};
 use crate::scenario::{Scenario, Sought};
 use crate::trace::Trace;
 use std::collections::BTreeMap;

@@ -10,7 +10,8 @@
 //! with searches of some clusters with N up to 3. `tests/falsifier/` tries to refute each "Yes" in
 //! random scenarios.
 
-use super::{Promise, enough_nodes, minimal, needs_fault};
+use super::Promise;
+use super::sizes::enough_nodes;
 use crate::scenario::{
     Cluster, Durability, Fault, FaultCounts, Quorum, ReadRepair, Settings, Versioning,
 };
@@ -87,7 +88,7 @@ fn minds_replaced_writes(promise: Promise) -> bool {
 /// Whether a stale get can also break this guarantee. That is possible with vector clocks, because
 /// a put replaces all earlier puts of the same coordinator. If the client's get missed one of those
 /// puts, its value is lost without being read.
-pub(super) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
+pub(crate) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
     matches!(cluster.versioning, Versioning::VectorClock { .. })
         && minds_replaced_writes(promise)
         && promise != Promise::Regular
@@ -96,7 +97,7 @@ pub(super) fn needs_fresh_gets(cluster: &Cluster, promise: Promise) -> bool {
 /// Whether a delayed put can break the guarantee by overwriting a newer one. A forwarded put gets
 /// its timestamp or counter only when it reaches an owner. By then its client may have given up and
 /// written a newer value. Only dotted versions keep both values.
-pub(super) fn has_late_puts(cluster: &Cluster, promise: Promise) -> bool {
+pub(crate) fn has_late_puts(cluster: &Cluster, promise: Promise) -> bool {
     cluster.versioning != Versioning::Dotted
         && cluster.nodes > cluster.n
         && minds_replaced_writes(promise)
@@ -152,4 +153,21 @@ fn least(cluster: &Cluster, promise: Promise) -> Least {
         Promise::Converges if anti_entropy => Least::More,
         Promise::Converges => Least::Example(Fault::Crash),
     }
+}
+
+/// Removes duplicates from `ways`, and every set of faults that contains another set in the list.
+pub(crate) fn minimal(mut ways: Vec<FaultCounts>) -> Vec<FaultCounts> {
+    ways.sort_by_key(|way| way.total());
+    ways.into_iter().fold(Vec::new(), |mut minimal, way| {
+        if !minimal.iter().any(|less: &FaultCounts| less.is_within(way)) {
+            minimal.push(way);
+        }
+        minimal
+    })
+}
+
+/// Whether the guarantee holds in fault-free runs, but can be broken by faults. `ways` lists the
+/// minimal sets of faults that break the guarantee.
+pub(crate) fn needs_fault(ways: &[FaultCounts]) -> bool {
+    ways.first().is_some_and(|way| !way.is_none())
 }

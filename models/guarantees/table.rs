@@ -3,7 +3,7 @@
 //! `models/tests/table.rs` recomputes the rows, and generates the tables in `reports/theorems.md`
 //! from them.
 
-use crate::analyses::theorems::{Configuration, PROPERTIES};
+use super::configuration::{Configuration, PROPERTIES};
 use crate::scenario::{Cluster, Fault, FaultCounts, Property};
 use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;

@@ -4,6 +4,7 @@
 //! Each theorem assumes certain settings, and a maximum number of lost disks. All other faults may
 //! happen any number of times. `tests/falsifier/` and `tests/proved.rs` try to refute the rules.
 
+use super::Promise;
 use crate::scenario::internal::Down;
 use crate::scenario::{Cluster, Fault, Property, Quorum, Scenario, Settings};
 use dynamo_proofs::refinement::Outside;
@@ -24,12 +25,7 @@ pub(crate) const CONVERGENCE: &[&str] = &["less_work", "idle_means_equal", "conv
 
 /// The theorems that imply `property` in a fixed layout, if a run loses at most `lost` disks.
 /// `durable-f` removes `further` disks after those.
-pub(crate) fn in_cluster(
-    cluster: &Cluster,
-    property: Property,
-    lost: u8,
-    further: u8,
-) -> Option<Proved> {
+fn in_cluster(cluster: &Cluster, property: Property, lost: u8, further: u8) -> Option<Proved> {
     let Settings { n, r, w, quorum, anti_entropy, handoff, .. } = cluster.settings;
     if Outside::of(cluster).is_some() || cluster.policy.unsafe_choices().next().is_some() {
         return None;
@@ -49,6 +45,18 @@ pub(crate) fn in_cluster(
         _ => return None,
     };
     lost_disks.is_none_or(|allowed| lost <= allowed).then_some(Proved { theorems, lost_disks })
+}
+
+/// Returns the theorems that prove a guarantee for runs with at most `most` faults, or `None` if no
+/// theorem applies.
+pub fn proved(cluster: &Cluster, promise: Promise, most: u8) -> Option<Proved> {
+    // The guarantee `durable-f` is about one further disk.
+    let with_lost = |disks| in_cluster(cluster, promise.property(), disks, 1);
+    if promise != Promise::ConcurrentWrites {
+        return with_lost(most);
+    }
+    // The guarantee `concurrent-writes` is always evaluated without faults.
+    Some(Proved { theorems: &["no_lost_write", "exact_siblings", "unique_dots"], ..with_lost(0)? })
 }
 
 /// Whether the theorem for `property` excludes requests with a sloppy quorum.
