@@ -15,6 +15,22 @@
 //!
 //! `README.md` in this folder is a guide to the source.
 
+// A layer uses only the layers before it in this table.
+//
+// | layer | job |
+// |---|---|
+// | `actor.rs` | the protocol's node as a Stateright actor |
+// | `actor_state/` | a state of the actors, and one step of one actor |
+// | `snapshot.rs` | what a user's property sees of that state |
+// | `properties.rs` | the properties that Stateright checks |
+// | `actor_model.rs` | the cluster of actors as a Stateright model |
+// | `actor_search/` | runs Stateright's checkers, and our engine on the actors |
+// | `guarantees/` | what the theorems, the table and the rules say without a search |
+// | `check/` | chooses the searches for one scenario, and derives its verdicts |
+// | `analyses/` | runs many checks: `--why`, `promises`, `theorems`, `museum`, generated scenarios |
+// | `compat/` | deprecated modules of earlier releases |
+// | `stateright/` | the Explorer, and the public names of the first six layers |
+
 #![warn(missing_docs)]
 
 #[cfg(feature = "stateright")]

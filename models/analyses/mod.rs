@@ -1,5 +1,5 @@
 //! The analyses behind the verbs of the `dynamo` command. Most run many checks, and combine the
-//! results. No other module of this crate depends on them.
+//! results.
 //!
 //! | module | what it is for |
 //! |---|---|
@@ -13,6 +13,7 @@
 //! | `incident` | reduces a violation in a long run to a shortest counterexample |
 //! | `moment` | turns the state of a key in a real cluster into a scenario |
 //! | `situation` | compares the steps of real nodes with those of a state space |
+//! | `compat`, `internal` | deprecated names; items for our other crates |
 
 mod compat;
 pub mod families;

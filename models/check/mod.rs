@@ -2,10 +2,13 @@
 //!
 //! | part | job |
 //! |---|---|
-//! | `builder.rs`, `finder.rs` | the two ways in: a whole check, and the questions of front ends that show one run |
+//! | `builder.rs`, `engine.rs`, `deadline.rs` | a whole check, with its choice of model and engine, and its limits |
+//! | `finder.rs`, [`find`], `ahead.rs`, `monitor.rs` | the questions of front ends that show one run, and the goals in each state of that run |
 //! | `choose/` | the question, the records of its searches, and what follows from them: the verdicts and the next search |
 //! | `run/` | the loop, each search, and the [`Report`] |
+//! | `findings.rs`, `delays.rs`, `gaps.rs` | a report's results by name, its bounds on delays, and what it does not cover |
 //! | `word/` | a verdict with its limits, as every front end shows it |
+//! | `compat.rs`, `internal.rs` | deprecated names; items for our other crates |
 //!
 //! Each folder uses only those above it.
 

@@ -1,6 +1,8 @@
 //! The museum: known bugs of Dynamo-like databases. Each bug is re-created by changing one setting
 //! or one protocol decision. With the bug, the checker must find a counterexample within a stated
 //! length. Without the bug, the same property must hold in the same scenario.
+//!
+//! `placement.rs` and `reconcile.rs` re-create the bugs that need no scenario: in placing replicas, and in merging memberships.
 
 mod placement;
 mod reconcile;

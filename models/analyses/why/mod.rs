@@ -2,6 +2,12 @@
 //! the scenario with one other setting, one other level, or one protection of the protocol removed.
 //! Majorities count as one change, and so do new owners that answer before they have fetched.
 //!
+//! | file | job |
+//! |---|---|
+//! | `neighbours.rs`, `idle.rs` | the choices to try; those that change no step of a node |
+//! | `search.rs` | checks the neighbours in rounds |
+//! | `price.rs`, `words.rs` | what a remedy costs; the sentences and the JSON |
+//!
 //! ```
 //! use dynamo_models::{check::Check, scenario::Scenario, search::Limits};
 //!

@@ -2,8 +2,9 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `rounds.rs` | the loop |
+//! | `rounds.rs`, `decide.rs` | the loop; the same for one model that the caller has built |
 //! | `searches.rs`, `actors.rs`, `reach.rs`, `other_runs.rs`, `premise.rs` | one search |
+//! | `caches.rs`, `shorten.rs` | the cached steps of one placement; shorter counterexamples |
 //! | `summary.rs`, `outcomes.rs`, `own.rs`, `early.rs` | from the records to results |
 //! | `further.rs` | the searches after the verdicts |
 

@@ -1,4 +1,11 @@
 //! Words the results of a check. `conclusion.rs` has the value that every front end shows.
+//!
+//! | file | words |
+//! |---|---|
+//! | `header.rs`, `gist.rs`, `method.rs` | what was checked, each property in brief, and how |
+//! | `empty.rs`, `clients.rs`, `placements.rs` | why a "holds" may say less than it seems to |
+//! | `known.rs` | the status of a goal without a verdict |
+//! | `caption.rs` | the lines above a run in the Explorer and in the web page |
 
 pub(crate) mod caption;
 pub(crate) mod clients;
