@@ -10,6 +10,7 @@
 //! | `reaping.ivy` | the removal of tombstones |
 //! | `prove/` | turns the model into obligations, and asks z3 or cvc5 |
 //! | `refinement/` | maps one step of a real node to actions of the model |
+//! | `invariants/` | the invariants of a single node that no model has |
 //! | `ivy/` | reads and evaluates the notation |
 //!
 //! ```no_run
@@ -24,9 +25,13 @@
 /// Items for the other crates of this project. They are not an API, and may change in any version.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::invariants::recovery::NodeStep;
+    pub use crate::invariants::work::{Work, idle_work};
     pub use crate::refinement::horizons::check_with_horizons;
     pub use crate::refinement::reaping::Reaping;
 }
+#[doc(hidden)]
+mod invariants;
 mod ivy;
 mod prove;
 pub mod refinement;

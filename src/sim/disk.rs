@@ -71,6 +71,10 @@ impl Disk {
         })
     }
 
+    pub(super) fn records(&self) -> impl ExactSizeIterator<Item = (&RecordKey, &Record)> {
+        self.visible.iter()
+    }
+
     /// Returns a copy of all records.
     pub(super) fn backup(&self) -> Backup {
         self.visible.clone()

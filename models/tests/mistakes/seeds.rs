@@ -1,10 +1,11 @@
 //! Runs simulations that exercise the whole node, with one seed after the other. Stops at the first
-//! violated property.
+//! violated property. The runs with reaping also ask `refines`, which is reported only if nothing else fails.
 //!
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_sim::{Procedure, Simulation};
+use dynamo_sim::{Procedure, Refine, Seeds, Shard, Simulation};
+use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -19,15 +20,23 @@ fn main() -> ExitCode {
     let changes = moving.changes.as_mut().expect("it has changes");
     (changes.spares, changes.procedures) = (4, vec![Procedure::MoveFounder, Procedure::MoveAll]);
     let (quick, slow) = (["large.toml", "lossy.toml", "faults.toml"].map(read), [moving, read("many-keys.toml")]);
+    let reaping = read("reaping.toml");
+    let mut first_deviation = None;
     for seed in 0..SEEDS {
-        for simulation in quick.iter().chain(slow.iter().filter(|_| seed < SLOW_SEEDS)) {
-            let (setup, outcome) = (&simulation.setup, simulation.run(seed).expect("it can be simulated"));
+        for simulation in quick.iter().chain(slow.iter().chain([&reaping]).filter(|_| seed < SLOW_SEEDS)) {
+            let (setup, seeds) = (&simulation.setup, Seeds { seed, runs: 1, shard: Shard::WHOLE });
+            let refine = if setup.cluster.reap { Refine::Sample } else { Refine::Off };
+            let swept = simulation.sweep(seeds, refine, NonZeroUsize::MIN, &|_| true);
+            let (outcome, refinement, _) = swept.expect("it can be simulated");
             let broken = outcome.violations.iter().find(|(property, _)| setup.must_hold(**property));
             if let Some((property, violation)) = broken {
                 println!("{}, seed {seed}: {property}, {}", setup.title, violation.what);
                 return ExitCode::FAILURE;
             }
+            first_deviation = first_deviation.or(refinement.steps.first_deviation);
         }
     }
-    ExitCode::SUCCESS
+    let Some(deviation) = first_deviation else { return ExitCode::SUCCESS };
+    println!("only `refines`, seed {}: {} {}", deviation.seed, deviation.node, deviation.what);
+    ExitCode::FAILURE
 }

@@ -32,6 +32,7 @@ fn wrong_decisions_deviate() {
         ("hint-release", "on-send", "`confirmed`"),
         ("while-refilling", "answers", "`not_refilling`"),
         ("fetch", "from-one", "`all_owners`"),
+        ("hint-index", "in-memory", "without a timer"),
     ] {
         let mut policy = Policy::default();
         assert!(policy.choose(decision, choice));

@@ -3,18 +3,19 @@
 //! `converges` often misses a forgotten timer, because anti-entropy or a peer does the work instead.
 //! These rules read the records and the rings, and share no code with the mechanisms.
 
-use crate::state::{Disk, Host};
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::Phase;
 use dynamo_protocol::node::{Flag, Node};
 use dynamo_protocol::ring::Ring;
-use dynamo_protocol::store::{Record, RecordKey, Refill, Store as _};
+use dynamo_protocol::store::{Record, RecordKey, Refill};
 use std::collections::BTreeSet;
 use std::fmt;
 
+/// Something that a node has still to do.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Work<'a> {
+#[non_exhaustive]
+pub enum Work<'a> {
     Hint(NodeId, &'a Key),
     /// A copy or a hint for a node that no longer owns the key.
     Leftover(&'a Key),
@@ -37,27 +38,37 @@ enum Wait {
     Scan,
 }
 
-/// Returns work that the step from `before` to `after` leaves without a timer or a reason.
-pub(crate) fn abandoned<'a>(before: &Host, after: &'a Host, keys: &[Key]) -> Option<Work<'a>> {
-    idle(after, keys).into_iter().find(|work| !idle(before, keys).contains(work))
-}
-
-fn idle<'a>(host: &'a Host, keys: &[Key]) -> Vec<Work<'a>> {
-    let Some(node) = host.up().filter(|it| it.is_started()) else { return Vec::new() };
-    let mut all = Work::of(node);
-    all.retain(|it| {
-        !it.has_timer(node, &host.timers, keys) && it.wait(node, &host.timers).is_none()
-    });
+/// The work of `node` that has none of the `timers`, and no reason to wait. `records` are those of its
+/// store. A refill must fetch at least `keys`.
+pub fn idle_work<'a>(
+    node: &Node,
+    records: impl Iterator<Item = (&'a RecordKey, &'a Record)>,
+    timers: &BTreeSet<Timer>,
+    keys: &[Key],
+) -> Vec<Work<'a>> {
+    if !node.is_started() {
+        return Vec::new();
+    }
+    let mut all = Work::of(node, records);
+    all.retain(|work| !work.has_timer(node, timers, keys) && work.wait(node, timers).is_none());
     all
 }
 
-impl Work<'_> {
-    fn of(node: &Node<Disk>) -> Vec<Work<'_>> {
+impl<'a> Work<'a> {
+    /// Says that a step has left this work idle.
+    pub fn breach(self) -> String {
+        format!("leaves {self} without a timer, and without a reason to wait")
+    }
+
+    fn of(
+        node: &Node,
+        records: impl Iterator<Item = (&'a RecordKey, &'a Record)>,
+    ) -> Vec<Work<'a>> {
         let mut all = Vec::from_iter(node.is_sweeping().then_some(Work::Sweep));
         all.extend(node.membership().and_then(|it| it.change()).map(|_| Work::Change));
         all.extend(node.is_verifying().then_some(Work::DiskCheck));
         let owners = |key| node.ring().preference_list(key).primaries();
-        for record in node.store().records() {
+        for record in records {
             match record {
                 (RecordKey::Hint { home, key }, _) => {
                     all.push(Work::Hint(*home, key));
@@ -80,7 +91,7 @@ impl Work<'_> {
         all
     }
 
-    fn has_timer(self, node: &Node<Disk>, timers: &BTreeSet<Timer>, keys: &[Key]) -> bool {
+    fn has_timer(self, node: &Node, timers: &BTreeSet<Timer>, keys: &[Key]) -> bool {
         match self {
             Work::Hint(home, _) => timers.contains(&Timer::Handoff(home)),
             Work::Leftover(_) => timers.contains(&Timer::Settle) && node.is_settling(),
@@ -98,7 +109,7 @@ impl Work<'_> {
         }
     }
 
-    fn wait(self, node: &Node<Disk>, timers: &BTreeSet<Timer>) -> Option<Wait> {
+    fn wait(self, node: &Node, timers: &BTreeSet<Timer>) -> Option<Wait> {
         let has_reaped =
             node.settings().reap || node.store().get(&Flag::Reaped.name(node.id())).is_some();
         let scans = timers.contains(&Timer::Settle) && (node.is_settling() || node.is_sweeping());
@@ -117,7 +128,7 @@ impl Work<'_> {
 }
 
 /// Whether the node will ask some peer, and each that it still needs for one of `keys`.
-fn fetches(node: &Node<Disk>, refill: &Refill, timers: &BTreeSet<Timer>, keys: &[Key]) -> bool {
+fn fetches(node: &Node, refill: &Refill, timers: &BTreeSet<Timer>, keys: &[Key]) -> bool {
     let layouts = node.layouts();
     let rings: [&Ring; 2] = [layouts.as_ref().map_or(node.ring(), |it| &it.rings[0]), node.ring()];
     let is_left = |peer: &&NodeId| {

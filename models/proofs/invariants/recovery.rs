@@ -3,25 +3,26 @@
 //!
 //! These rules read the records and the effects, and call none of the core's guards.
 
-use crate::state::Disk;
 use dynamo_protocol::door::{Effect, Effects, Input, Note};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::internal::doubted_with;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
 use dynamo_protocol::node::{Flag, Node};
-use dynamo_protocol::store::{Missing, Record, RecordKey, Store as _};
+use dynamo_protocol::store::{Missing, Record, RecordKey};
 
 /// One step of a running node.
-pub(crate) struct Step<'a> {
-    pub(crate) before: &'a Node<Disk>,
-    pub(crate) input: &'a Input,
-    pub(crate) effects: &'a Effects,
-    pub(crate) after: &'a Node<Disk>,
+pub struct NodeStep<'a> {
+    pub before: &'a Node,
+    pub input: &'a Input,
+    pub effects: &'a Effects,
+    /// The records that the step has written or removed.
+    pub writes: &'a [(RecordKey, Option<Record>)],
+    pub after: &'a Node,
 }
 
-impl Step<'_> {
+impl NodeStep<'_> {
     /// Says what the step does although the node's state forbids it.
-    pub(crate) fn breach(&self) -> Option<&'static str> {
+    pub fn breach(&self) -> Option<&'static str> {
         let has_reaped = self.before.settings().reap || self.had(Flag::Reaped);
         if self.before.is_verifying()
             && (self.serves() || self.takes_copy() || self.sent().any(|it| has_copy(it.1)))
@@ -71,8 +72,7 @@ impl Step<'_> {
 
     fn takes_copy(&self) -> bool {
         let Input::Peer { message, .. } = self.input else { return false };
-        let writes = self.after.store().writes_since(self.before.store());
-        has_copy(message) && writes.iter().any(|it| matches!(it.1, Some(Record::Object(_))))
+        has_copy(message) && self.writes.iter().any(|it| matches!(it.1, Some(Record::Object(_))))
     }
 
     fn trades_with_silent_neighbour(&self) -> bool {
@@ -112,9 +112,9 @@ impl Step<'_> {
         if !self.effects.0.contains(&Effect::Note(Note::Dropped)) {
             return false;
         }
-        for write in self.after.store().writes_since(self.before.store()) {
+        for write in self.writes {
             let (RecordKey::Object(key), None) = write else { continue };
-            for &home in self.owners(&key) {
+            for &home in self.owners(key) {
                 if self.after.store().get(&RecordKey::Hint { home, key: key.clone() }).is_none() {
                     return true;
                 }
