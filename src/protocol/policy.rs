@@ -36,7 +36,7 @@ macro_rules! decisions {
             ];
 
             /// Each wrong choice with its decision and its bit.
-            const WRONG: &'static [(&'static str, &'static str, u64)] = &[
+            const WRONG: &'static [(&'static str, &'static str, u128)] = &[
                 $($(#[cfg(feature = "museum")] ($decision, $choice, 1 << Wrong::$Wrong as u64),)+)*
                 $(#[cfg(feature = "museum")] ($rule, $broken, Flaw::$Flaw.bit()),)*
             ];
@@ -44,18 +44,18 @@ macro_rules! decisions {
     };
 }
 
-const _: () = assert!(Policy::WRONG.len() <= 64, "a `Policy` has one bit for each bug");
+const _: () = assert!(Policy::WRONG.len() <= 128, "a `Policy` has one bit for each bug");
 
 impl Flaw {
     /// Flaws take the bits of a [`Policy`] from the top, and [`Wrong`] takes them from the bottom.
-    const fn bit(self) -> u64 {
-        1 << 63 >> self as u64
+    const fn bit(self) -> u128 {
+        1 << 127 >> self as u64
     }
 }
 
 /// The set of known bugs that a node deliberately re-creates. It is empty by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Policy(u64);
+pub struct Policy(u128);
 
 impl Policy {
     /// Whether the deliberate bug `wrong` is enabled.
