@@ -1,7 +1,7 @@
 //! `dynamo report`: the results of the checker and the simulator as tables.
 
 use super::check::question::duration;
-use super::check::{CheckArgs, Encoding, check_all};
+use super::check::{CheckArgs, Encoding, Interim, check_all};
 use super::{cores, heed_interruptions, interruptible, is_interrupted, museum};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
@@ -91,7 +91,7 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
         true => checks.scenarios()?,
         false => Vec::new(),
     };
-    let reports = check_all(&scenarios, &checks, &mut |_, _| Ok(()))?;
+    let reports = check_all(&scenarios, &checks, &Interim::default(), &mut |_, _| Ok(()))?;
     let mut is_whole = reports.iter().all(|(_, report)| report.limited_by().is_none());
     let mut pages = Vec::new();
     if args.has(PartName::Suite) {
@@ -103,8 +103,12 @@ fn checked(args: &ReportArgs) -> anyhow::Result<bool> {
     if args.has(PartName::Actors) {
         let time = args.timeout.unwrap_or(actors::TIME);
         let checks = CheckArgs::of(args.scenarios.clone(), Limits { time: Some(time), ..limits });
-        let as_actors =
-            check_all(&scenarios, &checks.encoded(Encoding::Actor), &mut |_, _| Ok(()))?;
+        let as_actors = check_all(
+            &scenarios,
+            &checks.encoded(Encoding::Actor),
+            &Interim::default(),
+            &mut |_, _| Ok(()),
+        )?;
         pages.push(("actors.md", actors::page(&as_actors, &reports, time)));
     }
     if args.has(PartName::Museum) && !is_interrupted() {

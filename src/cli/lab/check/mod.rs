@@ -7,6 +7,7 @@ mod delays;
 mod details;
 mod engine;
 mod generated;
+mod interim;
 mod json;
 mod large;
 mod limits;
@@ -28,6 +29,7 @@ mod why;
 pub(super) use advice::WithArg;
 pub(super) use delays::DelaysArg;
 pub(super) use engine::{Encoding, EngineArgs};
+pub(super) use interim::Interim;
 pub(super) use json::merged;
 pub(super) use parallel::check_all;
 
@@ -205,15 +207,17 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         line => say(line.unwrap_or_default())?,
     }
     let (mut smaller, mut surprises) = (String::new(), Surprises::default());
+    let interim = &Interim::default();
     let mut tell = |named: &Named, report: &Report| {
         if scenarios.len() > 1 && !args.json && !is_silent {
-            say_findings(&surprises.add(args, named, report))?;
+            say_findings(&surprises.add(args, named, report, interim))?;
         }
         if args.fail_fast && report.outcome() == Outcome::Different {
             crate::interrupt();
         }
-        let answerable =
-            is_alone.then(|| shrink::answerable(args, named, report, started)).transpose()?;
+        let answerable = is_alone
+            .then(|| shrink::answerable(args, named, report, started, interim))
+            .transpose()?;
         smaller.extend(answerable.as_ref().map(shrink::Answerable::text));
         if !args.json || is_silent {
             return Ok(());
@@ -232,8 +236,8 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         say(format_args!("{line}\n"))
     };
     let reports = match args.large.is_asked() {
-        true => args.large.check_all(&scenarios, args, &mut tell),
-        false => check_all(&scenarios, args, &mut tell),
+        true => args.large.check_all(&scenarios, args, interim, &mut tell),
+        false => check_all(&scenarios, args, interim, &mut tell),
     };
     let reports = match reports {
         Ok(reports) => reports,

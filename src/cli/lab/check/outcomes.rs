@@ -1,7 +1,7 @@
 //! Prints the verdicts on `[outcomes]`, and the list of `--outcomes`.
 
 use super::progress::Meters;
-use super::{CheckArgs, advice, json, limits, status};
+use super::{CheckArgs, Interim, advice, json, limits, status};
 use crate::lab::columns::paragraph;
 use crate::lab::{judged, say};
 use dynamo_lab::report::suite::Named;
@@ -29,7 +29,8 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     let meter = meters.start(name);
     let check = args.with_effort(Check::new(scenario)).options(&args.options());
     let check = check.progress(|it| meter.show(it));
-    let list = status::during(check, Check::outcomes, args, (named, 1), &meters)?;
+    let list =
+        status::during(check, Check::outcomes, args, (named, 1), &meters, &Interim::default())?;
     meter.finish();
     drop(meters);
     let (report, all) =

@@ -1,7 +1,7 @@
 //! Shares the threads and the memory among the scenarios of a check.
 
 use super::progress::Meters;
-use super::{CheckArgs, OnReport, shrink, status};
+use super::{CheckArgs, Interim, OnReport, shrink, status};
 use crate::lab::{cores, is_interrupted, scenarios};
 use dynamo_lab::report::suite::{Checked, Named};
 use dynamo_models::check::{Check, Options};
@@ -17,6 +17,7 @@ use std::time::Instant;
 pub(in crate::lab) fn check_all<'a>(
     scenarios: &'a [Named],
     args: &CheckArgs,
+    interim: &Interim,
     tell: &mut OnReport,
 ) -> anyhow::Result<Vec<Checked<'a>>> {
     let threads = args.threads.unwrap_or_else(cores).get();
@@ -41,14 +42,15 @@ pub(in crate::lab) fn check_all<'a>(
         let began = Instant::now();
         let show = |progress: &Progress| {
             if args.tries_smaller(scenarios.len()) {
-                shrink::prepare_for_interruption(args, &named.scenario, began);
+                shrink::prepare_for_interruption(args, &named.scenario, began, interim);
             }
             meter.show(progress) && !failed.load(Ordering::Relaxed)
         };
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
         let check = args.for_suite(check, named, scenarios.len());
         let which = (named, scenarios.len());
-        let checked = status::during(check.progress(show), Check::run, args, which, &meters);
+        let checked =
+            status::during(check.progress(show), Check::run, args, which, &meters, interim);
         meter.finish();
         let checked = checked.map_err(|it| scenarios::located(it, named)).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {

@@ -1,7 +1,7 @@
 //! Helps the user after a limit has stopped a check. Finds smaller scenarios that can be explored
 //! completely, and the parts that make the original scenario large.
 
-use super::{CheckArgs, commands};
+use super::{CheckArgs, Interim, commands};
 use crate::lab::columns::paragraph;
 use crate::lab::is_interrupted;
 use dynamo_lab::report::suite::Named;
@@ -14,7 +14,6 @@ use dynamo_models::scenario::{Feature, Part, Scenario};
 use dynamo_models::search::{Limits, Progress, Stopped};
 use indicatif::ProgressBar;
 use serde_json::{Value, json};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// The maximum time spent searching for smaller scenarios.
@@ -28,9 +27,6 @@ const TRIALS: u32 = 5;
 const TOLD: usize = 3;
 /// After this time, a user may well press Ctrl-C.
 const LONG_CHECK: Duration = Duration::from_secs(10);
-
-/// The result of [`prepare_for_interruption`]. Only the check of a single scenario has one.
-static EARLY: Mutex<Option<Vec<Smaller>>> = Mutex::new(None);
 
 /// Smaller variants of a scenario that can be searched completely. There are at most two: one keeps
 /// as many client steps as possible, and the other as many faults and settings as possible.
@@ -58,6 +54,7 @@ pub(super) fn answerable<'a>(
     named: &'a Named,
     report: &Report,
     began: Instant,
+    interim: &Interim,
 ) -> anyhow::Result<Answerable<'a>> {
     let mut answerable = Answerable {
         extent: report.extent(),
@@ -71,7 +68,7 @@ pub(super) fn answerable<'a>(
     if !limited || !applies(args, &named.scenario) {
         if report.limited_by().is_some() {
             answerable.found =
-                EARLY.lock().expect("no thread panics here").take().unwrap_or_default();
+                interim.smaller.lock().expect("no thread panics here").take().unwrap_or_default();
         }
         return Ok(answerable);
     }
@@ -91,12 +88,17 @@ fn applies(args: &CheckArgs, scenario: &Scenario) -> bool {
 }
 
 /// Ctrl-C leaves no time for a search. So a long check without a limit makes one on its way.
-pub(super) fn prepare_for_interruption(args: &CheckArgs, scenario: &Scenario, began: Instant) {
+pub(super) fn prepare_for_interruption(
+    args: &CheckArgs,
+    scenario: &Scenario,
+    began: Instant,
+    interim: &Interim,
+) {
     let has_limit = args.timeout.is_some() || args.max_states.is_some();
     if has_limit || began.elapsed() < LONG_CHECK || !applies(args, scenario) {
         return;
     }
-    EARLY.lock().expect("no thread panics here").get_or_insert_with(|| {
+    interim.smaller.lock().expect("no thread panics here").get_or_insert_with(|| {
         let mut answerable = Answerable::new(scenario);
         // An error only costs the suggestion.
         _ = answerable.search(args, [SHORTEST, SHORTEST / 2], Some(SHORTEST));

@@ -2,14 +2,14 @@
 //! A status has at most three lines, beside the verdicts that are new.
 
 use super::progress::Meters;
-use super::{CheckArgs, commands};
+use super::{CheckArgs, Interim, commands};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::suite::Named;
 use dynamo_models::check::Check;
 use dynamo_models::check::internal::{Known, with_status};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::Property;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -23,9 +23,6 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(600);
 /// The check searches this many times as long as it takes to sum up what it knows.
 const WORK_PER_UPDATE: u32 = 100;
 
-/// Whether an unexpected verdict was printed with its cause.
-pub(super) static HAS_TOLD_A_CAUSE: AtomicBool = AtomicBool::new(false);
-
 /// Calls `run` with the check of the scenario `named`, one of `scenarios`, and prints its status
 /// meanwhile. Another thread prints, because a search can be silent for a long time.
 pub(super) fn during<'a, T: 'static>(
@@ -34,6 +31,7 @@ pub(super) fn during<'a, T: 'static>(
     args: &CheckArgs,
     (named, scenarios): (&Named, usize),
     meters: &Meters,
+    interim: &Interim,
 ) -> T {
     if args.large.is_silent() {
         return run(check);
@@ -48,7 +46,7 @@ pub(super) fn during<'a, T: 'static>(
             let _ = sender.send(all);
         }
     });
-    let status = Status { args, named, is_alone: scenarios == 1, told: Vec::new() };
+    let status = Status { args, named, interim, is_alone: scenarios == 1, told: Vec::new() };
     thread::scope(|scope| {
         // If the system refuses the thread, the check runs without a status.
         let printer = move || status.print(&updates, meters);
@@ -60,6 +58,7 @@ pub(super) fn during<'a, T: 'static>(
 struct Status<'a> {
     args: &'a CheckArgs,
     named: &'a Named,
+    interim: &'a Interim,
     is_alone: bool,
     /// The lines that need no repetition.
     told: Vec<String>,
@@ -72,7 +71,7 @@ impl Status<'_> {
         let mut due = if self.is_alone { PATIENCE } else { PATIENCE_AMONG_SEVERAL };
         loop {
             let is_urgent = |all: &[Known]| {
-                let is_first = !HAS_TOLD_A_CAUSE.load(Ordering::Relaxed);
+                let is_first = !self.interim.has_told_a_cause.load(Ordering::Relaxed);
                 self.gives_up(all) || (is_first && all.iter().any(|one| one.surprise.is_some()))
             };
             let left = |all: &[Known]| {
@@ -121,7 +120,7 @@ impl Status<'_> {
         for one in decided {
             lines.extend(self.once(line(one)));
             if let Some(cause) = &one.surprise
-                && !HAS_TOLD_A_CAUSE.swap(true, Ordering::Relaxed)
+                && !self.interim.has_told_a_cause.swap(true, Ordering::Relaxed)
             {
                 let text = format!("This is NOT AS EXPECTED. {cause}");
                 let text = paragraph(&" ".repeat(stamp.len() + 5), &text);

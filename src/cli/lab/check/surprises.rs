@@ -1,9 +1,8 @@
 //! Prints the unexpected verdicts of several scenarios as they are found: the first with its cause and its
 //! commands, and each further one in a line.
 
-use super::CheckArgs;
 use super::answer::{reservations, unreached, verdicts, way_to_see};
-use super::status::HAS_TOLD_A_CAUSE;
+use super::{CheckArgs, Interim};
 use dynamo_lab::report::suite::{Named, names};
 use dynamo_models::check::internal::conclusions;
 use dynamo_models::check::{Outcome, Report};
@@ -16,7 +15,13 @@ pub(super) struct Surprises {
 
 impl Surprises {
     /// The text on the unexpected verdicts of `report`.
-    pub(super) fn add(&mut self, args: &CheckArgs, named: &Named, report: &Report) -> String {
+    pub(super) fn add(
+        &mut self,
+        args: &CheckArgs,
+        named: &Named,
+        report: &Report,
+        interim: &Interim,
+    ) -> String {
         if report.outcome() != Outcome::Different || (args.fail_fast && self.first.is_some()) {
             return String::new();
         }
@@ -26,7 +31,7 @@ impl Surprises {
         let (name, mut text) = (crate::visible(&named.name), String::new());
         let is_unreached = report.limited_by().is_none() && report.unreached().next().is_some();
         if self.first.is_none() {
-            HAS_TOLD_A_CAUSE.store(true, Ordering::Relaxed);
+            interim.has_told_a_cause.store(true, Ordering::Relaxed);
             let first = Vec::from_iter(all.drain(..all.len().min(1)));
             let mut lines = vec![format!("{name}: {}", named.scenario.title)];
             lines.extend(verdicts(args, &named.scenario, &first));

@@ -5,7 +5,7 @@
 mod team;
 
 use super::progress::Meters;
-use super::{CheckArgs, OnReport, status};
+use super::{CheckArgs, Interim, OnReport, status};
 use crate::lab::INCONCLUSIVE;
 use crate::{BAD_USAGE, say_error, tell};
 use anyhow::Context as _;
@@ -101,6 +101,7 @@ impl Large {
         &self,
         scenarios: &'a [Named],
         args: &CheckArgs,
+        interim: &Interim,
         tell: &mut OnReport,
     ) -> anyhow::Result<Vec<Checked<'a>>> {
         let temporary;
@@ -126,7 +127,7 @@ impl Large {
                 let check = args.for_suite(args.with_effort(check), named, scenarios.len());
                 let check = check.progress(|progress| meter.show(progress));
                 let which = (named, scenarios.len());
-                let report = status::during(check, Check::run, args, which, &meters);
+                let report = status::during(check, Check::run, args, which, &meters, interim);
                 let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
                 meters.hidden(|| tell(named, &report))?;
