@@ -190,13 +190,6 @@ pub(super) fn samples(turn: &Turn<'_>) -> Option<Plan> {
     turn.task.sample(turn.goal, turn.budget / SAMPLE_SHARE / turn.placements())
 }
 
-pub(super) fn probes(turn: &Turn<'_>) -> Option<Plan> {
-    if turn.goal.class() != Availability {
-        return None;
-    }
-    turn.plan_if_it_fits(turn.next_bound(Delays)?, turn.budget)
-}
-
 pub(super) fn livelocks(turn: &Turn<'_>) -> Option<Plan> {
     if turn.goal.class() != Convergence {
         return None;

@@ -45,7 +45,6 @@ const TABLE: &[Row] = &[
     ("full",             Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Unreduced, OtherEngine], rows::full),
     ("samples",          Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::samples),
     ("extra-samples",    Covered, &[Rounds, Last],          ALL_MODES,                          |turn| extra::samples(turn.task, turn.goal)),
-    ("probes",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::probes),
     ("livelocks",        Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::livelocks),
     ("races",            Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::races),
 ];
