@@ -39,12 +39,17 @@ pub(crate) fn heartbeats(task: &Task, goal: Goal) -> Option<Plan> {
     task.untried(search, goal, budget)
 }
 
+/// Selected orders, and then random walks through them if they are too many.
 pub(crate) fn samples(task: &Task, goal: Goal) -> Option<Plan> {
     if !task.needs_heartbeats(goal) || task.covers_heartbeats(goal) {
         return None;
     }
+    if !goal.is_flagged_safety() || task.has_finished(Search::Selected, goal) {
+        return None;
+    }
     let budget = if has_spares(task) { FALLBACK_STATES } else { FIRST_BUDGET / SAMPLE_SHARE };
-    task.sample(goal, budget.min(task.extra_states))
+    let budget = budget.min(task.extra_states);
+    task.untried(Search::Selected, goal, budget).or(task.untried(Search::Walks, goal, budget))
 }
 
 /// Whether the extra searches have all runs with heartbeats that `plan` has.
@@ -84,13 +89,5 @@ impl Task {
     /// Whether a search with heartbeats is still missing for a "holds".
     pub(crate) fn owes(&self, goal: Goal) -> bool {
         self.is_cut_short(goal) || heartbeats(self, goal).is_some() || samples(self, goal).is_some()
-    }
-
-    /// Selected orders, and then random walks through them if they are too many.
-    pub(crate) fn sample(&self, goal: Goal, budget: u64) -> Option<Plan> {
-        if !goal.is_flagged_safety() || self.has_finished(Search::Selected, goal) {
-            return None;
-        }
-        self.untried(Search::Selected, goal, budget).or(self.untried(Search::Walks, goal, budget))
     }
 }

@@ -186,10 +186,6 @@ pub(super) fn full(turn: &Turn<'_>) -> Option<Plan> {
     if states * growth > budget { None } else { turn.plan(Delays(bound + 1), budget) }
 }
 
-pub(super) fn samples(turn: &Turn<'_>) -> Option<Plan> {
-    turn.task.sample(turn.goal, turn.budget / SAMPLE_SHARE / turn.placements())
-}
-
 pub(super) fn livelocks(turn: &Turn<'_>) -> Option<Plan> {
     if turn.goal.class() != Convergence {
         return None;

@@ -43,7 +43,6 @@ const TABLE: &[Row] = &[
     ("extra-heartbeats", Covered, &[Rounds, Last],          ALL_MODES,                          |turn| extra::heartbeats(turn.task, turn.goal)),
     ("extra-coarse",     Covered, &[Rounds, Last],          &[Usual],                           rows::extra_coarse),
     ("full",             Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Unreduced, OtherEngine], rows::full),
-    ("samples",          Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::samples),
     ("extra-samples",    Covered, &[Rounds, Last],          ALL_MODES,                          |turn| extra::samples(turn.task, turn.goal)),
     ("livelocks",        Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::livelocks),
     ("races",            Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::races),
