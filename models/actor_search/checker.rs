@@ -7,7 +7,7 @@ use crate::cluster_model::Violated;
 use crate::cluster_model::stateright::{Judged, properties, with_dummy};
 use crate::properties::{MAX_PROPERTIES, Numbered, numbered};
 use crate::scenario::Property as Question;
-use crate::search::{Exploration, Limits, Marks, Progress, Stopped};
+use crate::search::{Exploration, Limits, Marks, Progress, Space, Stopped};
 use ::stateright::{Checker, Expectation, Model, Property};
 use std::collections::HashMap;
 use std::panic::resume_unwind;
@@ -34,11 +34,11 @@ impl Judged for ActorCluster {
         action: Self::Action,
         marks: &mut Marks,
     ) -> Option<Self::State> {
-        Some(self.step(state, &action, marks))
+        Some(Space::step(self, state, &action, marks))
     }
 
     fn has_broken_premise(&self, marks: Marks) -> bool {
-        self.is_broken(marks)
+        Space::is_broken(self, marks)
     }
 }
 

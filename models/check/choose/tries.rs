@@ -5,7 +5,7 @@ use super::goal::Goal;
 use super::question::Task;
 use super::record::{End, Plan, Record, Search};
 use crate::cluster_model::Class;
-use crate::search::Marks;
+use crate::search::{Marks, Space};
 use std::collections::BTreeMap;
 
 impl Task {
@@ -86,6 +86,6 @@ impl Task {
     }
 
     pub(crate) fn has_reached_all(&self) -> bool {
-        self.marks().include(self.model.wanted())
+        self.marks().include(Space::wanted(&self.model))
     }
 }

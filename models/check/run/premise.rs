@@ -14,6 +14,7 @@ use crate::cluster_model::internal::{
 };
 use crate::guarantees::proved::theorems_for;
 use crate::scenario::Property;
+use crate::search::Space;
 use crate::trace::varied_model_for;
 pub use dynamo_proofs::refinement::Outside;
 use std::fmt;
@@ -94,7 +95,7 @@ impl Question<'_> {
         matches!(task.pass, Pass::Premise(_))
             || marks.has(DEVIATED)
             || marks.has(FALSE_REFUSAL)
-            || task.model.is_broken(marks)
+            || Space::is_broken(&task.model, marks)
             || task.records.iter().flat_map(|it| &it.runs).any(|run| is_forbidden(run.goal))
             // Otherwise `add_premises` has tested the setup.
             || (!self.reports_premises && task.model.deviates_in_setup())
@@ -122,7 +123,7 @@ impl Question<'_> {
             marks.has(DEVIATED) || (task.records.len() == 1 && model.deviates_in_setup());
         let refuses_falsely = marks.has(FALSE_REFUSAL) && !may_refuse_falsely(model.scenario());
         for (property, is_violated) in [
-            (Property::OnlyMerges, model.is_broken(marks)),
+            (Property::OnlyMerges, Space::is_broken(&model, marks)),
             (Property::Refines, deviates),
             (Property::NoFalseFailure, refuses_falsely),
         ] {
