@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A look for idle work reads the whole disk. The looks are so far apart that they read about this
-/// many records for each step. Idle work stays idle, so a later look finds it too.
+/// many records for each step. Work that is idle only between two looks goes unnoticed.
 const RECORDS_PER_STEP: usize = 16;
 /// The invariant of a refill is asked for this many keys, the first that any node has written.
 const MAX_KEYS: usize = 16;
@@ -87,6 +87,8 @@ struct Shadow {
     timers: BTreeSet<Timer>,
     /// The steps until the next look for idle work.
     steps_to_look: usize,
+    /// Whether the last look has found some, so that the next does not count it again.
+    has_idle_work: bool,
 }
 
 impl Shadow {
@@ -151,7 +153,9 @@ impl Shadow {
         }
         let records = self.node.store().records();
         self.steps_to_look = records.len() / RECORDS_PER_STEP;
-        idle_work(&self.node, records, &self.timers, keys).first().map(|work| work.breach())
+        let idle = idle_work(&self.node, records, &self.timers, keys);
+        let was_known = std::mem::replace(&mut self.has_idle_work, !idle.is_empty());
+        if was_known { None } else { idle.first().map(|work| work.breach()) }
     }
 }
 
@@ -184,6 +188,7 @@ impl Refiner {
                 watcher: self.shadows.remove(&id).map(|old| old.watcher).unwrap_or_default(),
                 timers: BTreeSet::new(),
                 steps_to_look: 0,
+                has_idle_work: false,
             };
             self.shadows.insert(id, shadow);
             disk.steps = Some(Box::default());

@@ -97,6 +97,9 @@ fn properties(sum: &Sum) -> String {
 fn steps(sum: &Sum, file: Option<&Path>) -> String {
     let Some(Refinement { checked, steps }) = &sum.refinement else { return String::new() };
     let mut text = refinement::sentences(steps);
+    if steps.deviated > 0 {
+        text += " That includes the steps that break an invariant of a single node.";
+    }
     if *checked == Refine::Sample {
         text += " This is a sample; `--refine all` checks every step.";
     }
