@@ -76,7 +76,7 @@ fn statuses(scenario: &Scenario) -> Vec<Status> {
 fn no_run_of_one_procedure_after_another_loses_a_write() {
     let (changing, mut searched): (Vec<_>, Vec<_>) =
         pairs().into_iter().partition(|pair| pair.membership.is_some());
-    assert_eq!((changing.len(), searched.len()), (20, 14));
+    assert_eq!((changing.len(), searched.len()), (20, 17));
     if crate::is_thorough() {
         for mut pair in changing {
             pair.set_delays(1).unwrap();
@@ -97,6 +97,14 @@ fn a_pair_finds_the_new_disk_that_vouches_for_a_backup() {
     assert!(pair.cluster.policy.choose("forgotten-counter", "vouches"));
     assert_eq!(statuses(&pair), [Status::Refuted; 3]);
     assert!((0..10).any(|seed| sample(&pair, seed).refuted.is_some()));
+}
+
+#[test]
+fn a_pair_finds_the_restored_neighbour_that_vouches_for_a_backup() {
+    let title = "UnnoticedBackup, a lost message, then UnnoticedBackup";
+    let mut pair = pairs().into_iter().find(|pair| pair.title.ends_with(title)).unwrap();
+    assert!(pair.cluster.policy.choose("restored-counters", "kept"));
+    assert_eq!(statuses(&pair), [Status::Refuted; 2]);
 }
 
 /// Whether a sloppy put with W=N can fail while n1 is dead and the operator gives `order`.

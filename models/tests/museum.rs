@@ -41,7 +41,7 @@ fn each_wrong_decision_is_shown() {
     let exhibits = museum().worlds;
     let chosen = exhibits.iter().flat_map(|exhibit| exhibit.broken.cluster.policy.unsafe_choices());
     let chosen: BTreeSet<(&str, &str)> = chosen.collect();
-    // These exist for the traces and journals of earlier releases. The last two are planted mistakes too.
+    // These exist for the traces and journals of earlier releases. The faults among them are planted mistakes too.
     for (decision, choices) in Policy::DECISIONS.iter().filter(|it| {
         ![
             "fetched-keys",
@@ -50,6 +50,7 @@ fn each_wrong_decision_is_shown() {
             "new-keys",
             "forgotten-counter",
             "moving-fallback",
+            "restored-counters",
         ]
         .contains(&it.0)
     }) {

@@ -57,12 +57,13 @@ pub(crate) const FULL: u8 = 6;
 pub(crate) const NAME: u8 = 7;
 
 /// The decisions that the headers of earlier versions lack, each with their choice.
-const LATER_DECISIONS: [(&str, &str); 5] = [
+const LATER_DECISIONS: [(&str, &str); 6] = [
     ("ended-cleanup", "repeated"),
     ("new-disk-counter", "next"),
     ("new-keys", "chased"),
     ("forgotten-counter", "vouches"),
     ("moving-fallback", "dropped"),
+    ("restored-counters", "kept"),
 ];
 
 /// Identifies the node that wrote a journal, and holds its configuration.

@@ -337,5 +337,9 @@ decisions! {
         // Correct: while data moves, a suspected owner gets a free fallback, or, if it is declared down, a next owner counts for it in the old quorum.
         // Earlier releases: it has none if its fallback is also a next owner, and a sloppy put fails. So does one whose hint the cleanup passes on.
         "moving-fallback": "replaced", MovingFallbackDropped = "dropped";
+
+        // Correct: a restored node resets the rollback counters that it stores for its neighbours.
+        // Earlier releases: it vouches for a neighbour's backup of the same day, which then reuses dots and loses a write.
+        "restored-counters": "reset", RestoredCountersVouch = "kept";
     }
 }

@@ -1,7 +1,7 @@
 //! For Dynamo's other crates. Nothing here is offered to users.
 
 use super::changes::{KINDS, Kind};
-use super::pairs::{self, Routine};
+use super::pairs::{self, Pair};
 use super::{FAMILIES, Family, SCENARIOS, Sample};
 use crate::scenario::Scenario;
 
@@ -14,7 +14,7 @@ pub struct Draw {
 enum Generator {
     Large(&'static Family),
     Small(&'static Kind),
-    Pair([Routine; 2]),
+    Pair(Pair),
 }
 
 /// The scenarios of one check, alternating between their generators. Each `round` has others.

@@ -4,11 +4,16 @@
 //! The setup applies the first procedure to n1, and repairs the cluster. The second is left to the
 //! search, so a fault hits n1 or a neighbour. A scenario has only one kind of backup, so the two pairs
 //! of a noticed and an unnoticed one are missing.
+//!
+//! Before an unnoticed backup, the repair also comes in a *lossy* form. It loses the one message that no
+//! timer repeats: the rollback counter that n0 sends with its page.
 
 use super::runs::{Sample, model_of, runs_of};
 use crate::scenario::Scenario;
 
 const RUNS: u64 = 40;
+/// A lossy pair is small, and its bad runs are rare.
+const LOSSY_RUNS: u64 = 400;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Routine {
@@ -22,16 +27,27 @@ pub(super) enum Routine {
 
 use Routine::{Crash, Join, Leave, LostDisk, NoticedBackup, UnnoticedBackup};
 
-pub(super) fn all() -> Vec<[Routine; 2]> {
+#[derive(Clone, Copy)]
+pub(super) struct Pair {
+    routines: [Routine; 2],
+    is_lossy: bool,
+}
+
+pub(super) fn all() -> Vec<Pair> {
     let routines = [Crash, LostDisk, NoticedBackup, UnnoticedBackup, Join, Leave];
-    let mut pairs = Vec::from_iter(
-        routines.into_iter().flat_map(|first| routines.map(|second| [first, second])),
-    );
-    pairs.retain(|pair| !(pair.contains(&NoticedBackup) && pair.contains(&UnnoticedBackup)));
+    let mut pairs = Vec::new();
+    for routines in routines.into_iter().flat_map(|first| routines.map(|second| [first, second])) {
+        if !(routines.contains(&NoticedBackup) && routines.contains(&UnnoticedBackup)) {
+            pairs.push(Pair { routines, is_lossy: false });
+        }
+    }
+    for first in [Crash, LostDisk, UnnoticedBackup] {
+        pairs.push(Pair { routines: [first, UnnoticedBackup], is_lossy: true });
+    }
     pairs
 }
 
-pub(super) fn scenario(pair: [Routine; 2]) -> Scenario {
+pub(super) fn scenario(Pair { routines: pair, is_lossy }: Pair) -> Scenario {
     let count = |routine| pair.iter().filter(|other| **other == routine).count();
     let founders = 2 + count(Leave);
     let (mut orders, mut nodes, mut leaver) = (Vec::new(), founders, 1);
@@ -45,18 +61,21 @@ pub(super) fn scenario(pair: [Routine; 2]) -> Scenario {
         }
     }
     let mut text = format!(
-        "format = 1\ntitle = 'Generated: {:?}, then {:?}'\nsetup = {:?}\n\
+        "format = 1\ntitle = 'Generated: {:?}, {}then {:?}'\nsetup = {:?}\n\
          cluster = {{ nodes = {nodes}, n = 2, r = 1, w = 2, quorum = 'strict', read-repair = 'off', anti-entropy = 'off', partitions = 8 }}\n\
          client = [{{ steps = ['put k@0', 'put k@0'] }}, {{ steps = ['put k@0', 'get k'] }}]\n\
          faults.crashes = {}\nfaults.disk-losses = {}\nexpect.no-lost-write = 'holds'\nexpect.unique-dots = 'holds'\n",
         pair[0],
+        if is_lossy { "a lost message, " } else { "" },
         pair[1],
-        setup(pair, founders),
+        setup(pair, founders, is_lossy),
         count(Crash) + count(NoticedBackup) + count(UnnoticedBackup),
         count(LostDisk),
     );
-    // A former member that returns from a backup serves on its old layout (`docs/disks.md`).
-    if pair != [Leave, UnnoticedBackup] {
+    // Without the counter, a backup goes unnoticed. So it does at a former member (`docs/disks.md`).
+    if is_lossy {
+        text += "faults.drops = 1\n";
+    } else if pair != [Leave, UnnoticedBackup] {
         text += "expect.regular = 'holds'\n";
     }
     if pair.contains(&NoticedBackup) {
@@ -70,12 +89,12 @@ pub(super) fn scenario(pair: [Routine; 2]) -> Scenario {
     Scenario::parse(&text, "pairs").expect("each pair is a valid scenario")
 }
 
-pub(super) fn sample(pair: [Routine; 2], seed: u64) -> Sample {
-    runs_of(&model_of(&scenario(pair)), seed, RUNS)
+pub(super) fn sample(pair: Pair, seed: u64) -> Sample {
+    runs_of(&model_of(&scenario(pair)), seed, if pair.is_lossy { LOSSY_RUNS } else { RUNS })
 }
 
 /// Two puts with the backups between them, and then the first procedure.
-fn setup([first, second]: [Routine; 2], founders: usize) -> Vec<&'static str> {
+fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<&'static str> {
     let mut steps = vec!["call 0"];
     if matches!(first, NoticedBackup | UnnoticedBackup) || second == UnnoticedBackup {
         steps.extend(["flush 0", "flush 1"]);
@@ -88,7 +107,9 @@ fn setup([first, second]: [Routine; 2], founders: usize) -> Vec<&'static str> {
         (Crash, NoticedBackup | UnnoticedBackup) => &["flush 1", "crash 1", "recover 1"],
         _ => &["crash 1", "recover 1"],
     });
-    if matches!(
+    if is_lossy {
+        steps.extend(["exchange 1-0 late 1", "deliver 1", "drop"]);
+    } else if matches!(
         (first, second),
         (LostDisk | NoticedBackup | UnnoticedBackup, _) | (Crash, UnnoticedBackup)
     ) {

@@ -43,9 +43,10 @@ use crate::membership::View;
 use crate::message::{AnyLayout, Message};
 use crate::policy::Flaw;
 use crate::ring::Ring;
-use crate::store::{Durability, Record, RecordKey};
+use crate::store::{Durability, Record, RecordKey, records_from};
 use crate::versions::Incarnation;
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 /// The state of an unfinished rollback check, in which a node asks its neighbours whether its disk
@@ -365,6 +366,18 @@ fn raise_mark(base: &mut Base, peer: NodeId, known: Option<u64>) {
     };
     base.store.put(name, Record::Mark(mark), Durability::Durable);
     base.send(peer, AnyLayout::Marked { mark });
+}
+
+/// Resets the neighbours' counters on a restored disk. An old counter would vouch for a neighbour's
+/// backup of the same age. The records stay, because they show that these nodes have counters at all.
+pub(super) fn forget_neighbours(base: &mut Base) {
+    if base.policy().has_flaw(Flaw::RestoredCountersVouch) {
+        return;
+    }
+    let names = records_from(&base.store, RecordKey::MarkOf(NodeId(0))).map(|(name, _)| name);
+    for name in Vec::from_iter(names.take_while(|name| matches!(name, RecordKey::MarkOf(_)))) {
+        base.store.put(name, Record::Mark(0), Durability::Durable);
+    }
 }
 
 /// Sends this node's rollback counter again, because `peer` may have lost it with its disk.

@@ -2,7 +2,7 @@
 
 use super::base::{Base, Recovery};
 use super::requests::sessions;
-use super::{Node, change, museum, refill};
+use super::{Node, change, marks, museum, refill};
 use crate::door::{Delay, Ignored, Start, Timer};
 use crate::ids::{ClientId, NodeId};
 use crate::policy::Wrong;
@@ -110,6 +110,7 @@ fn restored(base: &mut Base, incarnation: Incarnation, latest: ClientId) -> Opti
     begin_incarnation(base, incarnation);
     lost_disk(base, latest);
     base.forget_counters_and_indexes();
+    marks::forget_neighbours(base);
     Some(incarnation)
 }
 
