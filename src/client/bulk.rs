@@ -2,8 +2,8 @@
 //!
 //! **A scan** asks every member for the same span of keys, and merges their copies. An acknowledged
 //! write is on W nodes, as an object or as a hint. A hint can turn into an object on its owner
-//! during the scan, but never the reverse. So the scan reads hints before objects, and cannot miss
-//! such a write. All members must answer under the same layout, because old owners drop their
+//! during the scan, so the scan reads hints before objects. Only a cleanup does the reverse, and a
+//! node returns the objects that wait for its cleanup with its hints. All members must answer under the same layout, because old owners drop their
 //! copies when a layout change ends.
 //!
 //! A scan of many pages must not chase the keys that clients add. So each member gives it a *horizon*,

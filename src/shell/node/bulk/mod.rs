@@ -86,8 +86,20 @@ impl Shell {
             all.merge(self.copies(Some(home), span, reader));
             id = home.0.checked_add(1);
         }
+        if self.node.is_settling() {
+            all.merge(self.leftovers(span, reader));
+        }
         let Copies { objects, next } = Copies::first(&mut all.objects.into_iter(), span.count);
         Copies { objects, next: next.or(all.next) }
+    }
+
+    /// The objects that the cleanup may turn into hints. A scan must read them with the hints,
+    /// because they may be gone when it reads the objects.
+    fn leftovers(&self, span: &Span, reader: Option<NodeId>) -> Copies {
+        let (ring, me) = (self.node.ring(), self.node.id());
+        let mut copies = self.copies(None, span, reader);
+        copies.objects.retain(|key, _| !ring.preference_list(key).contains_primary(me));
+        copies
     }
 
     /// Whether merging `object` into the stored copy would exceed the size limits of a put. Without

@@ -14,8 +14,8 @@ use crate::wire::inquiry::Horizons;
 use crate::wire::status::Digests;
 use dynamo_fixtures::{Disk, object};
 use dynamo_protocol::config::Config;
-use dynamo_protocol::door::{Effect, Effects, Note, Start};
-use dynamo_protocol::message::SameLayout;
+use dynamo_protocol::door::{Effect, Effects, Note, Start, Timer};
+use dynamo_protocol::message::{AnyLayout, SameLayout};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{Layout, Member, Strategy};
 use dynamo_protocol::settings::Settings;
@@ -76,17 +76,16 @@ fn address(id: u64) -> SocketAddr {
     ([127, 0, 0, 1], 1 + id as u16).into()
 }
 
+const STRATEGY: Strategy = Strategy::EqualPartitions { partitions: 4 };
+
+fn member(id: u64) -> Member {
+    let (name, address) = (format!("n{id}"), address(id).to_string());
+    Member { id: NodeId(id), name, address, weight: 1, zone: None }
+}
+
 fn owner(id: u64) -> Owner {
-    let member = |id| Member {
-        id: NodeId(id),
-        name: format!("n{id}"),
-        address: address(id).to_string(),
-        weight: 1,
-        zone: None,
-    };
-    let strategy = Strategy::EqualPartitions { partitions: 4 };
-    let layout = Layout::new(strategy, 3, (0..3).map(member).collect()).unwrap();
-    let settings = Settings { strategy, ..Settings::new(3, 2, 2) };
+    let layout = Layout::new(STRATEGY, 3, (0..3).map(member).collect()).unwrap();
+    let settings = Settings { strategy: STRATEGY, ..Settings::new(3, 2, 2) };
     let config = Arc::new(Config::founded_on(settings, layout).unwrap());
     let mut node = Node::new(config.clone(), NodeId(id), WithTrees::default());
     let effects = node.handle(Input::Start(Start::Bootstrap { incarnation: Incarnation(1) }));
@@ -151,6 +150,29 @@ fn a_horizon_moves_only_if_too_many_other_scans_begin() {
             keys
         );
     }
+}
+
+#[test]
+fn a_scan_misses_no_object_that_a_cleanup_turns_into_hints() {
+    let owner = &mut owner(0);
+    store(owner, "k", &object(0, "v"));
+    // The node hears only of the end of the change that has replaced it, so it may have the only copy.
+    let layout = Layout::new(STRATEGY, 3, (1..4).map(member).collect()).unwrap();
+    let mut ended = owner.node.membership().unwrap().propose(layout);
+    while ended.change().is_some() {
+        ended = ended.advance();
+    }
+    let news = AnyLayout::News(ended.into());
+    let (from, view, message) = (NodeId(1), owner.node.view(), news.into());
+    owner.frame(address(1), Frame::Peer { from, view, message });
+    let page =
+        |owner: &mut Shell, hints| owner.page(&Scan { span: Span::of("k".into()), hints }).copies;
+    assert_eq!((owner.node.hints(), page(owner, false).objects.len()), (0, 1));
+    let mut copies = page(owner, true);
+    owner.step(Input::Timer(Timer::Settle));
+    assert_eq!((owner.node.hints(), page(owner, false).objects.len()), (3, 0));
+    copies.merge(page(owner, false));
+    assert_eq!(Vec::from_iter(copies.objects.into_keys()), [Key::from("k")]);
 }
 
 #[test]
