@@ -179,6 +179,14 @@ fn a_cause_names_no_bystander() {
 }
 
 #[test]
+fn a_cause_names_the_fallback_that_refused() {
+    let output = dynamo("check leave-dead-sloppy-get --with first-fallback=next-on-ring");
+    let said = Vec::from_iter(out(&output).split_whitespace().map(String::from)).join(" ");
+    assert_eq!(output.status.code(), Some(1), "{said}");
+    assert!(said.contains("was still refilling, so its copy did not count"), "{said}");
+}
+
+#[test]
 fn the_cause_is_that_of_the_run() {
     for (cluster, steps, rest, line, cause) in [
         (

@@ -51,6 +51,7 @@ fn each_wrong_decision_is_shown() {
             "forgotten-counter",
             "moving-fallback",
             "restored-counters",
+            "first-fallback",
         ]
         .contains(&it.0)
     }) {

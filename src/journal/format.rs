@@ -57,13 +57,14 @@ pub(crate) const FULL: u8 = 6;
 pub(crate) const NAME: u8 = 7;
 
 /// The decisions that the headers of earlier versions lack, each with their choice.
-const LATER_DECISIONS: [(&str, &str); 6] = [
+const LATER_DECISIONS: [(&str, &str); 7] = [
     ("ended-cleanup", "repeated"),
     ("new-disk-counter", "next"),
     ("new-keys", "chased"),
     ("forgotten-counter", "vouches"),
     ("moving-fallback", "dropped"),
     ("restored-counters", "kept"),
+    ("first-fallback", "next-on-ring"),
 ];
 
 /// Identifies the node that wrote a journal, and holds its configuration.

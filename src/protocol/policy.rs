@@ -341,5 +341,9 @@ decisions! {
         // Correct: a restored node resets the rollback counters that it stores for its neighbours.
         // Earlier releases: it vouches for a neighbour's backup of the same day, which then reuses dots and loses a write.
         "restored-counters": "reset", RestoredCountersVouch = "kept";
+
+        // Correct: in a layout change, a request first takes the fallbacks that own the key in neither layout.
+        // Earlier releases: a get takes the node that gains the key, and fails because that node still fetches it.
+        "first-fallback": "free", FallbackInRingOrder = "next-on-ring";
     }
 }

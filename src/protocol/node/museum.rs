@@ -7,9 +7,9 @@ use crate::config::Quorum;
 use crate::ids::{Key, NodeId};
 use crate::membership::Membership;
 use crate::message::{AnyLayout, Request};
-use crate::policy::{Policy, Wrong};
-use crate::quorum::Tally;
-use crate::ring::Layout;
+use crate::policy::{Flaw, Policy, Wrong};
+use crate::quorum::{Tally, Target};
+use crate::ring::{Layout, PreferenceList};
 use crate::store::{Durability, Record, RecordKey};
 use crate::versions::{Object, Register, WriteStamp};
 use alloc::collections::BTreeSet;
@@ -29,6 +29,19 @@ pub(super) fn hand_over_request(base: &mut Base, request: &Request) {
             base.send(heir, AnyLayout::Forward(request.clone()));
         }
     }
+}
+
+/// The fallbacks that earlier releases choose in the layout of `list`. `None` for today's rule.
+pub(super) fn fallbacks_in_ring_order(
+    base: &Base,
+    list: PreferenceList<'_>,
+) -> Option<Vec<Target>> {
+    if !base.policy().has_flaw(Flaw::FallbackInRingOrder) {
+        return None;
+    }
+    let mut pairs = list.stand_ins(|node| !base.suspects.contains(&node));
+    pairs.retain(|(node, _)| base.rings.target().contains(*node));
+    Some(pairs.into_iter().map(|(node, home)| Target { node, home: Some(home) }).collect())
 }
 
 /// Museum bug C7: the coordinator stores a hint for every replica that has not answered, and counts

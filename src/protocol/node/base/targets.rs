@@ -6,10 +6,10 @@ use crate::config::Quorum;
 use crate::door::{Delay, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId};
 use crate::message::Request;
-use crate::node::museum::put_quorums;
+use crate::node::museum::{fallbacks_in_ring_order, put_quorums};
 use crate::policy::{Flaw, Wrong};
 use crate::quorum::{Need, Tally, Target};
-use crate::ring::{PreferenceList, Replication};
+use crate::ring::{PreferenceList, Replication, Ring};
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -22,7 +22,7 @@ impl Base {
     }
 
     pub(crate) fn read_targets(&self, key: &Key, quorum: Quorum) -> Vec<Target> {
-        self.targets(self.rings.read().preference_list(key), quorum)
+        self.targets(self.rings.read(), key, quorum)
     }
 
     /// Returns N, R and W of the layout that is used for reads.
@@ -42,7 +42,7 @@ impl Base {
     /// both layouts.
     pub(crate) fn write_targets(&self, key: &Key, quorum: Quorum) -> Vec<Target> {
         let mut targets: Vec<Target> = Vec::new();
-        for target in self.rings.lists(key).flat_map(|list| self.targets(list, quorum)) {
+        for target in self.rings.live().flat_map(|ring| self.targets(ring, key, quorum)) {
             match targets.iter_mut().find(|other| other.node == target.node) {
                 None => targets.push(target),
                 // If a node is an owner in one layout and a fallback in the other, treat it as an
@@ -71,11 +71,9 @@ impl Base {
                 continue;
             }
             targets.retain(|target| target.node != owner);
-            let is_free = |node: &NodeId| {
-                !self.suspects.contains(node) && targets.iter().all(|target| target.node != *node)
-            };
-            if let Some(node) = next.all().find(is_free) {
-                targets.push(Target { node, home });
+            let is_unused = |node| targets.iter().all(|target| target.node != node);
+            if let Some(fallback) = self.choose_fallbacks(key, [owner], is_unused).pop() {
+                targets.push(fallback);
                 continue;
             }
             // A cluster without fallbacks has quorums that intersect, and keeps them in a change.
@@ -110,7 +108,8 @@ impl Base {
     /// A strict quorum uses the owners. A sloppy quorum uses the first N healthy nodes of the
     /// preference list: the k-th fallback replaces the k-th suspected owner (paper §4.6). If too
     /// few nodes are healthy, suspected owners are asked too.
-    fn targets(&self, list: PreferenceList<'_>, quorum: Quorum) -> Vec<Target> {
+    fn targets(&self, ring: &Ring, key: &Key, quorum: Quorum) -> Vec<Target> {
+        let list = ring.preference_list(key);
         let primary = |&node: &NodeId| Target { node, home: None };
         if !quorum.is_sloppy() || self.suspects.is_empty() {
             return list.primaries().iter().map(primary).collect();
@@ -118,17 +117,38 @@ impl Base {
         let is_up = |node| !self.suspects.contains(&node);
         let n = list.primaries().len();
         let up = list.primaries().iter().filter(|&&node| is_up(node)).map(primary);
-        let mut stand_ins = list.stand_ins(is_up);
-        // A leaving node does not serve as a fallback.
-        stand_ins.retain(|(node, _)| self.rings.target().contains(*node));
+        let homes = list.primaries().iter().copied().filter(|&node| !is_up(node));
+        let is_fallback = |node| ring.contains(node) && !list.contains_primary(node);
+        let stand_ins = fallbacks_in_ring_order(self, list)
+            .unwrap_or_else(|| self.choose_fallbacks(key, homes, is_fallback));
         // Ask a suspected owner only if no fallback replaces it. Asking both would not help,
         // because an owner and its fallback count as one replica.
-        let has_none =
-            |&&node: &&NodeId| !is_up(node) && stand_ins.iter().all(|(_, home)| *home != node);
+        let has_none = |&&node: &&NodeId| {
+            !is_up(node) && stand_ins.iter().all(|other| other.home != Some(node))
+        };
         let down: Vec<Target> = list.primaries().iter().filter(has_none).map(primary).collect();
-        let stand_ins = stand_ins.into_iter();
-        let stand_ins = stand_ins.map(|(node, home)| Target { node, home: Some(home) });
         up.chain(stand_ins).chain(down).take(n).collect()
+    }
+
+    /// Gives each of `homes` a healthy fallback for which `may_serve` is true, as long as there is one.
+    ///
+    /// Nodes that own the key in no layout come first, because a node that gains the key refuses gets
+    /// until it has fetched it. A leaving node never serves.
+    fn choose_fallbacks(
+        &self,
+        key: &Key,
+        homes: impl IntoIterator<Item = NodeId>,
+        may_serve: impl Fn(NodeId) -> bool,
+    ) -> Vec<Target> {
+        let list = self.rings.target().preference_list(key);
+        let old = self.rings.current.preference_list(key);
+        let is_owner = |node: &NodeId| list.contains_primary(*node) || old.contains_primary(*node);
+        let able = || list.all().filter(|node| !self.suspects.contains(node) && may_serve(*node));
+        // Fallbacks are found lazily by walking the ring. `zip` ends that walk as soon as every
+        // home has one.
+        let best_first = able().filter(|node| !is_owner(node)).chain(able().filter(is_owner));
+        let pairs = homes.into_iter().zip(best_first);
+        pairs.map(|(home, node)| Target { node, home: Some(home) }).collect()
     }
 
     /// Handles a request's timeout: suspects the nodes in `tally` that have not answered.
@@ -152,15 +172,8 @@ impl Base {
             }
         }
         let homes = primaries.iter().filter(missing).filter(|home| !replaced(home));
-        let free = |node: &NodeId| {
-            !tally.was_asked(*node) && !self.suspects.contains(node) && !primaries.contains(node)
-        };
-        let fallbacks = self.rings.target().preference_list(key).all();
-        // Fallbacks are found lazily by walking the ring. `zip` ends that walk as soon as every
-        // missing owner has one.
-        let others = homes.zip(fallbacks.filter(free));
-        let others: Vec<Target> =
-            others.map(|(&home, node)| Target { node, home: Some(home) }).collect();
+        let is_new = |node| !tally.was_asked(node) && !primaries.contains(&node);
+        let others = self.choose_fallbacks(key, homes.copied(), is_new);
         others.iter().for_each(|&target| tally.ask(target));
         others
     }
