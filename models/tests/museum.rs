@@ -52,6 +52,7 @@ fn each_wrong_decision_is_shown() {
             "moving-fallback",
             "restored-counters",
             "first-fallback",
+            "small-batches",
         ]
         .contains(&it.0)
     }) {

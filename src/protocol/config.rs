@@ -91,6 +91,10 @@ impl Config {
         Config { has_small_batches: true, ..self }
     }
 
+    pub(crate) fn has_small_batches(&self) -> bool {
+        self.has_small_batches
+    }
+
     /// Returns the maximum number of items in a page or batch: `limit`, or 1 with small batches.
     pub(crate) fn batch(&self, limit: usize) -> usize {
         if self.has_small_batches { 1 } else { limit }

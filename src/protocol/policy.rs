@@ -345,5 +345,9 @@ decisions! {
         // Correct: in a layout change, a request first takes the fallbacks that own the key in neither layout.
         // Earlier releases: a get takes the node that gains the key, and fails because that node still fetches it.
         "first-fallback": "free", FallbackInRingOrder = "next-on-ring";
+
+        // Correct: with `batches = "small"`, a limit of bytes ends the batches of the nodes with odd numbers.
+        // Earlier releases: the count ends all of them. That only tests less, and their traces need it.
+        "small-batches": "count-or-bytes", SmallBatchesByCount = "count";
     }
 }

@@ -22,14 +22,15 @@ pub(super) fn offer(base: &mut Base, home: NodeId, awaited: Option<&Key>) {
     if !base.config.settings().handoff || !base.may_send_hints() {
         return base.ignore(Ignored::Stale);
     }
+    let (most_hints, most_bytes) = base.batch(limits::HANDOFF_BATCH, limits::MAX_BATCH_BYTES);
     let mut bytes = 0;
     let fits = |(_, object): &(Key, Object)| {
         let is_first = bytes == 0;
         bytes += object.value_bytes().max(1);
-        is_first || bytes <= limits::MAX_BATCH_BYTES
+        is_first || bytes <= most_bytes
     };
     let hints = base.hints_from(home, awaited.cloned().unwrap_or_default());
-    let batch = hints.take(base.config.batch(limits::HANDOFF_BATCH)).take_while(fits);
+    let batch = hints.take(most_hints).take_while(fits);
     let mut batch: Vec<(Key, Object)> = batch.collect();
     if batch.is_empty() {
         return base.ignore(Ignored::Stale);

@@ -87,18 +87,18 @@ fn page(
     after: Option<&Key>,
     has_horizon: bool,
 ) -> (Vec<(Key, Object)>, Option<Key>) {
-    let is_small = base.policy().has_flaw(Flaw::ChasesNewKeys);
+    let is_small = base.policy().has_flaw(Flaw::ChasesNewKeys) || base.fills_by_bytes();
     let (most_objects, most_bytes) =
         if is_small { SMALL_PAGE } else { (limits::MAX_PAGE_OBJECTS, limits::MAX_PAGE_BYTES) };
+    let (most_objects, most_bytes) = base.batch(most_objects, most_bytes);
     let first = RecordKey::Object(after.cloned().unwrap_or_default());
     let entries = base.entries_within(&first, has_horizon.then_some(from));
     let entries = entries.filter(|entry| after.is_none() || entry.name != first);
     let (mut objects, mut bytes, mut next) = (Vec::new(), 0, None);
     for (seen, entry) in entries.enumerate() {
         let RecordKey::Object(key) = entry.name.clone() else { break };
-        let is_full = objects.len() >= base.config.batch(most_objects)
-            || bytes > most_bytes
-            || seen >= limits::MAX_PAGE_RECORDS;
+        let is_full =
+            objects.len() >= most_objects || bytes > most_bytes || seen >= limits::MAX_PAGE_RECORDS;
         if is_full {
             return (objects, next);
         }

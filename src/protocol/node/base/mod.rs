@@ -34,6 +34,9 @@ use alloc::sync::Arc;
 use indexes::Sweep;
 use serde::Serialize;
 
+/// The size of a value that the checker writes, such as `v1`.
+const MODEL_VALUE_BYTES: usize = 2;
+
 /// The in-memory fields of `Base` as owned values, for decoding. [`Base::volatile`] returns the
 /// same fields as references.
 pub(crate) type Volatile = (NodeId, Option<Incarnation>, BTreeSet<NodeId>, Option<Sweep>);
@@ -85,6 +88,22 @@ impl<S: Store> Base<S> {
 impl Base {
     pub(crate) fn policy(&self) -> &Policy {
         self.config.policy()
+    }
+
+    /// The most items and bytes of values in a page or batch, given those of a real node. With small
+    /// batches, either limit leaves room for one value: the count at even nodes, and the bytes at odd ones.
+    pub(crate) fn batch(&self, items: usize, bytes: usize) -> (usize, usize) {
+        if self.fills_by_bytes() {
+            (2, MODEL_VALUE_BYTES)
+        } else {
+            (self.config.batch(items), bytes)
+        }
+    }
+
+    pub(crate) fn fills_by_bytes(&self) -> bool {
+        self.config.has_small_batches()
+            && self.id.0 % 2 == 1
+            && !self.policy().has_flaw(Flaw::SmallBatchesByCount)
     }
 
     /// False only with the museum bug E20, which the replay of a released trace may need.

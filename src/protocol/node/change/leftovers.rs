@@ -138,16 +138,16 @@ impl Change {
         first: &RecordKey,
         is_being_put: impl Fn(&Key, Option<Target>) -> bool,
     ) -> Vec<RecordKey> {
-        let mut names =
-            Vec::from_iter(names(base, first).take(base.config.batch(limits::SETTLE_BATCH) + 1));
-        if names.len() > base.config.batch(limits::SETTLE_BATCH) {
+        let (most_names, most_bytes) = base.batch(limits::SETTLE_BATCH, limits::BATCH_BYTES);
+        let mut names = Vec::from_iter(names(base, first).take(most_names + 1));
+        if names.len() > most_names {
             self.settling = names.pop();
         }
         let mut again = Vec::new();
         let mut bytes = 0;
         for name in names {
             // The journals of earlier releases have whole batches.
-            if bytes >= limits::BATCH_BYTES && !base.policy().has_flaw(Flaw::CleanupRepeated) {
+            if bytes >= most_bytes && !base.policy().has_flaw(Flaw::CleanupRepeated) {
                 self.settling = Some(name);
                 break;
             }
