@@ -58,9 +58,11 @@ fn their_runs_find_bugs_of_the_museum() {
 fn the_small_scenarios_of_a_change_refute_nothing() {
     let mut small = dynamo_models::analyses::families::internal::draws(1);
     small.retain(|it| {
-        ["between-changes", "removed-contact"].iter().any(|kind| it.name().starts_with(kind))
+        ["between-changes", "removed-contact", "dead-member", "cut-off-member", "open-put"]
+            .iter()
+            .any(|kind| it.name().starts_with(kind))
     });
-    assert_eq!(small.len(), 36);
+    assert_eq!(small.len(), 86);
     for draw in small.iter().step_by(if crate::is_thorough() { 1 } else { 9 }) {
         let sample = draw.sample();
         assert!(sample.refuted.is_none() && sample.steps > 5 * sample.runs, "{}", draw.name());

@@ -8,34 +8,56 @@ use super::{Rng, Sample, guarantees};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::internal::judging_only_refusals;
-use crate::scenario::Scenario;
+use crate::scenario::{Expectation, Fault, Property, Scenario};
 use crate::search::number;
 use dynamo_engine::Walk;
 
 /// The most steps of a run.
 const LONGEST: usize = 100;
 
-const FOUNDERS: usize = 3;
-
 pub(super) struct Kind {
     pub(super) name: &'static str,
     /// The number of scenarios in one check.
     pub(super) scenarios: u64,
     runs: u64,
+    founders: usize,
+    /// `strict` or `sloppy`.
+    quorum: &'static str,
     /// Choices of the first N, R and W.
     quorums: &'static [[u8; 3]],
-    /// Choices of the commands. `A`, `B` and `C` are the founders in a random order, and n3 may join.
+    /// Choices of the commands. `A` to `D` are the founders, from a random one on. `J` is a node that joins.
     /// `Q` stands for a new N, R and W, with which a put needs each founder.
     orders: &'static [&'static str],
-    /// Choices of the phase that the first change has reached, or nothing if it is only proposed.
-    phases: &'static [&'static str],
-    /// For each client, choices of its requests. They have one key, and go to one node.
+    /// Choices of the setup's steps.
+    setups: &'static [&'static str],
+    /// For each client, choices of its requests. They go to one node, unless they name another. `K` and `L` are two keys.
     scripts: &'static [&'static [&'static str]],
     /// Choices of that node.
     contacts: &'static [&'static str],
     /// Whether a request may fail without a fault. It must still have no effect if it is refused.
     may_fail: bool,
+    /// Choices of further lines of the scenario.
+    extras: &'static [&'static str],
+    /// Whether `regular` must hold, although `guarantees.rs` cannot tell.
+    is_regular: bool,
 }
+
+/// The usual parts of a kind.
+const USUAL: Kind = Kind {
+    name: "",
+    scenarios: 24,
+    runs: 100,
+    founders: 3,
+    quorum: "strict",
+    quorums: &[],
+    orders: &[],
+    setups: &[],
+    scripts: &[],
+    contacts: &["A"],
+    may_fail: false,
+    extras: &[""],
+    is_regular: false,
+};
 
 pub(super) const KINDS: &[Kind] = &[
     // The nodes are in up to three layouts, and a coordinator must ask again those that catch up.
@@ -44,66 +66,130 @@ pub(super) const KINDS: &[Kind] = &[
         scenarios: 12,
         runs: 1_200,
         quorums: &[[1, 1, 1], [2, 1, 2], [3, 1, 3]],
-        orders: &["Q@A,Q@C", "Q@A,Q@C", "Q@A,Q@C", "Q@A,join 3@C", "join 3@A,Q@C"],
-        phases: &["reading"],
-        scripts: &[&["put"], &["put", "get"]],
+        orders: &["Q@A,Q@C", "Q@A,Q@C", "Q@A,Q@C", "Q@A,join J@C", "join J@A,Q@C"],
+        setups: &["order 0,reading"],
+        scripts: &[&["put K"], &["put K", "get K"]],
         contacts: &["A", "B"],
-        may_fail: false,
+        ..USUAL
     },
     // The change does not wait for the open requests of a node that is declared down.
     Kind {
         name: "removed-contact",
-        scenarios: 24,
-        runs: 100,
         quorums: &[[2, 1, 2], [2, 2, 1], [2, 2, 2]],
-        orders: &["leave C@A,down C@A", "replace C 3@A,down C@A"],
-        phases: &["", "moving"],
-        scripts: &[&["put,put,put,put"]],
+        orders: &["leave C@A,down C@A", "replace C J@A,down C@A"],
+        setups: &["order 0", "order 0,moving"],
+        scripts: &[&["put K,put K,put K,put K"]],
         contacts: &["C"],
         may_fail: true,
+        ..USUAL
+    },
+    // A dead member is declared down. Its hints are on a node that leaves, gains the key or stays.
+    Kind {
+        name: "dead-member",
+        scenarios: 32,
+        runs: 12,
+        founders: 4,
+        quorum: "sloppy",
+        quorums: &[[2, 1, 2], [2, 2, 2], [3, 3, 3], [3, 2, 2]],
+        orders: &[
+            "leave B@A,down C@A",
+            "leave D@A,down C@A",
+            "leave A@B,down C@B",
+            "leave C@A,down C@A",
+            "join J@A,down C@A",
+        ],
+        setups: &["call 0,call 0,order 0,order 0,moving"],
+        scripts: &[&["put K,put L,get K", "put K,put L,put K"]],
+        extras: &["faults.down = [C]", "faults.down = [C]\nbatches = 'small'"],
+        may_fail: true,
+        ..USUAL
+    },
+    // A cluster of N nodes replaces a member that is only cut off. It has no fallback, so its quorums intersect.
+    // With R=1 the removed member could answer a get alone.
+    Kind {
+        name: "cut-off-member",
+        scenarios: 6,
+        runs: 300,
+        quorum: "sloppy",
+        quorums: &[[3, 2, 2], [3, 2, 2], [3, 2, 2], [3, 3, 2]],
+        orders: &["replace C J@A,down C@A"],
+        setups: &["order 0,order 0,moving"],
+        scripts: &[&["put K,get K@B", "put K,get K@C"]],
+        extras: &["faults.partitions = 1\nfaults.lasting = 'on'"],
+        may_fail: true,
+        is_regular: true,
+        ..USUAL
+    },
+    // A cleanup of several batches meets a put that is still open.
+    Kind {
+        name: "open-put",
+        scenarios: 12,
+        founders: 1,
+        quorums: &[[1, 1, 1]],
+        orders: &["join J@A"],
+        setups: &["call 0,call 0,order 0,reading"],
+        scripts: &[&["put K,put L,put K,put L"]],
+        extras: &["batches = 'small'"],
+        may_fail: true,
+        ..USUAL
     },
 ];
 
 impl Kind {
-    fn scenario(&self, seed: u64) -> Scenario {
-        let rng = &mut Rng(fingerprint(&(self.name, seed)));
-        let ([n, r, w], first) = (rng.one_of(self.quorums), rng.below(FOUNDERS));
+    pub(super) fn scenario(&self, seed: u64) -> Scenario {
+        let Kind { name, founders, quorum, .. } = *self;
+        let rng = &mut Rng(fingerprint(&(name, seed)));
+        let ([n, r, w], first) = (rng.one_of(self.quorums), rng.below(founders));
         let with_nodes = |text: &str| {
-            let mut text = text.to_string();
-            for (place, name) in ['A', 'B', 'C'].into_iter().enumerate() {
-                text = text.replace(name, &((first + place) % FOUNDERS).to_string());
+            let mut text = text.replace('J', &founders.to_string());
+            for (place, name) in ['A', 'B', 'C', 'D'].into_iter().enumerate() {
+                text = text.replace(name, &((first + place) % founders).to_string());
             }
             text
         };
         let chosen = rng.one_of(self.orders);
-        let (nodes, mut orders) = (FOUNDERS + usize::from(chosen.contains('3')), Vec::new());
+        let (nodes, mut orders) = (founders + usize::from(chosen.contains('J')), Vec::new());
         for (place, order) in with_nodes(chosen).split(',').enumerate() {
-            let new_r = 1 + (usize::from(r) + place) % FOUNDERS;
-            orders.push(order.replace('Q', &format!("replication {FOUNDERS} {new_r} {FOUNDERS}")));
+            let new_r = 1 + (usize::from(r) + place) % founders;
+            orders.push(order.replace('Q', &format!("replication {founders} {new_r} {founders}")));
         }
-        let mut setup = vec!["order 0", rng.one_of(self.phases)];
-        setup.retain(|step| !step.is_empty());
-        let mut text = format!(
-            "format = 1\ntitle = 'Generated: {} {seed}'\nsetup = {setup:?}\n\
-             cluster = {{ nodes = {nodes}, n = {n}, r = {r}, w = {w}, quorum = 'strict', anti-entropy = 'off', partitions = 5 }}\n\
-             membership = {{ founders = {FOUNDERS}, operators = [{orders:?}] }}\n",
-            self.name
-        );
+        let setup = Vec::from_iter(rng.one_of(self.setups).split(','));
+        let mut clients = String::new();
         for choices in self.scripts {
             let (script, key) = (rng.one_of(choices), rng.one_of(&["a", "b", "c", "d"]));
-            let contact = with_nodes(rng.one_of(self.contacts));
-            let steps = Vec::from_iter(script.split(',').map(|op| format!("{op} {key}@{contact}")));
-            text += &format!("[[client]]\nsteps = {steps:?}\n");
+            let contact = rng.one_of(self.contacts);
+            let mut steps = Vec::new();
+            for step in script.replace('K', key).replace('L', "e").split(',') {
+                steps.push(if step.contains('@') {
+                    with_nodes(step)
+                } else {
+                    with_nodes(&format!("{step}@{contact}"))
+                });
+            }
+            clients += &format!("[[client]]\nsteps = {steps:?}\n");
         }
-        let scenario = Scenario::parse(&text, self.name).expect("a kind writes valid scenarios");
-        guarantees::expecting(scenario)
+        let extra = with_nodes(rng.one_of(self.extras));
+        let text = format!(
+            "format = 1\ntitle = 'Generated: {name} {seed}'\nsetup = {setup:?}\n\
+             cluster = {{ nodes = {nodes}, n = {n}, r = {r}, w = {w}, quorum = '{quorum}', anti-entropy = 'off', partitions = 5 }}\n\
+             membership = {{ founders = {founders}, operators = [{orders:?}] }}\n{extra}\n{clients}"
+        );
+        let scenario = Scenario::parse(&text, name).expect("a kind writes valid scenarios");
+        let mut scenario = guarantees::expecting(scenario);
+        if self.is_regular {
+            scenario.expect.push((Property::Regular, Some(Expectation::Holds)));
+        }
+        scenario
     }
 
     /// Generates the scenario for `seed`, and tests it by runs in which all actions are equally likely.
     pub(super) fn sample(&self, seed: u64) -> Sample {
         let model = ClusterModel::new(&self.scenario(seed)).expect("each change reaches its phase");
         let model = if self.may_fail { judging_only_refusals(model) } else { model };
-        let (space, asked) = (model.packed(), Vec::from_iter(model.asked().map(number)));
+        // Nodes notice a partition by its missed heartbeats, before a request times out.
+        let is_cut = model.scenario().faults[Fault::Partition] > 0;
+        let space = if is_cut { model.clone().with_heartbeats().packed() } else { model.packed() };
+        let asked = Vec::from_iter(model.asked().map(number));
         let mut sample = Sample { runs: 0, steps: 0, refuted: None };
         while sample.runs < self.runs && sample.refuted.is_none() {
             let mut rng = Rng(fingerprint(&(seed, sample.runs)));

@@ -46,6 +46,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it is in the check for a backup that was restored unnoticed",
         &[
+            "a-restored-disk-keeps-its-counters",
+            "a-forgotten-counter-needs-no-new-name",
             "each-restart-in-doubt-writes-under-a-new-name",
             "an-old-disk-lives-on",
             "a-new-disk-hears-no-counter",
@@ -109,6 +111,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a request fails or waits although it could succeed",
         &[
+            "the-next-node-on-the-ring-stands-in",
             "a-new-disk-refuses-every-session",
             "a-put-that-comes-home-is-refused",
             "who-has-caught-up-is-not-asked-again",
@@ -174,6 +177,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "it concerns monotonic reads or sloppy reads, which no theorem is about",
         &[
+            "an-heir-in-a-cluster-of-n-nodes",
             "confirmations-of-either-layout-count",
             "only-who-was-read-confirms",
             "a-level-confirms-in-one-layout",
@@ -254,6 +258,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "a change is refused, never ends, or leads to another layout than was asked for",
         &[
+            "a-change-waits-for-the-hint-of-a-dead-owner",
             "the-last-declaration-heard-wins",
             "r-limits-every-declaration",
             "a-join-forgets-r-and-w",
@@ -268,6 +273,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "the searched scenarios have no step in which it does harm",
         &[
+            "a-rehomed-hint-always-goes",
+            "a-cleanup-forgets-what-it-has-put-off",
             "a-withdrawal-does-not-wait-for-members-declared-down",
             "a-down-member-starts-to-move-beside-a-rival",
             "the-two-quorum-sizes-are-swapped",
