@@ -3,6 +3,7 @@
 use super::changes::{KINDS, Kind};
 use super::pairs::{self, Pair};
 use super::{FAMILIES, Family, SCENARIOS, Sample};
+use crate::cluster_model::ClusterModel;
 use crate::scenario::Scenario;
 
 /// One generated scenario, which is not built yet.
@@ -47,6 +48,16 @@ impl Draw {
             Generator::Pair(_) => "pairs",
         };
         format!("{name}-{}", self.seed)
+    }
+
+    /// The scenario, if its `setup` is impossible. Then the protocol has changed, and there is no sample.
+    pub fn with_impossible_setup(&self) -> Option<Scenario> {
+        let scenario = match self.generator {
+            Generator::Large(_) => return None,
+            Generator::Small(kind) => kind.scenario(self.seed),
+            Generator::Pair(pair) => pairs::scenario(pair),
+        };
+        ClusterModel::new(&scenario).is_err().then_some(scenario)
     }
 
     pub fn sample(&self) -> Sample {

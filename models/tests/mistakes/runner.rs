@@ -21,6 +21,8 @@ use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::process::ExitCode;
 
+const STUCK: &str = "its setup is impossible";
+
 fn main() -> ExitCode {
     let here = env!("CARGO_MANIFEST_DIR");
     let mut paths: Vec<String> = std::env::args().skip(1).collect();
@@ -45,8 +47,6 @@ fn main() -> ExitCode {
         let limit = 10 * states(name) + 1_100_000;
         let limits = Limits { states: Some(limit), threads: NonZero::new(1), ..Limits::default() };
         println!("{name}");
-        // Skip the scenario if the planted bug prevents its setup steps. That error is not a
-        // violation of a property.
         let mut check = Check::new(scenario).limits(limits);
         if only == "own" {
             // Other owners change no verdict, only its caveat.
@@ -54,19 +54,24 @@ fn main() -> ExitCode {
         } else if !tells {
             check = as_test(check);
         }
-        let report = check.run().ok()?;
+        let Ok(report) = check.run() else { return Some((name.clone(), vec![STUCK.into()])) };
         println!("{name}: {} states", report.unique());
         if tells {
             tell(&report);
         }
-        Some((name.clone(), report))
+        Some((name.clone(), wrong(&report)))
     });
     let drawn = draws(0).into_iter().filter(|_| !tells && only != "written" && only != "own");
-    let generated =
-        drawn.filter_map(|it| Some((format!("generated-{}", it.name()), it.sample().refuted?)));
+    let generated = drawn.filter_map(|it| {
+        let wrong = match it.with_impossible_setup() {
+            Some(_) => vec![STUCK.into()],
+            None => wrong(&it.sample().refuted?),
+        };
+        Some((format!("generated-{}", it.name()), wrong))
+    });
     let mut noticed = Vec::new();
-    for (name, report) in written.chain(generated) {
-        let wrong = wrong(&report);
+    for (name, mut wrong) in written.chain(generated) {
+        wrong.retain(|it| it != STUCK || std::env::var("DYNAMO_PROPERTY").is_err());
         if !wrong.is_empty() {
             noticed.push(format!("{name}: {}", wrong.join(", ")));
             println!("{}", noticed.join("; "));

@@ -1,6 +1,7 @@
 //! The part of `dynamo check` that generates scenarios, tests them with random runs, and prints the
 //! results.
 
+use super::setups::StuckSetup;
 use super::{CheckArgs, json};
 use crate::lab::colour::say_findings;
 use crate::lab::columns::paragraph;
@@ -23,6 +24,8 @@ pub(super) struct Tried {
     steps: u64,
     /// The first scenario in which a property is refuted, with its name.
     refuted: Option<(String, Report)>,
+    /// The first scenario whose setup is impossible.
+    stuck: Option<StuckSetup>,
     pub(super) is_whole: bool,
 }
 
@@ -54,15 +57,27 @@ fn tried(args: &CheckArgs) -> Tried {
     let all = draws(args.seed.unwrap_or(0));
     let (all, last) = (Vec::from_iter((0..).zip(all)), AtomicU64::new(u64::MAX));
     let sample = |(place, draw): (u64, Draw)| {
-        let is_due = place < last.load(Ordering::Relaxed) && !is_interrupted();
-        let sample = is_due.then(|| draw.sample())?;
+        if place >= last.load(Ordering::Relaxed) || is_interrupted() {
+            return None;
+        }
+        let name = format!("{NAME}-{}", draw.name());
+        if let Some(scenario) = draw.with_impossible_setup() {
+            return StuckSetup::of(&name, &scenario).map(Err);
+        }
+        let sample = draw.sample();
         last.fetch_min(if sample.refuted.is_some() { place } else { u64::MAX }, Ordering::Relaxed);
-        Some((format!("{NAME}-{}", draw.name()), sample))
+        Some(Ok((name, sample)))
     };
-    let mut tried = Tried { scenarios: 0, runs: 0, steps: 0, refuted: None, is_whole: true };
+    let mut tried =
+        Tried { scenarios: 0, runs: 0, steps: 0, refuted: None, stuck: None, is_whole: true };
     for sample in Threads::new(args.threads).share(all, sample) {
-        let Some((name, Sample { runs, steps, refuted })) = sample else {
-            return Tried { is_whole: false, ..tried };
+        let (name, Sample { runs, steps, refuted }) = match sample {
+            Some(Ok(sample)) => sample,
+            Some(Err(stuck)) => {
+                tried.stuck.get_or_insert(stuck);
+                continue;
+            }
+            None => return Tried { is_whole: false, ..tried },
         };
         tried.scenarios += 1;
         tried.runs += runs;
@@ -76,19 +91,22 @@ fn tried(args: &CheckArgs) -> Tried {
 
 impl Tried {
     pub(super) fn is_refuted(&self) -> bool {
-        self.refuted.is_some()
+        self.refuted.is_some() || self.stuck.is_some()
     }
 
     /// The JSON object of the scenario with a refuted property, if there is one.
     fn json(&self, args: &CheckArgs) -> String {
         let line = |(name, report): &(String, Report)| json::of(name, report, args.search);
-        self.refuted.iter().map(|refuted| format!("{}\n", line(refuted))).collect()
+        let lines = self.stuck.iter().map(StuckSetup::json).chain(self.refuted.iter().map(line));
+        lines.map(|line| format!("{line}\n")).collect()
     }
 
     /// Returns the text of the counterexample and its scenario; `None` if no property was refuted.
     /// The command prints this text before all other output.
     pub(super) fn surprise(&self) -> Option<String> {
-        let (name, report) = self.refuted.as_ref()?;
+        let Some((name, report)) = &self.refuted else {
+            return self.stuck.as_ref().map(StuckSetup::text);
+        };
         let judgement = report.judgements.first()?;
         let Verdict::Refuted(actions) = &judgement.verdict else { return None };
         let trace = Trace::new(&report.model, Some(judgement.property), actions);
@@ -101,8 +119,9 @@ impl Tried {
     }
 
     pub(super) fn sentence(&self) -> String {
-        let result = match (self.is_refuted(), self.is_whole) {
+        let result = match (self.refuted.is_some(), self.is_whole) {
             (true, _) => "the last one refutes a property",
+            _ if self.stuck.is_some() => "the setup of another is impossible",
             (false, true) => "none refutes a property that its settings guarantee",
             (false, false) => "then came an interruption",
         };

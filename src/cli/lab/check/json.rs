@@ -120,7 +120,8 @@ pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {
                 || (it["expected"].is_string() && it["verdict"] != it["expected"])
         });
         let outcomes = outcomes.map(|it| format!("{}: {}", it["name"], it["verdict"]));
-        let odd: Vec<String> = odd.chain(unreached).chain(outcomes).collect();
+        let setup = object.get("impossible-setup").map(|_| "its setup is impossible".into());
+        let odd: Vec<String> = odd.chain(unreached).chain(outcomes).chain(setup).collect();
         if !odd.is_empty() {
             let name = crate::visible(object["scenario"].as_str().unwrap_or_default());
             surprises += &(paragraph(&format!("{name}: "), &odd.join(", ")) + "\n");

@@ -18,6 +18,7 @@ pub(super) mod question;
 mod refinement;
 mod reservations;
 mod searches;
+mod setups;
 mod shrink;
 mod status;
 mod storage;
@@ -244,16 +245,20 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         Err(error) => return args.large.failed(error, args.json),
     };
     let (tried, elapsed) = (generated::after_the_suite(args)?, started.elapsed());
+    let stuck = std::mem::take(&mut *interim.stuck.lock().expect("no thread panics here"));
+    let asked = scenarios.len() - stuck.len();
     if !args.json && !is_silent {
         let ending = surprises.ending(args);
-        if ending.is_none() || !args.fail_fast {
-            say_findings(&args.text(&reports, scenarios.len(), elapsed, tried.as_ref()))?;
+        let has_failed = ending.is_some() || !stuck.is_empty();
+        if asked > 0 && !(has_failed && args.fail_fast) {
+            say_findings(&args.text(&reports, asked, elapsed, tried.as_ref()))?;
         }
         say_findings(&ending.unwrap_or(smaller))?;
         reports.iter().filter(|_| args.why).try_for_each(|it| why::print(args, it.0, &it.1))?;
     }
+    setups::print(args, &stuck, &parts)?;
     args.tell_what_is_kept(&reports);
-    if args.json && !is_silent && reports.len() < scenarios.len() {
+    if args.json && !is_silent && reports.len() < asked {
         eprintln!("interrupted: {} of {} scenarios checked", reports.len(), scenarios.len());
     }
     let worst = reports.iter().map(|(_, report)| report.outcome()).max();
@@ -261,7 +266,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         && reports.iter().any(|(_, report)| report.judgements.len() + report.outcomes().len() > 0)
         && tried.as_ref().is_none_or(|tried| tried.is_whole)
         && worst == Some(Outcome::AsExpected);
-    let is_refuted = tried.is_some_and(|tried| tried.is_refuted());
+    let is_refuted = tried.is_some_and(|tried| tried.is_refuted()) || !stuck.is_empty();
     Ok(judged(worst == Some(Outcome::Different) || is_refuted, is_whole))
 }
 

@@ -1,6 +1,7 @@
 //! Shares the threads and the memory among the scenarios of a check.
 
 use super::progress::Meters;
+use super::setups::StuckSetup;
 use super::{CheckArgs, Interim, OnReport, shrink, status};
 use crate::lab::{cores, is_interrupted, scenarios};
 use dynamo_lab::report::suite::{Checked, Named};
@@ -52,6 +53,15 @@ pub(in crate::lab) fn check_all<'a>(
         let checked =
             status::during(check.progress(show), Check::run, args, which, &meters, interim);
         meter.finish();
+        if let Err(error) = &checked
+            && let Some(stuck) = StuckSetup::behind(error, args, named)
+        {
+            interim.stuck.lock().expect("no thread panics here").insert(place, stuck);
+            if args.fail_fast {
+                crate::interrupt();
+            }
+            return None;
+        }
         let checked = checked.map_err(|it| scenarios::located(it, named)).and_then(|report| {
             if !failed.load(Ordering::Relaxed) {
                 let mut tell = tell.lock().expect("no thread panics here");
