@@ -153,6 +153,30 @@ fn all_setups_of_the_project_are_read() {
     assert!(read.filter(|setup| !setup.title.is_empty()).count() >= 2);
 }
 
+#[test]
+fn regular_is_demanded_where_a_theorem_promises_it() {
+    let folder = folder();
+    let erase = "[[faults.events]]\nat-ms = 50\nfor-ms = 10\nerase = 0\n";
+    for (cluster, rest, is_demanded) in [
+        ("r = 2, quorum = 'strict'", String::new(), true),
+        ("r = 2, quorum = 'strict'", erase.into(), true),
+        ("r = 2, quorum = 'strict'", erase.repeat(2), false),
+        ("r = 2, quorum = 'strict'", "may-fail = ['regular']".into(), false),
+        ("r = 2, quorum = 'strict'", "changes.levels = ['one']".into(), false),
+        ("r = 2, quorum = 'strict', durability = 'buffered'", String::new(), false),
+        ("r = 1, quorum = 'strict'", String::new(), false),
+        ("r = 2, quorum = 'sloppy'", String::new(), false),
+    ] {
+        let setup = format!(
+            "nodes = 4\ncluster = {{ n = 3, w = 2, {cluster} }}\nload.duration-ms = 100\n{rest}"
+        );
+        fs::write(folder.path().join("setup.toml"), &setup).unwrap();
+        let said = text(folder.path(), "simulate setup.toml", 0);
+        let row = said.lines().find(|line| line.starts_with(" regular ")).expect(&said);
+        assert_eq!(!row.contains("may break"), is_demanded, "{setup}\n{said}");
+    }
+}
+
 /// With W=1, one lost disk can lose a write. `--minimise` must turn the simulated failure into a
 /// counterexample of the model checker, with one put and one fault.
 #[test]

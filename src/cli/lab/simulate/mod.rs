@@ -1,6 +1,7 @@
 //! `dynamo simulate`: seeded runs of a cluster with faults.
 
 mod incident;
+mod promised;
 mod text;
 
 use super::{cores, heed_interruptions, is_interrupted, judged, say};
@@ -68,8 +69,9 @@ pub(crate) struct SimulateArgs {
 /// cannot be written.
 pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
-    let simulation =
+    let mut simulation =
         args.file.as_deref().map_or_else(|| Ok(Setup::usual().into()), Simulation::read)?;
+    promised::demand(&mut simulation);
     if let Some(file) = &args.shrink {
         return smaller(&simulation, args.seed, file);
     }
