@@ -1,6 +1,7 @@
 //! Tests `dynamo resp`, the gateway for Redis clients, with real nodes.
 
 use crate::support::{Cluster, PATIENCE, Running, patient, wait_until};
+use dynamo_node::client::{Key, Merge};
 use dynamo_node::local::Plan;
 use dynamo_protocol::settings::Settings;
 use redis_protocol::resp2::decode::decode;
@@ -53,6 +54,29 @@ impl Line {
         self.0.read_to_string(&mut text).unwrap();
         text
     }
+}
+
+#[test]
+fn a_key_whose_owners_are_down_is_in_doubt_and_can_be_set() {
+    let mut cluster = Cluster::start(2, 1, 1, 1);
+    let key = Key::from("old");
+    let owner = cluster.client(0).put(&key, "v".into(), None).unwrap().primaries[0].0 as usize;
+    assert!(!cluster.client(0).get(&"never".into()).unwrap().is_in_doubt());
+    cluster.kill(owner);
+    let mut client = cluster.client(1 - owner);
+    wait_until("a doubt", || client.get(&key).unwrap().is_in_doubt());
+    assert!(client.get_cart(&key, Merge::Union).unwrap().is_in_doubt());
+    assert!(cluster.exits(1, "get old").contains("no owner of the key answered"));
+    assert!(cluster.exits(1, "get old --json").contains("\"in-doubt\":true"));
+    let (_gateway, address) = gateway(&cluster, "");
+    let mut line = Line::to(address);
+    for verb in ["GET", "MGET", "EXISTS", "TYPE", "DEL", "DYNAMO.GET"] {
+        let reply = line.ask(&format!("{verb} old"));
+        assert!(reply.starts_with("CLUSTERDOWN no owner"), "{verb}: {reply}");
+    }
+    assert_eq!([line.ask("SET old w"), line.ask("GET old")], ["OK", "w"]);
+    cluster.restart(owner);
+    wait_until("both values", || cluster.values(owner, "old") == ["v", "w"]);
 }
 
 #[test]

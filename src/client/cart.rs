@@ -14,6 +14,7 @@ pub struct Cart {
     merge: Merge,
     contents: Contents,
     context: Context,
+    is_in_doubt: bool,
 }
 
 /// Why a cart could not be read.
@@ -37,6 +38,12 @@ impl Cart {
         self.contents.items()
     }
 
+    /// Whether the cart may have items that the get did not find; see [`Read::is_in_doubt`]. It is
+    /// safe to add items and put the cart.
+    pub fn is_in_doubt(&self) -> bool {
+        self.is_in_doubt
+    }
+
     /// Adds an item. The addition gets a random tag now, so that a repeated put of this cart
     /// contains the same addition and not a second one.
     pub fn add(&mut self, item: &str) {
@@ -57,12 +64,14 @@ impl Client {
     /// # Errors
     /// See [`CartError`].
     pub fn get_cart(&mut self, key: &Key, merge: Merge) -> Result<Cart, CartError> {
-        let (contents, context) = match self.get(key)? {
+        let read = self.get(key)?;
+        let is_in_doubt = read.is_in_doubt();
+        let (contents, context) = match read {
             Read::Found { siblings, context, .. } => (Contents::merged(&siblings)?, context),
             Read::NotFound { context, .. } => (Contents::default(), context),
             Read::QuorumUnavailable { .. } | Read::TimedOut => return Err(CartError::Unavailable),
         };
-        Ok(Cart { key: key.clone(), merge, contents, context })
+        Ok(Cart { key: key.clone(), merge, contents, context, is_in_doubt })
     }
 
     /// Writes a cart. The put replaces the siblings that the cart was read from.

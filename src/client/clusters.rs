@@ -2,6 +2,7 @@
 
 use super::book::{self, Book, Identity};
 use super::{Client, POLL_EVERY};
+use crate::system;
 use crate::wire::caller::PING_TIMEOUT;
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
@@ -48,11 +49,12 @@ impl Client {
         let Some(members) = self.members.as_mut().filter(|_| self.routing.is_none()) else {
             return Ok(());
         };
-        if members.asked.is_some_and(|at| at.elapsed() < POLL_EVERY) {
+        if members.asked.is_some_and(|at| system::now() - at < POLL_EVERY) {
             return Ok(());
         }
-        members.asked = Some(Instant::now());
-        self.caller.queue(node, &Frame::Examine { nonce: rand::random(), digests: Digests::Layout })
+        members.asked = Some(system::now());
+        self.caller
+            .queue(node, &Frame::Examine { nonce: system::random(), digests: Digests::Layout })
     }
 
     /// Takes the members from a node's `status`. Returns false if the node is of another cluster.
@@ -93,7 +95,7 @@ impl Client {
         self.caller.keep_to(cluster);
         self.identities.clear();
         if let Some(routing) = &mut self.routing {
-            routing.forget(Instant::now());
+            routing.forget(system::now());
         }
     }
 }

@@ -1,8 +1,11 @@
 //! Implements gets. A get has no side effects, so the client may ask a second node while it still
 //! waits for the first (a hedged request).
+//!
+//! A fallback has only the hints of recent puts. So a quorum of fallbacks alone finds nothing for an
+//! old key. The client then asks again, and demands the copy of one owner.
 
 use super::watch::{Event, Watch};
-use super::{Client, ClientError, Key, Read, outcome};
+use super::{Client, ClientError, Count, Key, Quorum, Read, outcome};
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
@@ -15,9 +18,13 @@ use std::net::SocketAddr;
 /// the node may be unable to reach its peers.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
+/// The number of coordinators that the client asks for an owner's copy.
+const MAX_SECOND_OPINIONS: usize = 3;
+
 /// A batch of concurrent gets.
 struct Gets<'a> {
     keys: &'a [Key],
+    quorum: Option<Quorum>,
     /// The latest answer for each key. Once it is `Found` or `NotFound`, later answers are ignored.
     answers: Vec<Option<Answer>>,
     /// For each outstanding request: its node, and the index of its key.
@@ -30,6 +37,11 @@ fn is_result(answer: &Option<Answer>) -> bool {
     matches!(answer, Some(Answer::Found { .. } | Answer::NotFound { .. }))
 }
 
+fn lacks_owner(answer: &Option<Answer>) -> bool {
+    matches!(answer, Some(Answer::Found { replicas, .. } | Answer::NotFound { replicas, .. })
+        if outcome::are_fallbacks(replicas))
+}
+
 impl Gets<'_> {
     fn waits_for(&self, node: SocketAddr) -> bool {
         self.open.values().any(|(asked, place)| *asked == node && !is_result(&self.answers[*place]))
@@ -38,7 +50,8 @@ impl Gets<'_> {
 
 impl Client {
     /// Reads a key (paper §4.1). Asks the nodes in turn, until one returns a result. A dead node
-    /// delays the get by about 30 ms.
+    /// delays the get by about 30 ms. If only fallbacks have answered, asks again for an owner; see
+    /// [`Read::is_in_doubt`].
     ///
     /// # Errors
     /// `Refused` if no node serves the request; `Io` if the socket fails.
@@ -60,7 +73,7 @@ impl Client {
             Some(recorder) => {
                 let mut answers = Vec::new();
                 for key in keys {
-                    let open = recorder.call(&self.get_request(key))?;
+                    let open = recorder.call(&self.get_request(key, self.quorum(false)))?;
                     let answer = self.answers(std::slice::from_ref(key))?.pop().flatten();
                     recorder.end(&open, answer.as_ref())?;
                     answers.push(answer);
@@ -73,9 +86,49 @@ impl Client {
 
     fn answers(&mut self, keys: &[Key]) -> io::Result<Vec<Option<Answer>>> {
         let Some(first) = keys.first() else { return Ok(Vec::new()) };
-        let mut nodes = self.candidates(first, false)?.into_iter().peekable();
+        let nodes = self.candidates(first, false)?;
+        let mut answers = self.ask_in_turn(nodes, keys, self.quorum(false))?;
+        let is_unanswered = answers.iter().all(Option::is_none);
+        if is_unanswered && self.follows_new_cluster() {
+            return self.answers(keys);
+        }
+        if is_unanswered && self.is_too_old(self.current, false)? {
+            answers.fill(Some(Answer::Refused(Refusal::NoLevels)));
+        }
+        self.ask_for_owners(keys, &mut answers)?;
+        Ok(answers)
+    }
+
+    /// Repeats the gets that only fallbacks have answered, with `pr=1`. Keeps an answer if that fails.
+    fn ask_for_owners(&mut self, keys: &[Key], answers: &mut [Option<Answer>]) -> io::Result<()> {
+        let doubted = keys.iter().zip(answers).filter(|(_, answer)| lacks_owner(answer));
+        let (keys, answers): (Vec<Key>, Vec<_>) =
+            doubted.map(|(key, answer)| (key.clone(), answer)).unzip();
+        let Some(first) = keys.first() else { return Ok(()) };
+        // Without this, each get would wait for the dead owners as coordinators too.
+        let mut nodes = self.candidates(first, false)?;
+        nodes.retain(|node| !self.suspects.lock().contains(*node));
+        nodes.truncate(MAX_SECOND_OPINIONS);
+        let level = self.level(false).unwrap_or_default().with_owners(Count::Number(1));
+        let seconds = self.ask_in_turn(nodes, &keys, Quorum::of_request(self.quorum, level))?;
+        for (answer, second) in answers.into_iter().zip(seconds) {
+            if is_result(&second) {
+                *answer = second;
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks one of `nodes` after the other, until each key has a result.
+    fn ask_in_turn(
+        &mut self,
+        nodes: Vec<SocketAddr>,
+        keys: &[Key],
+        quorum: Option<Quorum>,
+    ) -> io::Result<Vec<Option<Answer>>> {
+        let mut nodes = nodes.into_iter().peekable();
         let (answers, missing) = (vec![None; keys.len()], keys.len());
-        let mut gets = Gets { keys, answers, open: BTreeMap::new(), missing };
+        let mut gets = Gets { keys, quorum, answers, open: BTreeMap::new(), missing };
         let (mut watches, mut is_late) = (Vec::<Watch>::new(), false);
         while gets.missing > 0 {
             let is_stuck = |watch: &Watch| watch.is_suspected || !gets.waits_for(watch.node);
@@ -103,13 +156,6 @@ impl Client {
                 Event::Other => {}
             }
         }
-        let is_unanswered = gets.answers.iter().all(Option::is_none);
-        if is_unanswered && self.follows_new_cluster() {
-            return self.answers(keys);
-        }
-        if is_unanswered && self.is_too_old(self.current, false)? {
-            gets.answers.fill(Some(Answer::Refused(Refusal::NoLevels)));
-        }
         Ok(gets.answers)
     }
 
@@ -120,7 +166,7 @@ impl Client {
         let mut sent = Vec::with_capacity(gets.missing);
         for (place, key) in gets.keys.iter().enumerate() {
             if !is_result(&gets.answers[place]) {
-                let request = self.get_request(key);
+                let request = self.get_request(key, gets.quorum);
                 gets.open.insert(request.id, (node, place));
                 let frame = Frame::Request(request);
                 self.caller.queue(node, &frame)?;
@@ -144,13 +190,8 @@ impl Client {
 
     /// Builds a get request. All gets use the client's first session. They can share it because
     /// nodes track only the puts of a session.
-    fn get_request(&mut self, key: &Key) -> Request {
+    fn get_request(&mut self, key: &Key, quorum: Option<Quorum>) -> Request {
         self.last = self.sessions[0].next_id();
-        Request {
-            id: self.last,
-            key: key.clone(),
-            operation: Operation::Get,
-            quorum: self.quorum(false),
-        }
+        Request { id: self.last, key: key.clone(), operation: Operation::Get, quorum }
     }
 }

@@ -3,15 +3,17 @@
 pub use crate::book::{Addresses, Answers, Book, Identity, STRAGGLERS, ask, ask_until, unwanted};
 pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_address};
 pub use crate::routing::Routing;
+pub use crate::system::{SimulatedSystem, simulate};
 pub use dynamo_shell::internal::Horizons;
 
+use crate::system;
 use crate::wire::scan::{Copies, Page, Scan, Span};
 use crate::{Bulk, Client, Secrets, distinct};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::LayoutHash;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Replaces the nodes that the client was given, and prefers the first. With none, all requests fail.
 pub fn set_nodes(client: &mut Client, nodes: &[SocketAddr]) {
@@ -21,7 +23,7 @@ pub fn set_nodes(client: &mut Client, nodes: &[SocketAddr]) {
 
 /// Tells the client that `nodes` have just answered, so that it gives them its whole timeout.
 pub fn set_alive(client: &mut Client, nodes: &[SocketAddr]) {
-    nodes.iter().for_each(|node| client.heard(*node, Instant::now()));
+    nodes.iter().for_each(|node| client.heard(*node, system::now()));
 }
 
 /// The cluster that the client talks to; `None` until it has met one.

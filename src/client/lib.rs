@@ -33,6 +33,7 @@ mod recorder;
 mod routing;
 mod session;
 mod suspects;
+mod system;
 mod watch;
 #[doc(hidden)]
 pub mod wire;
@@ -61,7 +62,7 @@ use session::Session;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
-use suspects::suspects;
+use suspects::SharedSuspects;
 
 /// The default time to wait for an answer. It is longer than a coordinator needs to ask the owners
 /// and then the fallbacks. So even if the coordinator gets no quorum, its answer arrives before the
@@ -99,6 +100,7 @@ pub struct Client {
     heard: BTreeMap<SocketAddr, Instant>,
     /// The node that last answered a ping at each address. Behind a load balancer it can change.
     identities: BTreeMap<SocketAddr, NodeId>,
+    suspects: SharedSuspects,
     /// How long the latest ping took.
     round_trip: Duration,
     /// A moving average of the latency of requests.
@@ -143,6 +145,7 @@ impl Client {
             preferred: *first,
             heard: BTreeMap::new(),
             identities: BTreeMap::new(),
+            suspects: SharedSuspects::of_process(),
             round_trip: Duration::ZERO,
             usual: Duration::ZERO,
             knows_clock: false,
@@ -196,7 +199,7 @@ impl Client {
     /// it was given.
     #[must_use]
     pub fn partition_aware(mut self) -> Client {
-        self.routing = Some(Routing::new(Instant::now()));
+        self.routing = Some(Routing::new(system::now()));
         self
     }
 
@@ -239,7 +242,7 @@ impl Client {
         self.poll_layout()?;
         let is_local = self.level(is_put).is_some_and(Level::is_local);
         let nodes = match self.routing.as_ref().filter(|_| !is_local) {
-            Some(routing) => routing.order(key, is_put, &self.nodes, Instant::now()),
+            Some(routing) => routing.order(key, is_put, &self.nodes, system::now()),
             None => self.given_nodes(),
         };
         self.suspects_last(nodes)
@@ -255,18 +258,18 @@ impl Client {
     /// Moves suspected nodes to the end of `nodes`, and pings them periodically. Does not wait for
     /// their answers, which are read during later requests.
     fn suspects_last(&mut self, mut nodes: Vec<SocketAddr>) -> std::io::Result<Vec<SocketAddr>> {
-        let due = suspects().demote(&mut nodes, Instant::now());
+        let due = self.suspects.lock().demote(&mut nodes, system::now());
         for node in due {
-            self.caller.queue(node, &Frame::Ping { nonce: rand::random() })?;
+            self.caller.queue(node, &Frame::Ping { nonce: system::random() })?;
         }
         Ok(nodes)
     }
 
     /// Fetches the layout from a live node, if it is time to refresh the layout.
     fn poll_layout(&mut self) -> std::io::Result<()> {
-        let draw = |count| rand::random_range(0..count);
+        let draw = |count| system::random() as usize % usize::max(count, 1);
         let due =
-            self.routing.as_mut().and_then(|it| it.next_poll(&self.nodes, Instant::now(), draw));
+            self.routing.as_mut().and_then(|it| it.next_poll(&self.nodes, system::now(), draw));
         let Some(drawn) = due else { return Ok(()) };
         let others = self.heard.keys().chain(&self.nodes).copied();
         let nodes = distinct(&Vec::from_iter([drawn].into_iter().chain(others)));
@@ -280,7 +283,7 @@ impl Client {
             None => None,
         };
         if let Some(routing) = &mut self.routing {
-            routing.polled(asked.zip(status.as_ref()), Instant::now());
+            routing.polled(asked.zip(status.as_ref()), system::now());
         }
         Ok(())
     }
@@ -299,8 +302,8 @@ impl Client {
             self.lost(node);
             return if self.follows_new_cluster() { self.ping() } else { Ok(None) };
         };
-        suspects().remove(node);
-        self.heard(node, Instant::now());
+        self.suspects.lock().remove(node);
+        self.heard(node, system::now());
         self.identities.insert(node, id);
         self.compare_clocks(clock_ms);
         Ok(Some(id))

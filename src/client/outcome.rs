@@ -17,7 +17,8 @@ pub enum Read {
         /// The replicas whose copies were read.
         replicas: Replicas,
     },
-    /// A quorum answered, and the key has no value.
+    /// A quorum answered, and has no value for the key. Check [`Read::is_in_doubt`] before you treat
+    /// the key as missing.
     NotFound {
         /// The ids of the deletes that removed the key's values; empty if the key was never
         /// written.
@@ -36,6 +37,20 @@ pub enum Read {
     },
     /// No node answered in time.
     TimedOut,
+}
+
+impl Read {
+    /// Whether the get has found nothing, but no owner of the key has answered. The key may then
+    /// have a value. A put with this read's context is safe, and becomes a sibling of that value.
+    pub fn is_in_doubt(&self) -> bool {
+        matches!(self, Read::NotFound { deletes, replicas, .. }
+            if deletes.is_empty() && are_fallbacks(replicas))
+    }
+}
+
+/// Whether only fallbacks have answered.
+pub(super) fn are_fallbacks(replicas: &Replicas) -> bool {
+    replicas.primaries.is_empty() && !replicas.fallbacks.is_empty()
 }
 
 /// The error of any request except a put. Puts have their own error type.

@@ -248,7 +248,7 @@ impl Client {
         self.sessions[session].renew();
         self.identities.remove(&self.current);
         match &mut self.routing {
-            Some(routing) => routing.silent(self.current, std::time::Instant::now()),
+            Some(routing) => routing.silent(self.current, crate::system::now()),
             None => self.turn_away(),
         }
         PutError::MaybeApplied(doubt)

@@ -7,6 +7,7 @@
 //! A session's id is the time at which the session began, followed by random bits. A node that has
 //! lost its session records refuses all sessions that began before the loss.
 
+use crate::system;
 use crate::wire::{now_ms, now_us};
 use dynamo_protocol::ids::{ClientId, RequestId};
 use dynamo_shell::wire::{
@@ -127,7 +128,7 @@ impl Session {
     }
 
     fn begin_after(&mut self, ms: u64) {
-        let begins = ms.saturating_add(rand::random_range(1..=SPREAD_MS));
+        let begins = ms.saturating_add(1 + system::random() % SPREAD_MS);
         self.correction_ms = begins.cast_signed().wrapping_sub(now_ms().cast_signed());
         self.id = RequestId { client: beginning_at(begins), sequence: 0 };
     }
@@ -151,7 +152,9 @@ impl Session {
 fn beginning_at(ms: u64) -> ClientId {
     static COUNTER: LazyLock<(AtomicU64, u64)> =
         LazyLock::new(|| (AtomicU64::new(rand::random()), rand::random::<u64>() | 1));
-    let random = COUNTER.0.fetch_add(COUNTER.1, Relaxed) % (1 << RANDOM_BITS);
+    let next = || COUNTER.0.fetch_add(COUNTER.1, Relaxed);
+    let random =
+        system::simulated(|system| system.random()).unwrap_or_else(next) % (1 << RANDOM_BITS);
     ClientId(ms << RANDOM_BITS | random)
 }
 

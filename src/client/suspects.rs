@@ -4,9 +4,10 @@
 //! Suspicion only changes the order in which a client tries nodes. So suspecting a healthy node
 //! does not make a request fail.
 
+use crate::system;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The interval between pings to a suspected node. Requests never wait for these pings.
@@ -16,13 +17,21 @@ const PROBE_EVERY: Duration = Duration::from_millis(250);
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
 /// Each suspect, and when it was last pinged.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Suspects(BTreeMap<SocketAddr, Instant>);
 
-/// The suspects of this process.
-pub(super) fn suspects() -> MutexGuard<'static, Suspects> {
-    static SHARED: Mutex<Suspects> = Mutex::new(Suspects(BTreeMap::new()));
-    SHARED.lock().unwrap_or_else(PoisonError::into_inner)
+#[derive(Clone, Debug, Default)]
+pub(super) struct SharedSuspects(Arc<Mutex<Suspects>>);
+
+impl SharedSuspects {
+    pub(super) fn of_process() -> SharedSuspects {
+        static SHARED: LazyLock<SharedSuspects> = LazyLock::new(SharedSuspects::default);
+        system::simulated(|_| SharedSuspects::default()).unwrap_or_else(|| SHARED.clone())
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Suspects> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Suspects {

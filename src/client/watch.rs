@@ -6,7 +6,7 @@
 //! the same node, which recognises duplicates.
 
 use super::Client;
-use super::suspects::suspects;
+use crate::system;
 use crate::wire::caller::PING_TIMEOUT;
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -63,11 +63,11 @@ pub(super) struct Watch {
 
 impl Watch {
     fn new(node: SocketAddr, first_ping: Duration) -> Watch {
-        let began = Instant::now();
+        let began = system::now();
         Watch {
             node,
             began,
-            nonce: rand::random(),
+            nonce: system::random(),
             next_ping: began + first_ping,
             interval: PING_AFTER,
             silent_since: None,
@@ -94,10 +94,12 @@ impl Client {
     /// node must not find many copies in its socket.
     fn repeat(&mut self, watch: &mut Watch, awaited: impl Fn(RequestId) -> bool) -> Result<()> {
         let (requests, sent) = &mut watch.requests;
-        if sent.elapsed() < self.timeout / ATTEMPTS || self.caller.has_transfer_with(watch.node) {
+        if system::now() - *sent < self.timeout / ATTEMPTS
+            || self.caller.has_transfer_with(watch.node)
+        {
             return Ok(());
         }
-        *sent = Instant::now();
+        *sent = system::now();
         requests.retain(|frame| matches!(frame, Frame::Request(it) if awaited(it.id)));
         requests.iter().try_for_each(|frame| self.caller.queue(watch.node, frame))
     }
@@ -120,11 +122,11 @@ impl Client {
         // Check the timers only when the socket is empty. Otherwise a pause of this process could
         // make a healthy node look slow.
         let Some((from, frame)) = self.caller.receive(wake)? else {
-            let now = Instant::now();
+            let now = system::now();
             for watch in watches {
                 if suspicion(watch).is_some_and(|at| at <= wake) {
                     watch.is_suspected = true;
-                    suspects().add(watch.node, now);
+                    self.suspects.lock().add(watch.node, now);
                 }
                 if watch.next_ping <= wake {
                     self.caller.send(watch.node, &Frame::Ping { nonce: watch.nonce })?;
@@ -139,11 +141,11 @@ impl Client {
             self.learn_members(from, status);
             return Ok(Event::Other);
         }
-        suspects().remove(from);
+        self.suspects.lock().remove(from);
         let Some(watch) = watches.iter_mut().find(|watch| watch.node == from) else {
             return Ok(Event::Other);
         };
-        let now = Instant::now();
+        let now = system::now();
         let event = match frame {
             Frame::Pong { nonce, node, clock_ms } if nonce == watch.nonce => {
                 self.heard(from, now);
@@ -221,8 +223,8 @@ impl Client {
         // node's id.
         self.knows_clock
             && self.identities.contains_key(&node)
-            && self.heard.get(&node).is_some_and(|at| at.elapsed() < FRESH_FOR)
-            && !suspects().contains(node)
+            && self.heard.get(&node).is_some_and(|at| system::now() - *at < FRESH_FOR)
+            && !self.suspects.lock().contains(node)
     }
 
     pub(super) fn heard(&mut self, node: SocketAddr, now: Instant) {
@@ -236,7 +238,7 @@ impl Client {
     pub(super) fn lost(&mut self, node: SocketAddr) {
         tracing::debug!("{node} does not answer");
         self.heard.remove(&node);
-        self.routing.iter_mut().for_each(|routing| routing.silent(node, Instant::now()));
+        self.routing.iter_mut().for_each(|routing| routing.silent(node, system::now()));
     }
 }
 

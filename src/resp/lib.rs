@@ -14,7 +14,7 @@
 //! | `commands` | lists all commands, and implements those that concern the connection |
 //! | `refusals` | says why a command is refused |
 //! | `pipeline`, `width` | decide which commands run concurrently |
-//! | `store` | gets and puts, contexts and siblings |
+//! | `store`, `reads` | gets and puts, contexts and siblings |
 //! | `order` | decides which sibling `GET` shows |
 //! | `writes` | orders slow writes of one key across connections |
 //! | `scan` | cursors and patterns |
@@ -28,6 +28,7 @@ mod lookups;
 mod order;
 mod pauses;
 mod pipeline;
+mod reads;
 mod refusals;
 mod scan;
 mod store;

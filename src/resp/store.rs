@@ -17,6 +17,7 @@ use crate::Gateway;
 use crate::line::Line;
 use crate::lookups::Lookups;
 use crate::order::{Timestamp, latest};
+use crate::reads::{Versions, certain_versions, value_bytes, versions};
 use crate::width::Width;
 use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
@@ -63,9 +64,6 @@ impl<'a> Access<'a> {
         matches!(self.action, Action::Set(_) | Action::Delete)
     }
 }
-
-/// The siblings of a key, tombstones included, and their context.
-type Versions = (Vec<Written>, Context);
 
 /// A `SET` or `DEL` that has read its key, but has not finished its put yet.
 struct Write {
@@ -172,7 +170,9 @@ impl Store<'_> {
         let reads = self.read_all(&Vec::from_iter(batch.iter().map(|it| it.key.clone())));
         let (mut outcomes, mut writes) = (Vec::with_capacity(batch.len()), Vec::new());
         for (place, (access, read)) in batch.iter().zip(reads).enumerate() {
-            outcomes.push(match read {
+            // A `SET` in doubt replaces nothing, and its reply does not depend on the read.
+            let is_set = matches!(access.action, Action::Set(_));
+            outcomes.push(match if is_set { versions(read) } else { certain_versions(read) } {
                 Ok(_) if access.is_write() && !may_write => Err(BLOCKED.into()),
                 Ok(versions) => {
                     let (reply, write) = self.prepare(place, access, versions, began);
@@ -335,11 +335,11 @@ impl Store<'_> {
     }
 
     fn read(&mut self, key: &Key) -> Outcome<Versions> {
-        self.read_all(std::slice::from_ref(key)).remove(0)
+        certain_versions(self.read_all(std::slice::from_ref(key)).remove(0))
     }
 
     /// Reads all keys concurrently. Retries the reads that are refused as busy.
-    fn read_all(&mut self, keys: &[Key]) -> Vec<Outcome<Versions>> {
+    fn read_all(&mut self, keys: &[Key]) -> Vec<Result<Read, ClientError>> {
         self.follow_book();
         let is_busy = |read: &_| matches!(read, Err(ClientError::Refused(Refusal::Busy)));
         let mut again = self.attempts();
@@ -358,12 +358,8 @@ impl Store<'_> {
         if self.cluster.is_none() && self.follow_book() {
             return self.read_all(keys);
         }
-        let all = Vec::from_iter(reads.into_iter().map(versions));
-        let bytes = |(siblings, _): &Versions| {
-            siblings.iter().filter_map(|it| it.value.as_ref()).map(|it| it.0.len()).sum()
-        };
-        self.width.adjust(all.iter().flatten().map(bytes).max().unwrap_or(0));
-        all
+        self.width.adjust(reads.iter().flatten().map(value_bytes).max().unwrap_or(0));
+        reads
     }
 
     /// Sends the puts while the client waits for the reply `expected`.
@@ -394,17 +390,6 @@ impl Store<'_> {
             }
             has_time
         }
-    }
-}
-
-fn versions(read: Result<Read, ClientError>) -> Outcome<Versions> {
-    match read {
-        Ok(Read::Found { siblings, context, .. }) => Ok((siblings, context)),
-        Ok(Read::NotFound { deletes, context, .. }) => {
-            Ok((deletes.into_iter().map(|by| Written { by, value: None }).collect(), context))
-        }
-        Ok(_) => Err("CLUSTERDOWN too few nodes answer".into()),
-        Err(error) => Err(format!("ERR {error}")),
     }
 }
 

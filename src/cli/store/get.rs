@@ -144,6 +144,9 @@ fn print(read: &Read, into: Option<&Path>, verbose: bool) -> Result<()> {
                 tell(format_args!("{} siblings; the next put replaces them all", siblings.len()));
             }
         }
+        Read::NotFound { .. } if read.is_in_doubt() => {
+            tell("not found, but no owner of the key answered, so it may have a value");
+        }
         Read::NotFound { deletes, .. } if deletes.is_empty() => tell("not found"),
         Read::NotFound { .. } => tell("not found: deleted"),
         Read::QuorumUnavailable { got, need } => {
@@ -193,11 +196,17 @@ fn as_json(read: &Read) -> Value {
             "siblings": siblings.iter().map(sibling).collect::<Vec<_>>(),
             "replicas": replicas::as_json(replicas),
         }),
-        Read::NotFound { deletes, replicas, .. } => json!({
-            "result": "not-found",
-            "deleted": !deletes.is_empty(),
-            "replicas": replicas::as_json(replicas),
-        }),
+        Read::NotFound { deletes, replicas, .. } => {
+            let mut missing = json!({
+                "result": "not-found",
+                "deleted": !deletes.is_empty(),
+                "replicas": replicas::as_json(replicas),
+            });
+            if read.is_in_doubt() {
+                missing["in-doubt"] = true.into();
+            }
+            missing
+        }
         Read::QuorumUnavailable { got, need } => {
             json!({ "result": "quorum-unavailable", "got": got, "need": need })
         }

@@ -10,13 +10,14 @@ mod survey;
 pub use addresses::Addresses;
 pub use survey::{Answers, Identity, STRAGGLERS, ask, ask_until};
 
+use crate::system;
 use crate::wire::caller::Caller;
 use anyhow::{Result, bail};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_shell::internal::Cluster;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// One of the addresses that the client was given.
 struct Entry {
@@ -45,10 +46,10 @@ impl Book {
     /// Asks the given nodes for their cluster. Waits up to `timeout` for the first that is
     /// acceptable, and then only briefly, so that a dead address costs little.
     pub fn survey(&mut self, caller: &mut Caller, timeout: Duration) -> Answers {
-        let (nodes, began) = (self.given(), Instant::now());
+        let (nodes, began) = (self.given(), system::now());
         let answers = ask_until(caller, &nodes, timeout, |answers| {
             let is_found = answers.values().any(|it| self.accepts(&it.cluster));
-            is_found.then(|| survey::patience(&nodes, answers, began.elapsed()))
+            is_found.then(|| survey::patience(&nodes, answers, system::now() - began))
         });
         self.update_given(&answers);
         answers

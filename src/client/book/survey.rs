@@ -1,6 +1,7 @@
 //! Asks addresses which cluster they belong to.
 
 use super::Addresses;
+use crate::system;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::status::{Digests, Status};
@@ -8,7 +9,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_shell::internal::Cluster;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The delay before a silent address is asked again. It doubles, up to [`PING_TIMEOUT`].
 const REPEAT_AFTER: Duration = Duration::from_millis(50);
@@ -71,22 +72,22 @@ pub fn ask_until(
     timeout: Duration,
     patience: impl Fn(&Answers) -> Option<Duration>,
 ) -> Answers {
-    let (asked, mut answers) = (rand::random(), Answers::new());
-    let (mut repeat, mut pause) = (Instant::now(), REPEAT_AFTER);
+    let (asked, mut answers) = (system::random(), Answers::new());
+    let (mut repeat, mut pause) = (system::now(), REPEAT_AFTER);
     let mut deadline = repeat + timeout;
     while nodes.iter().any(|it| !answers.contains_key(it)) {
-        if repeat <= Instant::now() {
+        if repeat <= system::now() {
             for node in nodes.iter().filter(|it| !answers.contains_key(it)) {
                 // A node that cannot be asked counts as silent.
                 _ = caller.queue(*node, &Frame::Examine { nonce: asked, digests: Digests::Layout });
             }
-            (repeat, pause) = (Instant::now() + pause, PING_TIMEOUT.min(2 * pause));
+            (repeat, pause) = (system::now() + pause, PING_TIMEOUT.min(2 * pause));
         }
         match caller.receive(deadline.min(repeat)) {
             Ok(Some((from, Frame::Examined { nonce, status }))) if nonce == asked => {
                 if !answers.contains_key(&from) {
                     answers.extend(Identity::of(from, &status).map(|it| (from, it)));
-                    deadline = patience(&answers).map_or(deadline, |it| Instant::now() + it);
+                    deadline = patience(&answers).map_or(deadline, |it| system::now() + it);
                 }
             }
             Ok(Some(_)) => {}

@@ -4,6 +4,7 @@ use super::codec::{Frame, Refused};
 use super::seal::{Seal, Secrets};
 use super::socket::{Received, Socket};
 use super::status::{Digests, Status};
+use crate::system;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
@@ -25,8 +26,10 @@ const MAX_READ_LATE: usize = 16;
 #[derive(Debug)]
 pub struct Caller {
     endpoint: Endpoint,
-    /// The sockets with their local addresses; never empty.
+    /// The sockets with their local addresses. Empty only in a simulation.
     sockets: Vec<(IpAddr, Socket)>,
+    /// The address of the socket in a simulation.
+    simulated: Option<SocketAddr>,
     /// Whether to open another socket when no existing socket can reach a node.
     can_open: bool,
     /// Whether all queued frames were just sent. No answer is there yet, so `receive` waits before it reads.
@@ -47,15 +50,22 @@ impl Caller {
     /// Opens a socket that is bound to `address`. Port 0 selects any free port.
     pub fn bind(address: SocketAddr) -> Result<Caller> {
         let mut caller = Caller {
-            endpoint: Endpoint::new(rand::random(), QUEUE_BYTES),
+            endpoint: Endpoint::new(system::random(), QUEUE_BYTES),
             sockets: Vec::new(),
+            simulated: system::simulated(|system| system.bind()),
             can_open: false,
             has_just_sent: false,
-            started: Instant::now(),
+            started: system::now(),
             frames: VecDeque::new(),
         };
-        caller.open(address)?;
+        if caller.simulated.is_none() {
+            caller.open(address)?;
+        }
         Ok(caller)
+    }
+
+    fn uptime(&self) -> Duration {
+        system::now() - self.started
     }
 
     /// Opens a further socket, and returns its index.
@@ -86,7 +96,7 @@ impl Caller {
     }
 
     pub fn address(&self) -> Result<SocketAddr> {
-        self.sockets[0].1.udp.local_addr()
+        self.simulated.map_or_else(|| self.sockets[0].1.udp.local_addr(), Ok)
     }
 
     /// Sends a request. Returns the answer and the layouts that the node uses, or `None` on
@@ -108,7 +118,7 @@ impl Caller {
     /// Pings a node. Returns its id and its clock in milliseconds since 1970, or `None` if it does
     /// not answer in time.
     pub fn ping(&mut self, node: SocketAddr, timeout: Duration) -> Result<Option<(NodeId, u64)>> {
-        let asked: u64 = rand::random();
+        let asked: u64 = system::random();
         self.send(node, &Frame::Ping { nonce: asked })?;
         self.wait(node, timeout, |frame| match frame {
             Frame::Pong { nonce, node, clock_ms } if nonce == asked => Some((node, clock_ms)),
@@ -122,7 +132,7 @@ impl Caller {
         digests: Digests,
         timeout: Duration,
     ) -> Result<Option<Status>> {
-        let asked: u64 = rand::random();
+        let asked: u64 = system::random();
         self.send(node, &Frame::Examine { nonce: asked, digests })?;
         self.wait(node, timeout, |frame| match frame {
             Frame::Examined { nonce, status } if nonce == asked => Some(*status),
@@ -139,9 +149,9 @@ impl Caller {
         command: &Command,
         timeout: Duration,
     ) -> Result<Option<std::result::Result<(), String>>> {
-        let asked: u64 = rand::random();
-        let deadline = Instant::now() + timeout;
-        while Instant::now() < deadline {
+        let asked: u64 = system::random();
+        let deadline = system::now() + timeout;
+        while system::now() < deadline {
             self.send(node, &Frame::Command { nonce: asked, command: Box::new(command.clone()) })?;
             let told = self.wait(node, timeout.min(PING_TIMEOUT), |frame| match frame {
                 Frame::Obeyed { nonce, result } if nonce == asked => Some(result),
@@ -172,7 +182,7 @@ impl Caller {
     /// wait. One `Caller` can thus send the requests of many sessions at the same time.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         self.has_just_sent = false;
-        match self.endpoint.queue(node, frame, self.started.elapsed()) {
+        match self.endpoint.queue(node, frame, self.uptime()) {
             None => Ok(()),
             Some(Refused::QueueFull) => Err(Error::other("earlier requests still wait to be sent")),
             Some(_) => Err(Error::other("the request is too large")),
@@ -209,7 +219,7 @@ impl Caller {
         wanted: impl Fn(Frame) -> Option<T>,
     ) -> Result<Option<T>> {
         let is_open = |it: &Caller| it.endpoint.seal.as_ref().is_none_or(|it| it.has_channel(node));
-        let (mut deadline, mut was_open) = (Instant::now() + timeout, is_open(self));
+        let (mut deadline, mut was_open) = (system::now() + timeout, is_open(self));
         loop {
             match self.receive(deadline)? {
                 Some((from, frame)) => {
@@ -238,18 +248,14 @@ impl Caller {
             if std::mem::take(&mut self.has_just_sent) {
                 self.sleep(deadline)?;
             }
-            let (place, received) = self.read()?;
-            let now = self.started.elapsed();
-            if let Received::From(from, length) = received {
-                let datagram = &self.sockets[place].1.buffer[..length];
-                let frames = self.endpoint.receive(from, datagram, now);
-                self.frames.extend(frames.into_iter().map(|frame| (from, frame)));
+            let received = self.read()?;
+            if let Received::From(..) = received {
                 // Acknowledge the frame before returning it. The program may exit right after it
                 // has the frame, and the sender would then never get the acknowledgement.
                 if !self.frames.is_empty() && self.endpoint.owes_acknowledgements() {
                     self.flush();
                 }
-                if !self.frames.is_empty() || Instant::now() < deadline {
+                if !self.frames.is_empty() || system::now() < deadline {
                     continue;
                 }
                 read_late += 1;
@@ -258,7 +264,7 @@ impl Caller {
                 }
             }
             self.flush();
-            if Instant::now() >= deadline {
+            if system::now() >= deadline {
                 return Ok(None);
             }
             if matches!(received, Received::Drained) {
@@ -270,7 +276,11 @@ impl Caller {
     /// Blocks until a socket has a datagram, the endpoint has work, or `deadline`.
     fn sleep(&self, deadline: Instant) -> Result<()> {
         let work = self.endpoint.next_deadline().map_or(deadline, |next| self.started + next);
-        let left = work.min(deadline).saturating_duration_since(Instant::now());
+        if let Some(socket) = self.simulated {
+            system::simulated(|system| system.sleep(socket, work.min(deadline)));
+            return Ok(());
+        }
+        let left = work.min(deadline).saturating_duration_since(system::now());
         let sockets = self.sockets.iter().map(|(_, it)| PollFd::new(&it.udp, PollFlags::IN));
         match poll(&mut Vec::from_iter(sockets), left.try_into().ok().as_ref()) {
             Ok(_) | Err(Errno::INTR) => Ok(()),
@@ -278,23 +288,38 @@ impl Caller {
         }
     }
 
-    /// Reads from the first socket that has a datagram, and returns that socket's index.
-    fn read(&mut self) -> Result<(usize, Received)> {
-        for (place, (_, socket)) in self.sockets.iter_mut().enumerate() {
+    /// Reads from the first socket that has a datagram, and keeps the frames that it completes.
+    fn read(&mut self) -> Result<Received> {
+        let Caller { endpoint, sockets, simulated, started, frames, .. } = self;
+        let mut unpack = |from, datagram: &[u8]| {
+            let complete = endpoint.receive(from, datagram, system::now() - *started);
+            frames.extend(complete.into_iter().map(|frame| (from, frame)));
+            Received::From(from, datagram.len())
+        };
+        if let Some(socket) = *simulated {
+            let arrived = system::simulated(|system| system.receive(socket)).flatten();
+            return Ok(arrived.map_or(Received::Drained, |(from, bytes)| unpack(from, &bytes)));
+        }
+        for (_, socket) in sockets {
             match socket.receive()? {
                 Received::Drained => {}
-                received => return Ok((place, received)),
+                Received::Nothing => return Ok(Received::Nothing),
+                Received::From(from, length) => return Ok(unpack(from, &socket.buffer[..length])),
             }
         }
-        Ok((0, Received::Drained))
+        Ok(Received::Drained)
     }
 
     /// Sends the queued datagrams. If the kernel refuses a datagram, it counts as lost in the
     /// network, and the client later tries another node.
     fn flush(&mut self) {
-        let now = self.started.elapsed();
+        let now = self.uptime();
         self.endpoint.release(now);
         while let Some(datagram) = self.endpoint.next(now) {
+            if let Some(socket) = self.simulated {
+                system::simulated(|system| system.send(socket, datagram));
+                continue;
+            }
             match self.socket_for(datagram.to) {
                 Ok(place) => self.sockets[place].1.send(&datagram, &mut self.endpoint.counters),
                 Err(_) => self.endpoint.counters.count("send-failed"),
@@ -332,7 +357,7 @@ mod tests {
         let mut caller = Caller::towards(nobody).unwrap();
         caller.send(nobody, &Frame::Ping { nonce: 1 }).unwrap();
         caller.queue(caller.address().unwrap(), &Frame::Ping { nonce: 2 }).unwrap();
-        let received = caller.receive(Instant::now() + Duration::from_secs(20)).unwrap();
+        let received = caller.receive(system::now() + Duration::from_secs(20)).unwrap();
         assert!(matches!(received, Some((_, Frame::Ping { nonce: 2 }))));
     }
 }

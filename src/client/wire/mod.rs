@@ -19,13 +19,14 @@ pub mod transfers {
 }
 
 use crate::names::{Host, no_address};
+use crate::system;
 use std::net::SocketAddr;
 use std::time::SystemTime;
 
 /// The system clock, in microseconds since 1970.
 pub fn now_us() -> u64 {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    now.as_micros() as u64
+    let real = || SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as u64;
+    system::simulated(|system| system.clock_us()).unwrap_or_else(real)
 }
 
 /// The system clock, in milliseconds since 1970.

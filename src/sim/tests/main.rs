@@ -5,6 +5,7 @@ mod copies;
 mod links;
 mod pbs;
 mod refinement;
+mod service;
 mod simulate;
 mod steady;
 

@@ -1,0 +1,54 @@
+//! The clocks and the random numbers of a client. A test can replace them, and the network, for one
+//! thread. The unchanged [`Client`](crate::Client) then runs in simulated time.
+
+use crate::wire::codec::Datagram;
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Instant;
+
+/// A simulated machine. Each of its clients counts as a process of its own.
+pub trait SimulatedSystem {
+    /// The simulated time.
+    fn now(&self) -> Instant;
+
+    /// The machine's clock, in microseconds since 1970.
+    fn clock_us(&self) -> u64;
+
+    /// A number from a seeded generator.
+    fn random(&mut self) -> u64;
+
+    /// Opens a socket, and returns its address.
+    fn bind(&mut self) -> SocketAddr;
+
+    /// Passes a datagram to the network.
+    fn send(&mut self, socket: SocketAddr, datagram: Datagram);
+
+    /// Returns the next datagram that has arrived, with its sender.
+    fn receive(&mut self, socket: SocketAddr) -> Option<(SocketAddr, Vec<u8>)>;
+
+    /// Lets time pass until `socket` has a datagram, or until `deadline`.
+    fn sleep(&mut self, socket: SocketAddr, deadline: Instant);
+}
+
+thread_local! {
+    static SIMULATED: RefCell<Option<Rc<RefCell<dyn SimulatedSystem>>>> = const { RefCell::new(None) };
+}
+
+/// Makes the clients that this thread creates from now on use `system`.
+pub fn simulate(system: Rc<RefCell<dyn SimulatedSystem>>) {
+    SIMULATED.set(Some(system));
+}
+
+/// Calls the simulated system. Returns `None` if this thread uses the real one.
+pub(crate) fn simulated<T>(call: impl FnOnce(&mut dyn SimulatedSystem) -> T) -> Option<T> {
+    SIMULATED.with_borrow(|system| Some(call(&mut *system.as_ref()?.borrow_mut())))
+}
+
+pub(crate) fn now() -> Instant {
+    simulated(|system| system.now()).unwrap_or_else(Instant::now)
+}
+
+pub(crate) fn random() -> u64 {
+    simulated(|system| system.random()).unwrap_or_else(rand::random)
+}
