@@ -22,14 +22,15 @@ use std::time::{Duration, Instant};
 /// assumes that a silent node is up. After `SLOW`, the Redis gateway treats a write as slow.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// A mock node. It answers only when the test calls one of its methods.
-struct Mock(Caller);
+/// A mock node, with the requests that it has seen. It answers only when the test calls one of its
+/// methods. Like a real node, it ignores the repetition of a request.
+struct Mock(Caller, BTreeSet<RequestId>);
 
 type Asked = (SocketAddr, Request);
 
 impl Mock {
     fn new() -> Mock {
-        Mock(Caller::bind("127.0.0.1:0".parse().unwrap()).unwrap())
+        Mock(Caller::bind("127.0.0.1:0".parse().unwrap()).unwrap(), BTreeSet::new())
     }
 
     fn address(&self) -> SocketAddr {
@@ -45,6 +46,7 @@ impl Mock {
                     let pong = Frame::Pong { nonce, node: NodeId(0), clock_ms: now_ms() };
                     self.0.send(from, &pong).unwrap();
                 }
+                (_, Frame::Request(request)) if !self.1.insert(request.id) => {}
                 (from, Frame::Request(request)) => return Some((from, request)),
                 // A gateway asks for the cluster, and also uses a node that does not say.
                 (_, Frame::Examine { .. }) => {}
@@ -189,7 +191,7 @@ fn a_client_fails_over_between_ipv4_and_ipv6() {
         // The test harness would hide the output of `eprintln!`.
         return writeln!(std::io::stderr(), "skipped: this machine has no IPv6").unwrap();
     };
-    let mut nodes = [Mock::new(), Mock(six)];
+    let mut nodes = [Mock::new(), Mock(six, BTreeSet::new())];
     for _ in 0..2 {
         let client = Client::connect(&[nodes[0].address(), nodes[1].address()]);
         let mut client = client.unwrap().with_timeout(PATIENCE);

@@ -37,6 +37,17 @@ fn a_level_decides_whether_a_request_needs_the_dead_node() {
 }
 
 #[test]
+fn a_node_that_is_cut_off_refuses_a_put_and_says_why() {
+    let mut cluster = Cluster::start(2, 2, 2, 2);
+    cluster.kill(1);
+    let put = format!("put k v --no-context --node {}", cluster.address(0));
+    wait_until("a refusal", || {
+        cluster.exits(1, &put).contains("not applied: n0 reaches too few nodes")
+    });
+    cluster.succeeds(&format!("{put} --w 1"));
+}
+
+#[test]
 fn a_put_that_needs_a_suspected_owner_is_not_applied() {
     let mut cluster = Cluster::start_plan(&Plan { cluster: Settings::new(2, 1, 1), ..patient(3) });
     cluster.kill(2);

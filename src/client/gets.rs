@@ -12,10 +12,14 @@ use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
-/// If a get has no answer after `timeout / ALONE_FOR_ONE_IN`, the client also asks the next node.
-/// It does so even if the first node answers pings. The answer to the get may have been lost, or
-/// the node may be unable to reach its peers.
+/// If a get has no answer after this time plus twice the client's patience, the client also asks
+/// the next node. It does so even if the first node answers pings, because that node may be unable
+/// to reach its peers.
+const ALONE_FOR: Duration = Duration::from_millis(100);
+
+/// The wait for one node alone is at most the timeout divided by this number.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
 /// The number of coordinators that the client asks for an owner's copy.
@@ -107,7 +111,7 @@ impl Client {
         let Some(first) = keys.first() else { return Ok(()) };
         // Without this, each get would wait for the dead owners as coordinators too.
         let mut nodes = self.candidates(first, false)?;
-        nodes.retain(|node| !self.suspects.lock().contains(*node));
+        nodes.retain(|node| !self.suspects.lock().is_silent(*node));
         nodes.truncate(MAX_SECOND_OPINIONS);
         let level = self.level(false).unwrap_or_default().with_owners(Count::Number(1));
         let seconds = self.ask_in_turn(nodes, &keys, Quorum::of_request(self.quorum, level))?;
@@ -140,7 +144,7 @@ impl Client {
             let awaited = watches.iter().filter(|watch| gets.waits_for(watch.node));
             let Some(end) = awaited.map(|watch| self.deadline(watch)).max() else { break };
             let alone = watches.last().filter(|_| nodes.peek().is_some());
-            let until = alone.map_or(end, |it| it.began + self.timeout / ALONE_FOR_ONE_IN);
+            let until = alone.map_or(end, |watch| self.end_of_turn(watch, watches.len()));
             let is_open = |from, id| gets.open.get(&id).is_some_and(|(node, _)| *node == from);
             let event = self.listen(&mut watches, until, is_open)?;
             is_late = matches!(event, Event::Deadline);
@@ -157,6 +161,16 @@ impl Client {
             }
         }
         Ok(gets.answers)
+    }
+
+    /// When to ask another node, if `watch` is the last of `asked` nodes. A second get would only
+    /// compete with an answer that is in transfer.
+    fn end_of_turn(&self, watch: &Watch, asked: usize) -> Instant {
+        let longest = self.timeout / ALONE_FOR_ONE_IN;
+        if self.usual.mean().is_none() || watch.has_transferred() {
+            return watch.began + longest;
+        }
+        watch.began + longest.min((ALONE_FOR + 2 * self.usual.patience()) * asked as u32)
     }
 
     /// Asks `node` for the keys that have no result yet.

@@ -34,7 +34,17 @@ pub fn cluster(client: &Client) -> Option<LayoutHash> {
 /// Sets the client's cluster. The client then follows no other one by itself.
 pub fn set_cluster(client: &mut Client, cluster: Option<LayoutHash>) {
     client.members = None;
+    if client.caller.cluster() != cluster
+        && let Some(routing) = &mut client.routing
+    {
+        routing.forget(system::now());
+    }
     client.caller.keep_to(cluster);
+}
+
+/// The client's layout, from which another client of the same cluster can start.
+pub fn routing(client: &mut Client) -> Option<&mut Routing> {
+    client.routing.as_mut()
 }
 
 /// Like [`Bulk::connect`], but skips the nodes that are not of `cluster`.

@@ -18,6 +18,7 @@
 #[doc(hidden)]
 mod book;
 mod bulk;
+mod candidates;
 mod cart;
 mod clusters;
 mod compat;
@@ -53,10 +54,9 @@ pub use recorder::{Recorder, context_name, value_name};
 pub use routing::POLL_EVERY;
 
 use crate::wire::caller::{Caller, PING_TIMEOUT};
-use crate::wire::codec::Frame;
-use crate::wire::status::Digests;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::View;
+use dynamo_shell::internal::RoundTrip;
 use routing::Routing;
 use session::Session;
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,9 +77,9 @@ pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 /// sends a put only to a node that has just answered. All clients in a process share a list of
 /// unresponsive nodes, and try those nodes last.
 ///
-/// By default the client sends every request to one of the nodes that it was given, and that node
-/// finds the key's owners (server-driven coordination, paper §6.4). A
-/// [partition-aware](Client::partition_aware) client finds them itself.
+/// The client fetches the layout, and sends each request to an owner of its key (paper §6.4). If it
+/// reaches no owner, it asks the nodes that it was given, which forward its puts. A
+/// [server-driven](Client::server_driven) client asks only those nodes.
 ///
 /// The client keeps the cluster that it first meets. It follows a new one only if all its nodes
 /// belong to the new one, and no known member of the old one answers.
@@ -103,14 +103,15 @@ pub struct Client {
     suspects: SharedSuspects,
     /// How long the latest ping took.
     round_trip: Duration,
-    /// A moving average of the latency of requests.
-    usual: Duration,
+    /// The latency of requests.
+    usual: RoundTrip,
     /// Whether the client has compared its clock with a node's, to correct its session ids.
     knows_clock: bool,
     is_sealed: bool,
-    /// The state for routing requests to a key's owners; `None` unless the client is
-    /// partition-aware.
+    /// The state for routing requests to a key's owners; `None` if the client is server-driven.
     routing: Option<Routing>,
+    /// Whether the user has asked for the order of the preference list, at the layout's addresses.
+    is_partition_aware: bool,
     /// The client's sessions; never empty. Each put in flight needs its own session. All gets use
     /// the first session.
     sessions: Vec<Session>,
@@ -147,10 +148,11 @@ impl Client {
             identities: BTreeMap::new(),
             suspects: SharedSuspects::of_process(),
             round_trip: Duration::ZERO,
-            usual: Duration::ZERO,
+            usual: RoundTrip::new(watch::PING_AFTER),
             knows_clock: false,
             is_sealed: false,
-            routing: None,
+            routing: Some(Routing::new(system::now())),
+            is_partition_aware: false,
             sessions: vec![session],
             timeout: DEFAULT_TIMEOUT,
             quorum: None,
@@ -191,32 +193,43 @@ impl Client {
         self
     }
 
-    /// Makes the client find a key's owners itself (paper §6.4). Each request then goes to the
-    /// first node in the key's preference list that has not timed out recently.
+    /// Sends each request to the first node in the key's preference list that has not timed out
+    /// recently. By default, the client prefers its current node among the owners.
     ///
-    /// The client fetches the layout before its first request, every [`POLL_EVERY`], and as soon as
-    /// an answer shows that the layout has changed. Until it has a layout, it asks the nodes that
-    /// it was given.
+    /// Either way, the client fetches the layout before its first request, every [`POLL_EVERY`], and
+    /// as soon as an answer shows that the layout has changed. Until it has a layout, it asks the
+    /// nodes that it was given.
     #[must_use]
     pub fn partition_aware(mut self) -> Client {
-        self.routing = Some(Routing::new(system::now()));
+        (self.routing, self.is_partition_aware) = (Some(Routing::new(system::now())), true);
         self
     }
 
-    /// Returns how many times a partition-aware client has fetched the layout; 0 for other clients.
+    /// Sends requests only to the nodes that the client was given, which find the key's owners
+    /// (server-driven coordination, paper §6.4). Such a node may forward a put to a slow owner.
+    #[must_use]
+    pub fn server_driven(mut self) -> Client {
+        self.routing = None;
+        self
+    }
+
+    /// Returns how many times the client has fetched the layout; 0 for a server-driven client.
     pub fn refreshes(&self) -> u64 {
         self.routing.as_ref().map_or(0, Routing::refreshes)
     }
 
-    /// The version of the layout that a partition-aware client routes by. `None` before the client
-    /// has fetched a layout, and for clients that are not partition-aware.
+    /// The version of the layout that the client routes by. `None` before the client has fetched a
+    /// layout, and for a server-driven client.
     pub fn view(&self) -> Option<View> {
         self.routing.as_ref().and_then(Routing::view)
     }
 
-    /// Switches to the next of the nodes that the client was given. A partition-aware client
-    /// ignores this: it picks a node for each key.
+    /// Prefers the next of the nodes that the client was given. Only a server-driven client sends it
+    /// the requests for keys that it does not own.
     pub fn next_node(&mut self) {
+        if !self.nodes.contains(&self.current) {
+            self.current = self.preferred;
+        }
         self.turn_away();
         self.current = self.preferred;
     }
@@ -224,68 +237,14 @@ impl Client {
     /// Sets the preferred node to the one after the current node in the client's list. Later
     /// requests try the preferred node first.
     fn turn_away(&mut self) {
-        let place = self.nodes.iter().position(|node| *node == self.current);
-        self.preferred = self.nodes[place.map_or(0, |place| (place + 1) % self.nodes.len())];
+        if let Some(place) = self.nodes.iter().position(|node| *node == self.current) {
+            self.preferred = self.nodes[(place + 1) % self.nodes.len()];
+        }
     }
 
     /// The node that this client asked last, or that [`Client::next_node`] has switched to.
     pub fn node(&self) -> SocketAddr {
         self.current
-    }
-
-    /// Returns the nodes to ask for `key`, in the order in which to try them. First fetches the
-    /// layout if it is time to refresh it.
-    fn candidates(&mut self, key: &Key, is_put: bool) -> std::io::Result<Vec<SocketAddr>> {
-        if !self.finds_cluster() {
-            return Ok(Vec::new());
-        }
-        self.poll_layout()?;
-        let is_local = self.level(is_put).is_some_and(Level::is_local);
-        let nodes = match self.routing.as_ref().filter(|_| !is_local) {
-            Some(routing) => routing.order(key, is_put, &self.nodes, system::now()),
-            None => self.given_nodes(),
-        };
-        self.suspects_last(nodes)
-    }
-
-    /// Returns the nodes that the client was given, rotated so that the preferred node is first.
-    fn given_nodes(&self) -> Vec<SocketAddr> {
-        let mut nodes = self.nodes.clone();
-        nodes.rotate_left(self.nodes.iter().position(|it| *it == self.preferred).unwrap_or(0));
-        nodes
-    }
-
-    /// Moves suspected nodes to the end of `nodes`, and pings them periodically. Does not wait for
-    /// their answers, which are read during later requests.
-    fn suspects_last(&mut self, mut nodes: Vec<SocketAddr>) -> std::io::Result<Vec<SocketAddr>> {
-        let due = self.suspects.lock().demote(&mut nodes, system::now());
-        for node in due {
-            self.caller.queue(node, &Frame::Ping { nonce: system::random() })?;
-        }
-        Ok(nodes)
-    }
-
-    /// Fetches the layout from a live node, if it is time to refresh the layout.
-    fn poll_layout(&mut self) -> std::io::Result<()> {
-        let draw = |count| system::random() as usize % usize::max(count, 1);
-        let due =
-            self.routing.as_mut().and_then(|it| it.next_poll(&self.nodes, system::now(), draw));
-        let Some(drawn) = due else { return Ok(()) };
-        let others = self.heard.keys().chain(&self.nodes).copied();
-        let nodes = distinct(&Vec::from_iter([drawn].into_iter().chain(others)));
-        let mut nodes = self.suspects_last(nodes)?;
-        let asked = self.choose(&mut nodes)?;
-        let status = match asked {
-            Some(node) => self
-                .caller
-                .examine(node, Digests::Layout, PING_TIMEOUT)?
-                .filter(|it| self.learn_members(node, it)),
-            None => None,
-        };
-        if let Some(routing) = &mut self.routing {
-            routing.polled(asked.zip(status.as_ref()), system::now());
-        }
-        Ok(())
     }
 
     /// Pings the current node. Returns its id, or `None` if it does not answer.
@@ -302,10 +261,11 @@ impl Client {
             self.lost(node);
             return if self.follows_new_cluster() { self.ping() } else { Ok(None) };
         };
-        self.suspects.lock().remove(node);
+        self.suspects.lock().heard(node, system::now());
         self.heard(node, system::now());
         self.identities.insert(node, id);
         self.compare_clocks(clock_ms);
+        self.heed_notices();
         Ok(Some(id))
     }
 

@@ -4,10 +4,10 @@
 //! Each put in flight has its own session, because a node ignores a put that arrives after a later
 //! put of the same session.
 
-use super::watch::Event;
+use super::watch::{Event, Watch};
 use super::{Client, Context, Doubt, Key, PutError, Value};
 use crate::wire::codec::Frame;
-use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
 use std::collections::BTreeMap;
@@ -31,6 +31,19 @@ pub struct Put {
 /// The id and the result of a put.
 type Outcome = (RequestId, Result<Replicas, PutError>);
 
+/// For each put in flight: its node, and its index in the batch.
+type Open = BTreeMap<RequestId, (SocketAddr, usize)>;
+
+/// The puts of a batch that go to one node.
+struct Share {
+    node: SocketAddr,
+    addressee: NodeId,
+    /// Their indexes in the batch.
+    places: Vec<usize>,
+    /// Whether the client knows other nodes for them.
+    has_choice: bool,
+}
+
 /// Whether the put was certainly not applied, and may be sent to another node.
 fn can_move(outcome: &Outcome) -> bool {
     use Refusal::{Busy, DiskFull, LevelTooHigh, NoLevels, NotAMember};
@@ -42,8 +55,8 @@ fn can_move(outcome: &Outcome) -> bool {
 }
 
 /// Sets the outcome of every put that no node has accepted to `refusal`.
-fn refuse(outcomes: &mut [Outcome], refusal: Refusal) {
-    let left = outcomes.iter_mut().filter(|outcome| can_move(outcome));
+fn refuse<'a>(outcomes: impl IntoIterator<Item = &'a mut Outcome>, refusal: Refusal) {
+    let left = outcomes.into_iter().filter(|outcome| can_move(outcome));
     left.for_each(|outcome| outcome.1 = Err(PutError::Refused(refusal)));
 }
 
@@ -79,7 +92,7 @@ impl Client {
         self.put_all(&[&put]).pop().map_or(Err(PutError::NobodyThere), |(_, result)| result)
     }
 
-    /// Writes several keys concurrently through one node, in no particular order. For each put,
+    /// Writes several keys concurrently, in no particular order. For each put,
     /// returns its id and the result that [`Client::put`] would give. A busy node accepts at most
     /// 32 puts from one client, and refuses the rest.
     pub fn put_all(&mut self, puts: &[&Put]) -> Vec<(RequestId, Result<Replicas, PutError>)> {
@@ -109,38 +122,33 @@ impl Client {
         outcomes
     }
 
-    /// Sends the puts to a live node. If that node refuses some of them, sends these to the next
-    /// live node, and so on. Stops when no node is left, or when no remaining put could succeed on
-    /// another node.
+    /// Sends each put to a live node. If that node refuses it, sends it to the next live node, and so
+    /// on. Stops when no node is left, or when no remaining put could succeed on another node.
     fn offer(
         &mut self,
         puts: &[&Put],
         outcomes: &mut [Outcome],
         is_wanted: &dyn Fn() -> bool,
     ) -> io::Result<()> {
-        let Some(first) = puts.first() else { return Ok(()) };
-        let mut nodes = self.candidates(&first.key, true)?;
-        let has_choice = nodes.len() > 1;
-        while outcomes.iter().any(can_move)
-            && let Some(node) = self.choose(&mut nodes)?
-        {
-            if self.is_too_old(node, true)? {
-                refuse(outcomes, Refusal::NoLevels);
-                continue;
-            }
-            if !is_wanted() {
-                refuse(outcomes, Refusal::Busy);
+        let mut tried = vec![Vec::new(); puts.len()];
+        loop {
+            let shares = self.assign(puts, outcomes, &mut tried)?;
+            if shares.is_empty() {
                 break;
             }
-            self.current = node;
-            let mut open = BTreeMap::new();
-            let sent = self.send_puts(node, puts, outcomes, &mut open);
-            let failure =
-                sent.and_then(|sent| self.await_puts(sent, has_choice, outcomes, &mut open)).err();
-            if !open.is_empty() {
-                self.lost(node);
+            if !is_wanted() {
+                refuse(outcomes.iter_mut(), Refusal::Busy);
+                break;
             }
-            for (id, place) in open {
+            let mut open = BTreeMap::new();
+            let watches = shares.iter().map(|share| self.send_puts(share, puts, &mut open));
+            let watches = watches.collect::<io::Result<Vec<Watch>>>();
+            let has_choice = shares.iter().all(|share| share.has_choice);
+            let failure =
+                watches.and_then(|all| self.await_puts(all, has_choice, outcomes, &mut open)).err();
+            for (id, (node, place)) in open {
+                self.current = node;
+                self.lost(node);
                 let doubt = failure.as_ref().map_or(Doubt::NoAnswer, |it| Doubt::Io(copy(it)));
                 outcomes[place] = (id, Err(self.doubt(place, doubt)));
             }
@@ -152,61 +160,96 @@ impl Client {
         Ok(())
     }
 
-    /// Sends the puts that no node has accepted yet, and records their indexes in `open`.
-    fn send_puts(
+    /// Chooses a live node for each put that no node has accepted. Puts share a node if they can,
+    /// because they then share datagrams and commits. `tried` lists, for each put, the nodes that
+    /// have refused it or have not answered.
+    fn assign(
         &mut self,
-        node: SocketAddr,
         puts: &[&Put],
-        outcomes: &[Outcome],
-        open: &mut BTreeMap<RequestId, usize>,
-    ) -> io::Result<Vec<Frame>> {
-        self.poll_members(node)?;
-        let mut sent = Vec::with_capacity(puts.len());
-        let addressee = self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
-        self.caller.address_puts(node, *addressee);
+        outcomes: &mut [Outcome],
+        tried: &mut [Vec<SocketAddr>],
+    ) -> io::Result<Vec<Share>> {
+        let mut left = Vec::from_iter((0..puts.len()).filter(|place| can_move(&outcomes[*place])));
+        let mut shares = Vec::new();
+        while let Some(&first) = left.first() {
+            let mut nodes = self.candidates(&puts[first].key, true)?;
+            let has_choice = nodes.len() > 1;
+            nodes.retain(|node| !tried[first].contains(node));
+            let mut silent = nodes.clone();
+            let chosen = self.choose(&mut nodes)?;
+            silent.retain(|node| !nodes.contains(node) && Some(*node) != chosen);
+            left.iter().for_each(|place| tried[*place].extend(&silent));
+            let Some(node) = chosen else {
+                left.remove(0);
+                continue;
+            };
+            let owns = |place: usize| {
+                self.routing.as_ref().is_some_and(|it| it.owns(node, &puts[place].key, true))
+            };
+            let forwards = left.len() > 1 && !owns(first);
+            let fits = |place: &mut usize| {
+                *place == first || (!tried[*place].contains(&node) && (forwards || owns(*place)))
+            };
+            let places = Vec::from_iter(left.extract_if(.., fits));
+            places.iter().for_each(|place| tried[*place].push(node));
+            if self.is_too_old(node, true)? {
+                places.iter().for_each(|place| refuse([&mut outcomes[*place]], Refusal::NoLevels));
+                left.extend(places);
+            } else {
+                let addressee = *self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
+                shares.push(Share { node, addressee, places, has_choice });
+            }
+        }
+        Ok(shares)
+    }
+
+    /// Sends the puts of `share`, and records them in `open`.
+    fn send_puts(&mut self, share: &Share, puts: &[&Put], open: &mut Open) -> io::Result<Watch> {
+        self.current = share.node;
+        self.poll_members(share.node)?;
+        self.caller.address_puts(share.node, share.addressee);
         while self.sessions.len() < puts.len() {
             self.sessions.push(self.sessions[0].fork());
         }
-        for (place, put) in puts.iter().enumerate().filter(|(place, _)| can_move(&outcomes[*place]))
-        {
-            let session = &mut self.sessions[place];
-            self.last = session.id_of_put(&put.after);
-            let operation =
-                Operation::Put { context: put.context.clone(), value: put.value.clone() };
-            let request = Request {
-                id: self.last,
-                key: put.key.clone(),
-                operation,
-                quorum: self.quorum(true),
-            };
+        let mut sent = Vec::with_capacity(share.places.len());
+        for &place in &share.places {
+            let Put { key, value, context, after } = puts[place];
+            self.last = self.sessions[place].id_of_put(after);
+            let operation = Operation::Put { context: context.clone(), value: value.clone() };
+            let request =
+                Request { id: self.last, key: key.clone(), operation, quorum: self.quorum(true) };
             self.recorded = self.recorder.as_ref().map(|it| it.call(&request)).transpose()?;
-            open.insert(self.last, place);
+            open.insert(self.last, (share.node, place));
             let frame = Frame::Request(request);
-            self.caller.queue(node, &frame)?;
+            self.caller.queue(share.node, &frame)?;
             sent.push(frame);
         }
-        Ok(sent)
+        Ok(self.send_and_watch(share.node, sent))
     }
 
-    /// Waits for the current node to answer the puts in `open`. If `has_choice` is true, the client
-    /// has other nodes to try. It then stops waiting once the node has ignored pings for half of
-    /// the timeout.
+    /// Waits for the answers to the puts in `open`. If `has_choice` is true, the client has other
+    /// nodes to try. It then stops waiting for a node that has ignored pings for half of the timeout.
     fn await_puts(
         &mut self,
-        sent: Vec<Frame>,
+        mut watches: Vec<Watch>,
         has_choice: bool,
         outcomes: &mut [Outcome],
-        open: &mut BTreeMap<RequestId, usize>,
+        open: &mut Open,
     ) -> io::Result<()> {
-        let mut watch = [self.send_and_watch(self.current, sent)];
-        while !open.is_empty() {
-            let end = watch[0].began + self.timeout;
-            let silent_since = watch[0].silent_since.filter(|_| has_choice);
-            let until = silent_since.map_or(end, |since| end.min(since + self.timeout / 2));
-            match self.listen(&mut watch, until, |_, id| open.contains_key(&id))? {
+        loop {
+            watches.retain(|watch| open.values().any(|(node, _)| *node == watch.node));
+            let end = |watch: &Watch| {
+                let end = watch.began + self.timeout;
+                let silent_since = watch.silent_since.filter(|_| has_choice);
+                silent_since.map_or(end, |since| end.min(since + self.timeout / 2))
+            };
+            let Some(until) = watches.iter().map(end).max() else { return Ok(()) };
+            let is_open = |from, id| open.get(&id).is_some_and(|(node, _)| *node == from);
+            match self.listen(&mut watches, until, is_open)? {
                 Event::Reply(id, answer) => {
                     self.record(Some(&answer))?;
-                    let Some(place) = open.remove(&id) else { continue };
+                    let Some((node, place)) = open.remove(&id) else { continue };
+                    self.current = node;
                     outcomes[place] = (id, self.result(place, answer));
                     if can_move(&outcomes[place]) {
                         self.turn_away();
@@ -216,7 +259,6 @@ impl Client {
                 Event::Other => {}
             }
         }
-        Ok(())
     }
 
     fn record(&mut self, answer: Option<&Answer>) -> io::Result<()> {
@@ -247,10 +289,10 @@ impl Client {
     fn doubt(&mut self, session: usize, doubt: Doubt) -> PutError {
         self.sessions[session].renew();
         self.identities.remove(&self.current);
-        match &mut self.routing {
-            Some(routing) => routing.silent(self.current, crate::system::now()),
-            None => self.turn_away(),
+        if let Some(routing) = &mut self.routing {
+            routing.silent(self.current, crate::system::now());
         }
+        self.turn_away();
         PutError::MaybeApplied(doubt)
     }
 }

@@ -1,6 +1,6 @@
-//! Routing by the layout (paper §6.4): a partition-aware client sends a request directly to an
-//! owner of the key. Puts then need no forwarding, and the coordinator of a get has one of the
-//! copies locally.
+//! Routing by the layout (paper §6.4): a client sends a request directly to an owner of the key. Puts
+//! then need no forwarding, so the client can choose a live coordinator. The coordinator of a get
+//! has one of the copies locally.
 //!
 //! As in the paper, the client asks a random node for the layout every [`POLL_EVERY`]. It usually
 //! learns of a change sooner, because every answer says which layout the node uses. A client with
@@ -13,7 +13,7 @@ use crate::book::Addresses;
 use crate::wire::status::Status;
 use dynamo_protocol::ids::Key;
 use dynamo_protocol::membership::{Membership, Phase, View};
-use dynamo_protocol::ring::{Layout, Ring};
+use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,11 +28,14 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// After a node has failed to answer, the client tries it last for this period.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
+/// The number of further members that a client tries after the owners and the given nodes.
+const MAX_FALLBACKS: usize = 16;
+
 /// The layout that a client knows, and the nodes that did not answer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Routing {
-    known: Option<Known>,
-    addresses: Addresses,
+    known: Option<Arc<Known>>,
+    addresses: Arc<Addresses>,
     /// When to ask for the layout next.
     due: Instant,
     /// A node whose answer showed that it has a newer layout than this client. The client sends its
@@ -41,6 +44,7 @@ pub struct Routing {
     /// Nodes that did not answer, each with a deadline. Until its deadline, the client tries such a
     /// node only after all other nodes.
     silent: BTreeMap<SocketAddr, Instant>,
+    has_polled: bool,
     refreshes: u64,
 }
 
@@ -59,12 +63,16 @@ struct Known {
 }
 
 impl Known {
-    fn new(membership: Arc<Membership>) -> Known {
+    fn new(membership: Arc<Membership>) -> Arc<Known> {
         let view = membership.view();
         let change = membership.change().filter(|_| view.phase != Phase::Settled);
         let next: &Layout = change.map_or(membership.current(), |change| &change.layout);
         let read = if view.phase == Phase::Reading { next } else { membership.current() };
-        Known { view, gets: Ring::new(read), puts: Ring::new(next), membership }
+        Arc::new(Known { view, gets: Ring::new(read), puts: Ring::new(next), membership })
+    }
+
+    fn list(&self, key: &Key, is_put: bool) -> PreferenceList<'_> {
+        if is_put { &self.puts } else { &self.gets }.preference_list(key)
     }
 }
 
@@ -72,11 +80,19 @@ impl Routing {
     /// Creates the routing state with no layout. The first poll for the layout is due at once.
     pub fn new(now: Instant) -> Routing {
         let (addresses, silent) = Default::default();
-        Routing { known: None, addresses, due: now, ahead: None, silent, refreshes: 0 }
+        Routing {
+            known: None,
+            addresses,
+            due: now,
+            ahead: None,
+            silent,
+            has_polled: false,
+            refreshes: 0,
+        }
     }
 
-    /// Returns the nodes to ask for `key`: its preference list, then `others`. Nodes that recently
-    /// failed to answer come last.
+    /// Returns the nodes to ask for `key`: its owners, then `others`, then the rest of its preference
+    /// list. Nodes that recently failed to answer come last.
     pub fn order(
         &self,
         key: &Key,
@@ -84,21 +100,44 @@ impl Routing {
         others: &[SocketAddr],
         now: Instant,
     ) -> Vec<SocketAddr> {
-        let mut order: Vec<SocketAddr> = Vec::new();
+        let (mut order, mut rest) = (Vec::new(), others.to_vec());
         if let Some(known) = &self.known {
-            let ring = if is_put { &known.puts } else { &known.gets };
-            for node in ring.preference_list(key).all() {
+            let list = known.list(key, is_put);
+            for &node in list.primaries() {
                 order.extend(self.addresses.of(node));
             }
+            let fallbacks = list.fallbacks().take(MAX_FALLBACKS);
+            rest.extend(fallbacks.flat_map(|node| self.addresses.of(node)));
         }
-        let rest: Vec<SocketAddr> =
-            others.iter().filter(|other| !order.contains(other)).copied().collect();
-        order.extend(rest);
+        for node in rest {
+            if !order.contains(&node) {
+                order.push(node);
+            }
+        }
         order.sort_by_key(|node| self.is_silent(*node, now));
         order
     }
 
-    fn is_silent(&self, node: SocketAddr, now: Instant) -> bool {
+    /// Whether the node at `address` owns `key`.
+    pub(super) fn owns(&self, address: SocketAddr, key: &Key, is_put: bool) -> bool {
+        let owners = self.known.iter().flat_map(|known| known.list(key, is_put).primaries());
+        owners.flat_map(|owner| self.addresses.of(*owner)).any(|other| other == address)
+    }
+
+    /// Whether the client has never asked for the layout, or has seen that a node has a newer one.
+    pub(super) fn is_outdated(&self) -> bool {
+        !self.has_polled || self.ahead.is_some()
+    }
+
+    /// Forgets the loopback addresses, unless `polled` is a member's address. Through a tunnel or a
+    /// published port, they are those of another machine, and may lead to a local cluster here.
+    pub(super) fn distrust_loopback(&mut self, polled: SocketAddr) {
+        if self.addresses.all().all(|member| member != polled) {
+            self.addresses = Arc::new(self.addresses.without_loopback());
+        }
+    }
+
+    pub(super) fn is_silent(&self, node: SocketAddr, now: Instant) -> bool {
         self.silent.get(&node).is_some_and(|until| *until > now)
     }
 
@@ -151,14 +190,14 @@ impl Routing {
 
     /// Handles the result of polling for the layout: the node that has answered, and its status.
     pub fn polled(&mut self, answer: Option<(SocketAddr, &Status)>, now: Instant) {
-        self.due = now + RETRY_AFTER;
+        (self.due, self.has_polled) = (now + RETRY_AFTER, true);
         let Some((node, status)) = answer else { return };
         let Some(membership) = status.members.as_ref().map(|it| &it.membership) else { return };
         self.due = now + POLL_EVERY;
         self.refreshes += 1;
         if self.known.as_ref().is_none_or(|known| !membership.view().is_before(&known.view)) {
             self.known = Some(Known::new(membership.clone()));
-            self.addresses = Addresses::told_by(node, status);
+            self.addresses = Arc::new(Addresses::told_by(node, status));
         }
     }
 
@@ -234,13 +273,14 @@ mod tests {
     }
 
     #[test]
-    fn the_preference_list_comes_first_and_silent_nodes_last() {
+    fn the_owners_come_first_then_the_given_nodes_and_silent_nodes_last() {
         let (now, founding, key) = (Instant::now(), layout(&[0, 1, 2, 3]), Key::from("k"));
         let other = at(77);
         let mut routing = routing(&Membership::founding(founding.clone(), &()), now);
         let mut expected = list(&founding, &key);
-        expected.push(other);
-        let order = |routing: &Routing, now| routing.order(&key, true, &[at(1), other], now);
+        let given = [expected[0], other];
+        expected.insert(1, other);
+        let order = |routing: &Routing, now| routing.order(&key, true, &given, now);
         assert_eq!(order(&routing, now), expected);
         routing.silent(expected[0], now);
         let without: Vec<SocketAddr> = [&expected[1..], &expected[..1]].concat();

@@ -133,6 +133,13 @@ impl Session {
         self.id = RequestId { client: beginning_at(begins), sequence: 0 };
     }
 
+    /// Starts a new session if a node has forgotten this one, with all sessions up to `last`.
+    pub(super) fn outlive(&mut self, last: ClientId) {
+        if self.id.client <= last {
+            self.renew_after(last);
+        }
+    }
+
     /// Starts a new session with an id above `after`, because a node has refused the current
     /// session. Also corrects the client's clock if needed: with a wrong clock, the node would
     /// refuse the new session too, as too old or as starting in the future.

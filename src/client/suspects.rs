@@ -1,5 +1,5 @@
-//! The list of suspects: nodes that recently failed to answer a ping. All clients of a process
-//! share the list, so that only the first client has to wait for a dead node.
+//! The list of suspects: nodes that recently failed to answer a ping, or have reported a stall. All
+//! clients of a process share the list, so that only the first client has to wait for a dead node.
 //!
 //! Suspicion only changes the order in which a client tries nodes. So suspecting a healthy node
 //! does not make a request fail.
@@ -10,15 +10,29 @@ use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The interval between pings to a suspected node. Requests never wait for these pings.
+/// The longest interval between pings to a suspected node. The first ones come sooner, because the
+/// cause may have been a lost datagram. Requests never wait for these pings.
 const PROBE_EVERY: Duration = Duration::from_millis(250);
+
+const FIRST_PROBE: Duration = Duration::from_millis(5);
 
 /// A suspect is forgotten if no client has pinged it for this long.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
-/// Each suspect, and when it was last pinged.
+/// A node that has reported a stall is avoided for this time. The answers to pings prolong it.
+const AVOID_FOR: Duration = Duration::from_secs(3);
+
+#[derive(Debug)]
+struct Suspect {
+    since: Instant,
+    pinged: Instant,
+    is_silent: bool,
+    /// Until when the node counts as stalling.
+    stalls: Instant,
+}
+
 #[derive(Debug, Default)]
-pub(super) struct Suspects(BTreeMap<SocketAddr, Instant>);
+pub(super) struct Suspects(BTreeMap<SocketAddr, Suspect>);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedSuspects(Arc<Mutex<Suspects>>);
@@ -35,30 +49,47 @@ impl SharedSuspects {
 }
 
 impl Suspects {
+    fn entry(&mut self, node: SocketAddr, now: Instant) -> &mut Suspect {
+        self.0.retain(|_, suspect| now < suspect.pinged + FORGET_AFTER);
+        let new = Suspect { since: now, pinged: now, is_silent: false, stalls: now };
+        self.0.entry(node).or_insert(new)
+    }
+
     pub(super) fn add(&mut self, node: SocketAddr, now: Instant) {
-        self.0.retain(|_, pinged| now < *pinged + FORGET_AFTER);
-        self.0.insert(node, now);
+        self.entry(node, now).is_silent = true;
     }
 
-    pub(super) fn remove(&mut self, node: SocketAddr) {
-        self.0.remove(&node);
+    pub(super) fn stalls(&mut self, node: SocketAddr, now: Instant) {
+        self.entry(node, now).stalls = now + AVOID_FOR;
     }
 
-    pub(super) fn contains(&self, node: SocketAddr) -> bool {
-        self.0.contains_key(&node)
+    pub(super) fn heard(&mut self, node: SocketAddr, now: Instant) {
+        match self.0.get_mut(&node) {
+            Some(suspect) if now < suspect.stalls => suspect.is_silent = false,
+            _ => _ = self.0.remove(&node),
+        }
     }
 
-    /// Moves the suspects to the end of `nodes`. Returns the suspects that are due for a ping,
-    /// which the caller must send.
+    pub(super) fn is_silent(&self, node: SocketAddr) -> bool {
+        self.0.get(&node).is_some_and(|suspect| suspect.is_silent)
+    }
+
+    pub(super) fn is_stalling(&self, node: SocketAddr, now: Instant) -> bool {
+        self.0.get(&node).is_some_and(|suspect| now < suspect.stalls)
+    }
+
+    /// Moves the suspects to the end of `nodes`, the silent ones last. Returns the suspects that are
+    /// due for a ping, which the caller must send.
     pub(super) fn demote(&mut self, nodes: &mut [SocketAddr], now: Instant) -> Vec<SocketAddr> {
         if self.0.is_empty() {
             return Vec::new();
         }
-        nodes.sort_by_key(|node| self.contains(*node));
+        nodes.sort_by_key(|node| (self.is_silent(*node), self.is_stalling(*node, now)));
         let mut due = Vec::new();
-        for (node, pinged) in &mut self.0 {
-            if now >= *pinged + PROBE_EVERY && nodes.contains(node) {
-                *pinged = now;
+        for (node, suspect) in &mut self.0 {
+            let interval = PROBE_EVERY.min(suspect.pinged - suspect.since + FIRST_PROBE);
+            if now >= suspect.pinged + interval && nodes.contains(node) {
+                suspect.pinged = now;
                 due.push(*node);
             }
         }
@@ -83,10 +114,14 @@ mod tests {
         assert_eq!(order(&mut suspects, now), ([b, c, a], vec![]));
         assert_eq!(order(&mut suspects, now + PROBE_EVERY), ([b, c, a], vec![a]));
         assert_eq!(order(&mut suspects, now + PROBE_EVERY), ([b, c, a], vec![]));
-        suspects.remove(a);
+        suspects.heard(a, now);
         assert_eq!(order(&mut suspects, now), ([a, b, c], vec![]));
+        suspects.stalls(b, now);
+        suspects.heard(b, now);
+        assert_eq!(order(&mut suspects, now).0, [a, c, b], "an answer does not end a stall");
+        assert_eq!(order(&mut suspects, now + AVOID_FOR).0, [a, b, c]);
         suspects.add(a, now);
         suspects.add(b, now + FORGET_AFTER);
-        assert!(!suspects.contains(a));
+        assert!(!suspects.is_silent(a));
     }
 }

@@ -10,21 +10,21 @@ use crate::system;
 use crate::wire::caller::PING_TIMEOUT;
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::message::{Answer, Operation};
+use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_shell::internal::Notice;
 use std::io::Result;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// The client pings a node when a request has waited for this time plus twice the average latency.
-/// The interval doubles after each ping. Without the latency term, a busy and therefore slow
-/// cluster would get extra pings and repeated gets.
-const PING_AFTER: Duration = Duration::from_millis(10);
+/// The client pings a node when a request has waited for this time plus at least twice the average
+/// latency. Without the latency term, a busy and therefore slow cluster would get extra pings and
+/// repeated gets.
+pub(super) const PING_AFTER: Duration = Duration::from_millis(10);
 
 /// The longest interval between pings to a node that a request waits for.
 const MAX_PING_INTERVAL: Duration = Duration::from_millis(160);
 
-/// The cap on one latency sample. Without it, a single stall would inflate the latency estimate and
-/// delay the detection of dead nodes.
+/// Slower requests do not delay the detection of a dead node any further.
 const MAX_USUAL: Duration = Duration::from_millis(100);
 
 /// The client suspects that a node is down if a ping stays unanswered for this time plus twice the
@@ -39,7 +39,10 @@ const FRESH_FOR: Duration = Duration::from_millis(50);
 /// the node's id again before it sends a put.
 const SAME_NODE_FOR: Duration = Duration::from_secs(1);
 
-/// A request is sent at most this often within the timeout.
+/// The time that a node may need to replicate and commit one byte of a put: a second for a megabyte.
+const TIME_PER_BYTE: Duration = Duration::from_micros(1);
+
+/// A late request is repeated at least this often within the timeout, if its node answers pings.
 const ATTEMPTS: u32 = 5;
 
 /// A node that the client waits for.
@@ -50,13 +53,21 @@ pub(super) struct Watch {
     /// replies that are still in the socket.
     nonce: u64,
     next_ping: Instant,
-    interval: Duration,
+    pings: u32,
     /// When the oldest unanswered ping was sent; `None` if the node has answered all pings.
     pub(super) silent_since: Option<Instant>,
     pub(super) is_suspected: bool,
     has_answered: bool,
-    /// The requests that were sent to the node, and when they were last sent.
-    requests: (Vec<Frame>, Instant),
+    requests: Vec<Frame>,
+    /// The number of requests, and of those that have succeeded.
+    batch: usize,
+    successes: usize,
+    /// When the requests were last sent, or their transfer was seen to have ended.
+    sent: Instant,
+    repeats: u32,
+    is_transferring: bool,
+    /// The time that the size of the requests explains, beyond their own transfer.
+    grace: Duration,
     /// The node that the puts among the requests are addressed to.
     addressee: Option<NodeId>,
 }
@@ -69,12 +80,32 @@ impl Watch {
             began,
             nonce: system::random(),
             next_ping: began + first_ping,
-            interval: PING_AFTER,
+            pings: 0,
             silent_since: None,
             is_suspected: false,
             has_answered: false,
-            requests: (Vec::new(), began),
+            requests: Vec::new(),
+            batch: 0,
+            successes: 0,
+            sent: began,
+            repeats: 0,
+            is_transferring: false,
+            grace: Duration::ZERO,
             addressee: None,
+        }
+    }
+
+    /// Whether a frame of several datagrams has travelled while a get was waiting.
+    pub(super) fn has_transferred(&self) -> bool {
+        !self.grace.is_zero()
+    }
+
+    /// A request is late only from the end of its transfer. The node then needs about twice as long
+    /// to send a put to the other replicas.
+    fn follow_transfer(&mut self, is_transferring: bool, now: Instant) {
+        if std::mem::replace(&mut self.is_transferring, is_transferring) || is_transferring {
+            self.grace += 2 * (now - self.sent);
+            self.sent = now;
         }
     }
 }
@@ -82,26 +113,40 @@ impl Watch {
 impl Client {
     /// Sends the `requests` that are queued for `node`, and starts to monitor it.
     pub(super) fn send_and_watch(&mut self, node: SocketAddr, requests: Vec<Frame>) -> Watch {
-        let watch = Watch::new(node, PING_AFTER + 2 * self.usual);
+        let watch = Watch::new(node, self.usual.patience().min(PING_AFTER + 2 * MAX_USUAL));
         self.caller.send_queued();
         let is_put =
             |it: &Frame| matches!(it, Frame::Request(it) if it.operation != Operation::Get);
         let addressee = self.identities.get(&node).copied().filter(|_| requests.iter().any(is_put));
-        Watch { requests: (requests, watch.began), addressee, ..watch }
+        let grace = TIME_PER_BYTE * requests.iter().map(value_bytes).sum::<usize>() as u32;
+        let is_transferring = self.caller.has_transfer_with(node);
+        Watch { batch: requests.len(), requests, addressee, grace, is_transferring, ..watch }
     }
 
     /// Repeats the requests that are late. Call it when the node has just answered a ping: a paused
     /// node must not find many copies in its socket.
     fn repeat(&mut self, watch: &mut Watch, awaited: impl Fn(RequestId) -> bool) -> Result<()> {
-        let (requests, sent) = &mut watch.requests;
-        if system::now() - *sent < self.timeout / ATTEMPTS
-            || self.caller.has_transfer_with(watch.node)
-        {
+        let now = system::now();
+        watch.follow_transfer(self.caller.has_transfer_with(watch.node), now);
+        // The pings back off too, and each later pong should lead to a repetition.
+        let backoff = self.usual.backoff(watch.repeats) / if watch.repeats == 0 { 1 } else { 2 };
+        let wait = backoff.min(self.timeout / ATTEMPTS) + watch.grace;
+        if watch.is_transferring || now < watch.sent + wait {
             return Ok(());
         }
-        *sent = system::now();
-        requests.retain(|frame| matches!(frame, Frame::Request(it) if awaited(it.id)));
-        requests.iter().try_for_each(|frame| self.caller.queue(watch.node, frame))
+        (watch.sent, watch.repeats) = (now, watch.repeats + 1);
+        watch.requests.retain(|frame| !matches!(frame, Frame::Request(it) if !awaited(it.id)));
+        watch.requests.iter().try_for_each(|frame| self.caller.queue(watch.node, frame))
+    }
+
+    fn ping_watched(&mut self, watch: &mut Watch) -> Result<()> {
+        let now = system::now();
+        self.caller.send(watch.node, &Frame::Ping { nonce: watch.nonce })?;
+        watch.silent_since.get_or_insert(now);
+        watch.follow_transfer(self.caller.has_transfer_with(watch.node), now);
+        watch.next_ping = now + MAX_PING_INTERVAL.min(self.usual.backoff(watch.pings));
+        watch.pings += 1;
+        Ok(())
     }
 
     /// Waits for one event from the nodes that have pending requests. `until` is the deadline.
@@ -113,7 +158,8 @@ impl Client {
         until: Instant,
         awaited: impl Fn(SocketAddr, RequestId) -> bool,
     ) -> Result<Event> {
-        let patience = SUSPECT_AFTER + 2 * self.round_trip.max(self.usual);
+        let usual = self.usual.mean().unwrap_or_default().min(MAX_USUAL);
+        let patience = SUSPECT_AFTER + 2 * self.round_trip.max(usual);
         let suspicion = |watch: &Watch| {
             watch.silent_since.filter(|_| !watch.is_suspected).map(|since| since + patience)
         };
@@ -121,31 +167,29 @@ impl Client {
         let wake = timers.flatten().fold(until, Instant::min);
         // Check the timers only when the socket is empty. Otherwise a pause of this process could
         // make a healthy node look slow.
-        let Some((from, frame)) = self.caller.receive(wake)? else {
-            let now = system::now();
+        let received = self.caller.receive(wake)?;
+        self.heed_notices();
+        let Some((from, frame)) = received else {
             for watch in watches {
                 if suspicion(watch).is_some_and(|at| at <= wake) {
                     watch.is_suspected = true;
-                    self.suspects.lock().add(watch.node, now);
+                    self.suspects.lock().add(watch.node, system::now());
                 }
                 if watch.next_ping <= wake {
-                    self.caller.send(watch.node, &Frame::Ping { nonce: watch.nonce })?;
-                    watch.silent_since.get_or_insert(now);
-                    watch.interval = MAX_PING_INTERVAL.min(2 * watch.interval);
-                    watch.next_ping = now + watch.interval;
+                    self.ping_watched(watch)?;
                 }
             }
             return Ok(if wake == until { Event::Deadline } else { Event::Other });
         };
         if let Frame::Examined { status, .. } = &frame {
-            self.learn_members(from, status);
+            self.learn_layout(from, status);
             return Ok(Event::Other);
         }
-        self.suspects.lock().remove(from);
+        let now = system::now();
+        self.suspects.lock().heard(from, now);
         let Some(watch) = watches.iter_mut().find(|watch| watch.node == from) else {
             return Ok(Event::Other);
         };
-        let now = system::now();
         let event = match frame {
             Frame::Pong { nonce, node, clock_ms } if nonce == watch.nonce => {
                 self.heard(from, now);
@@ -167,7 +211,14 @@ impl Client {
             }
             Frame::Reply { id, view, answer } if awaited(from, id) => {
                 self.routing.iter_mut().for_each(|routing| routing.compare(from, view, now));
-                self.usual = (7 * self.usual + MAX_USUAL.min(now - watch.began)) / 8;
+                // A batch is one sample, or one loss would count many times. A failure is no sample.
+                watch.successes += usize::from(matches!(
+                    answer,
+                    Answer::Stored { .. } | Answer::Found { .. } | Answer::NotFound { .. }
+                ));
+                if watch.successes == watch.batch {
+                    self.usual.measured(now - watch.began);
+                }
                 self.heard(from, now);
                 Event::Reply(id, answer)
             }
@@ -175,6 +226,16 @@ impl Client {
         };
         (watch.silent_since, watch.is_suspected, watch.has_answered) = (None, false, true);
         Ok(event)
+    }
+
+    pub(super) fn heed_notices(&mut self) {
+        for (node, notice) in self.caller.notices.drain(..) {
+            if let Notice::Forgotten(last) = notice {
+                self.sessions.iter_mut().for_each(|session| session.outlive(last));
+            } else if notice == Notice::Stalls {
+                self.suspects.lock().stalls(node, system::now());
+            }
+        }
     }
 
     /// Returns when to stop waiting for the watched node. Normally the request timeout applies. The
@@ -192,13 +253,21 @@ impl Client {
     }
 
     /// Finds a live node, removes it from `nodes` and returns it. Pings the first node. Whenever a
-    /// pinged node is too slow to answer, also pings the next one. If no node answers, `nodes` is
-    /// empty afterwards.
+    /// pinged node is too slow to answer, also pings the next one. A node that reports a stall moves
+    /// to the end, once. If no node answers, `nodes` is empty afterwards.
     pub(super) fn choose(&mut self, nodes: &mut Vec<SocketAddr>) -> Result<Option<SocketAddr>> {
         let mut watches: Vec<Watch> = Vec::new();
+        let mut postponed = Vec::new();
         loop {
             if let Some(place) = watches.iter().position(|watch| watch.has_answered) {
-                return Ok(Some(nodes.remove(place)));
+                let node = nodes.remove(place);
+                let stalls = self.suspects.lock().is_stalling(node, system::now());
+                if !stalls || postponed.contains(&node) {
+                    return Ok(Some(node));
+                }
+                watches.remove(place);
+                postponed.push(node);
+                nodes.push(node);
             }
             if watches.last().is_none_or(|watch| watch.is_suspected)
                 && let Some(&node) = nodes.get(watches.len())
@@ -224,7 +293,7 @@ impl Client {
         self.knows_clock
             && self.identities.contains_key(&node)
             && self.heard.get(&node).is_some_and(|at| system::now() - *at < FRESH_FOR)
-            && !self.suspects.lock().contains(node)
+            && !self.suspects.lock().is_silent(node)
     }
 
     pub(super) fn heard(&mut self, node: SocketAddr, now: Instant) {
@@ -239,6 +308,15 @@ impl Client {
         tracing::debug!("{node} does not answer");
         self.heard.remove(&node);
         self.routing.iter_mut().for_each(|routing| routing.silent(node, system::now()));
+    }
+}
+
+fn value_bytes(frame: &Frame) -> usize {
+    match frame {
+        Frame::Request(Request {
+            operation: Operation::Put { value: Some(value), .. }, ..
+        }) => value.0.len(),
+        _ => 0,
     }
 }
 

@@ -107,7 +107,7 @@ impl Cluster {
 
     /// Returns a client that sends all its requests to `node`.
     pub fn client(&self, node: usize) -> Client {
-        let client = Client::connect(&[self.address(node)]).unwrap();
+        let client = Client::connect(&[self.address(node)]).unwrap().server_driven();
         self.secrets().iter().fold(client, Client::with_secrets)
     }
 

@@ -159,7 +159,7 @@ fn start(binary: &Path, latency: Latency, options: &Options, folder: &Path) -> R
 /// Creates one `Client` for each node.
 fn connect(nodes: &[SocketAddr]) -> Result<Vec<Client>> {
     let connect = |node: &SocketAddr| -> Result<Client> {
-        let mut client = Client::connect(&[*node])?;
+        let mut client = Client::connect(&[*node])?.server_driven();
         // Ping now. Otherwise the client library would ping each node before its first request, and
         // the measured latency would include that.
         client.ping()?;

@@ -83,6 +83,7 @@ pub struct Gateway {
     writes: writes::Writes,
     pauses: pauses::Pauses,
     counts: Counts,
+    is_server_driven: bool,
 }
 
 /// The counters that the `INFO` command reports.
@@ -147,7 +148,14 @@ impl Gateway {
             writes: writes::Writes::default(),
             pauses: pauses::Pauses::watch()?,
             counts: Counts::default(),
+            is_server_driven: false,
         })
+    }
+
+    /// Sends requests only to the nodes in the settings, as `Client::server_driven` does.
+    #[must_use]
+    pub fn server_driven(self) -> Gateway {
+        Gateway { is_server_driven: true, ..self }
     }
 
     /// Serves each connection in a thread of its own, until the process exits.

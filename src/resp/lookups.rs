@@ -2,17 +2,20 @@
 
 use crate::Settings;
 use anyhow::Result;
-use dynamo_client::internal::{Answers, Book, Host, LOOK_UP_EVERY, Names, ask};
+use dynamo_client::Client;
+use dynamo_client::internal::{self, Answers, Book, Host, LOOK_UP_EVERY, Names, Routing, ask};
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_protocol::membership::LayoutHash;
+use dynamo_protocol::membership::{LayoutHash, View};
 use std::net::SocketAddr;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
 use std::time::Duration;
 
 pub(crate) struct Lookups {
     book: RwLock<Book>,
     names: Names,
+    /// The latest layout that a connection has fetched, with its cluster.
+    layout: Mutex<Option<(LayoutHash, Routing)>>,
 }
 
 impl Lookups {
@@ -30,7 +33,11 @@ impl Lookups {
         let mut book = Book::new(&[], cluster);
         let Some(caller) = settings.nodes.iter().find_map(|it| Caller::towards(*it).ok()) else {
             book.update(&names.of_each(), &Answers::new());
-            return Ok(Arc::new(Lookups { book: RwLock::new(book), names }));
+            return Ok(Arc::new(Lookups {
+                book: RwLock::new(book),
+                names,
+                layout: Mutex::default(),
+            }));
         };
         let mut caller = caller.sealed(settings.secrets.as_ref());
         let mut survey = |book: &mut Book| {
@@ -45,7 +52,8 @@ impl Lookups {
             answers = survey(&mut book);
         }
         book.check(&answers)?;
-        let lookups = Arc::new(Lookups { book: RwLock::new(book), names });
+        let lookups =
+            Arc::new(Lookups { book: RwLock::new(book), names, layout: Mutex::default() });
         let (weak, mut warned) = (Arc::downgrade(&lookups), lookups.names.warnings());
         warned.iter().for_each(|line| log(line));
         thread::Builder::new().spawn(move || {
@@ -69,6 +77,23 @@ impl Lookups {
     /// Records a cluster that a connection has met before any lookup.
     pub(crate) fn meet(&self, cluster: LayoutHash) {
         self.book.write().unwrap_or_else(PoisonError::into_inner).meet(cluster);
+    }
+
+    /// Gives a new connection the latest layout, so that it need not fetch one, or takes that of
+    /// `client`. `shared` is the layout that the client had at the last call.
+    pub(crate) fn share_layout(&self, client: &mut Client, shared: &mut Option<View>) {
+        let Some(cluster) = internal::cluster(client) else { return };
+        let Some(routing) = internal::routing(client) else { return };
+        if routing.view().is_some() && routing.view() == *shared {
+            return;
+        }
+        let mut latest = self.layout.lock().unwrap_or_else(PoisonError::into_inner);
+        match &*latest {
+            _ if routing.view().is_some() => *latest = Some((cluster, routing.clone())),
+            Some((its_cluster, its)) if *its_cluster == cluster => *routing = its.clone(),
+            _ => {}
+        }
+        *shared = routing.view();
     }
 
     /// Also asks the known members, if only other clusters answer.

@@ -10,6 +10,7 @@
 //! | `wire` | frames, datagrams, and what waits to be sent |
 //! | `addresses`, `names` | which address belongs to which member; names for ids |
 //! | `delays`, `timers` | how long the core's delays are, and which timers run |
+//! | `round_trip` | when an answer is late |
 //! | `gossip` | when to gossip, and with which peer |
 //! | `admission` | which requests are refused under load, and how long bulk work waits |
 //! | `counters`, `metrics` | counts of the core's events; all metrics for Prometheus |
@@ -54,6 +55,7 @@ mod names;
 #[doc(hidden)]
 pub mod node;
 mod recent;
+mod round_trip;
 #[doc(hidden)]
 pub mod timers;
 #[doc(hidden)]

@@ -4,6 +4,7 @@ use super::queue::Time;
 use super::world::{Happening, NO_CLIENT, World};
 use dynamo_protocol::ids::{ClientId, Key, RequestId};
 use dynamo_protocol::message::{Operation, Request};
+use dynamo_shell::internal::Notice;
 use dynamo_shell::wire::codec::{Datagram, Frame};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use dynamo_shell::wire::seal::{Role, Seal, Secret, Secrets};
@@ -102,7 +103,7 @@ impl World {
         let now = self.now.since_start();
         let frames = self.line(client).endpoint.receive(from, datagram, now);
         self.send_from(client);
-        for frame in frames {
+        for frame in frames.into_iter().filter(|frame| Notice::of(frame).is_none()) {
             let Frame::Reply { id, answer, .. } = frame else { continue };
             match self.client_of(id) {
                 NO_CLIENT => self.by_hand.push((id, answer)),

@@ -38,10 +38,13 @@ pub(crate) struct BenchArgs {
     /// nothing still counts as a success
     #[arg(long)]
     no_fill: bool,
-    /// Send each request to an owner of its key, and follow changes of the layout. Otherwise each
-    /// client always uses the same node, and the given nodes that answer get equal shares of the clients
+    /// Send each request to the first owner of its key. Otherwise each client prefers one of the given
+    /// nodes among the owners, and the nodes that answer get equal shares of the clients
     #[arg(long, conflicts_with_all = ["redis", "etcd"])]
     partition_aware: bool,
+    /// Send all requests of a client to its node, which forwards puts to an owner
+    #[arg(long, conflicts_with_all = ["redis", "etcd", "partition_aware"])]
+    server_driven: bool,
     /// Measure the Redis server or `dynamo resp` gateway at this address
     #[arg(long, value_name = "ADDR", conflicts_with = "etcd")]
     redis: Option<Host>,
@@ -136,6 +139,7 @@ fn dynamo(args: &BenchArgs, found: &Found, node: Option<&SocketAddr>) -> Result<
         client.next_node();
     }
     let client = if args.partition_aware { client.partition_aware() } else { client };
+    let client = if args.server_driven { client.server_driven() } else { client };
     let bulk = (args.load.workload == Workload::E).then(|| args.contact.bulk(found)).transpose()?;
     Ok(Dynamo { client, bulk })
 }

@@ -46,6 +46,9 @@ pub(crate) struct RespArgs {
     /// milliseconds
     #[arg(long = "patience-ms", value_name = "MS", default_value = "10000", value_parser = milliseconds())]
     patience: Duration,
+    /// Send requests only to the given nodes, and not to the owners of each key
+    #[arg(long)]
+    server_driven: bool,
     #[command(flatten)]
     contact: Contact,
 }
@@ -70,6 +73,7 @@ pub(crate) fn run(args: RespArgs) -> Result<ExitCode> {
     let settings = Settings { nodes, secrets, timeout, patience, max_connections, password, tls };
     let gateway =
         dynamo_resp::internal::gateway(settings, &hosts, wanted.name(), |line| tell(line))?;
+    let gateway = if args.server_driven { gateway.server_driven() } else { gateway };
     let listener = match TcpListener::bind(listen) {
         Ok(listener) => listener,
         Err(error) => {

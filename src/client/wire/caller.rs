@@ -8,7 +8,7 @@ use crate::system;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
-use dynamo_shell::internal;
+use dynamo_shell::internal::{self, Notice};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
@@ -22,6 +22,9 @@ pub const PING_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// After a deadline, this many datagrams without a frame are still read: a frame may wait behind a probe.
 const MAX_READ_LATE: usize = 16;
+
+/// Only a [`Client`](crate::Client) takes the notices, so the oldest ones are dropped.
+const MAX_NOTICES: usize = 32;
 
 #[derive(Debug)]
 pub struct Caller {
@@ -37,6 +40,8 @@ pub struct Caller {
     started: Instant,
     /// Received frames that were not returned yet. One datagram can carry several.
     frames: VecDeque<(SocketAddr, Frame)>,
+    /// The latest notices, with their senders. [`Caller::receive`] does not return them.
+    pub(crate) notices: VecDeque<(SocketAddr, Notice)>,
 }
 
 impl Caller {
@@ -57,6 +62,7 @@ impl Caller {
             has_just_sent: false,
             started: system::now(),
             frames: VecDeque::new(),
+            notices: VecDeque::new(),
         };
         if caller.simulated.is_none() {
             caller.open(address)?;
@@ -290,10 +296,15 @@ impl Caller {
 
     /// Reads from the first socket that has a datagram, and keeps the frames that it completes.
     fn read(&mut self) -> Result<Received> {
-        let Caller { endpoint, sockets, simulated, started, frames, .. } = self;
+        let Caller { endpoint, sockets, simulated, started, frames, notices, .. } = self;
         let mut unpack = |from, datagram: &[u8]| {
-            let complete = endpoint.receive(from, datagram, system::now() - *started);
-            frames.extend(complete.into_iter().map(|frame| (from, frame)));
+            for frame in endpoint.receive(from, datagram, system::now() - *started) {
+                match Notice::of(&frame) {
+                    Some(notice) => notices.push_front((from, notice)),
+                    None => frames.push_back((from, frame)),
+                }
+            }
+            notices.truncate(MAX_NOTICES);
             Received::From(from, datagram.len())
         };
         if let Some(socket) = *simulated {

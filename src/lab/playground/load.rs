@@ -76,7 +76,7 @@ pub(super) fn start(shared: &Arc<Shared>, setup: &Setup, count: u64) -> Result<(
         let keys = Keys::new(setup, 0, number.into())?;
         let mut nodes = addresses.clone();
         nodes.rotate_left(number as usize % addresses.len());
-        let client = Client::connect(&nodes)?;
+        let client = Client::connect(&nodes)?.server_driven();
         let shared = Arc::clone(shared);
         let worker = Worker { shared, client, keys, gets, known: BTreeMap::new() };
         let left = Arc::clone(&left);

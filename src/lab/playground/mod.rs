@@ -252,7 +252,7 @@ impl Shared {
 }
 
 fn ask(address: SocketAddr, key: &Key, operation: Operation) -> Result<Answer> {
-    let mut client = Client::connect(&[address])?;
+    let mut client = Client::connect(&[address])?.server_driven();
     let replicas = match operation {
         Operation::Get => {
             return Ok(match client.get(key)? {

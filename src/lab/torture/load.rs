@@ -46,6 +46,8 @@ impl Worker {
         let first = name as usize % nodes.len();
         nodes.rotate_left(first);
         let client = Client::connect(&nodes)?.with_timeout(TIMEOUT);
+        // Every third client lets the nodes forward its puts.
+        let client = if name.is_multiple_of(3) { client.server_driven() } else { client };
         let client = recorded(options.recorder.as_ref(), &name.to_string(), client);
         Ok(Worker { name, client, known: BTreeMap::new(), done: ClientLog::default() })
     }

@@ -283,7 +283,7 @@ impl Run<'_> {
             }
             for key in 0..self.options.keys {
                 let client = Client::connect(&[address]).map(|client| {
-                    let client = client.with_quorum(Quorum::Strict);
+                    let client = client.server_driven().with_quorum(Quorum::Strict);
                     load::recorded(recorder.as_ref(), &format!("reader {node}"), client)
                 });
                 let seen = client.ok().and_then(|client| self.read_one(client, key));

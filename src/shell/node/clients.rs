@@ -4,6 +4,7 @@
 //! client's clock, which may be wrong.
 
 use super::Shell;
+use super::reach::Shortfall;
 use super::repeats::Asker;
 use crate::admission::large::{Queued, is_large};
 use crate::admission::{Waiting, key_hash};
@@ -83,10 +84,22 @@ impl Shell {
         }
         if is_put {
             self.repeat_answer(id, Asker::Client(address), address);
+        } else {
+            self.end_answered_get(id);
         }
         let is_allowed = self.node.is_pending(id)
             || self.admission.begin(id, address, &request.key, is_put, self.began);
-        let input = if !(has_room && is_allowed)
+        let shortfall = self.shortfall(&request).filter(|_| !self.node.is_pending(id));
+        if let Some(Shortfall { got, need }) = shortfall
+            && !is_put
+        {
+            self.endpoint.counters.count("refused-cut-off");
+            return self.reply(id, Answer::QuorumUnavailable { got, need });
+        }
+        let input = if shortfall.is_some() {
+            self.endpoint.counters.count("refused-cut-off");
+            Input::Overload(request)
+        } else if !(has_room && is_allowed)
             || self.closing.has_begun()
             || self.endpoint.is_busy(address, is_put)
         {
@@ -122,6 +135,7 @@ impl Shell {
         }
         let is_read = matches!(answer, Answer::Found { .. } | Answer::NotFound { .. });
         let view = self.node.view();
+        self.notify(address);
         let reply = Frame::Reply { id, view, answer };
         let refused = self.endpoint.queue(address, &reply, self.now.at);
         if refused == Some(Refused::QueueFull) && is_read {

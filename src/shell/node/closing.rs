@@ -5,11 +5,10 @@
 //! forwards no more puts to it. It replies once the puts that it has already forwarded are answered.
 //! Earlier releases reply too, but suspect the node only once it is silent.
 //!
-//! The core gets only [`Input::Suspect`], which the checked model allows at any time.
+//! The core gets only `Input::Suspect`, which the checked model allows at any time.
 
 use super::Shell;
 use crate::wire::codec::Frame;
-use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -50,6 +49,11 @@ impl Closing {
 
     pub(super) fn replied(&mut self, member: NodeId) {
         self.unaware.remove(&member);
+    }
+
+    /// The members that have said farewell, and may still run.
+    pub(super) fn stopping(&self, now: Duration) -> impl Iterator<Item = NodeId> + '_ {
+        self.stopping.iter().filter(move |(_, exited)| now < **exited).map(|(member, _)| *member)
     }
 
     pub(super) fn restarted(&mut self, member: NodeId) {
@@ -101,20 +105,8 @@ impl Shell {
     pub(super) fn hear_farewell(&mut self, address: SocketAddr) -> bool {
         let sender = self.other_members().find(|member| self.book.of(*member).contains(&address));
         let Some(member) = sender else { return true };
+        self.closing.stopping.retain(|_, exited| self.now.at < *exited);
         self.closing.stopping.insert(member, self.now.at + CLOSING);
         self.node.forwarded_to(member).next().is_none()
-    }
-
-    /// Call this after each frame, because any message of a stopping member ends the core's suspicion.
-    pub(super) fn suspect_stopping_members(&mut self) {
-        if self.closing.stopping.is_empty() {
-            return;
-        }
-        self.closing.stopping.retain(|_, exited| self.now.at < *exited);
-        for member in self.closing.stopping.clone().into_keys() {
-            if self.node.suspects().all(|suspect| suspect != member) {
-                self.step(Input::Suspect(member));
-            }
-        }
     }
 }

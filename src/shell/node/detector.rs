@@ -8,7 +8,8 @@
 //! detector counts pings instead of elapsed time, so a pause of this node does not make it suspect
 //! others.
 //!
-//! Suspicions are not shared with other nodes. `peers.rs` pings a suspect until it answers.
+//! Only an answer ends such a suspicion. `peers.rs` pings a suspect until it answers. Suspicions are
+//! not shared with other nodes.
 
 use super::Shell;
 use super::distances::Distances;
@@ -36,6 +37,8 @@ pub(super) struct Detector {
     silent: BTreeMap<NodeId, u32>,
     /// The members that have been logged as not answering, so that each is logged only once.
     reported: BTreeSet<NodeId>,
+    /// The members that have answered a ping, and have not been given up since.
+    pub(super) found: BTreeSet<NodeId>,
 }
 
 impl Detector {
@@ -48,10 +51,11 @@ impl Detector {
             distances: Distances::default(),
             silent: BTreeMap::new(),
             reported: BTreeSet::new(),
+            found: BTreeSet::new(),
         }
     }
 
-    fn ping(&self, now: Duration) -> Frame {
+    pub(super) fn ping(&self, now: Duration) -> Frame {
         Frame::Ping { nonce: self.nonce.wrapping_add(now.as_micros() as u64) }
     }
 
@@ -69,7 +73,7 @@ impl Detector {
 
 impl Shell {
     pub(super) fn is_silent(&self, node: NodeId) -> bool {
-        self.detector.unanswering().any(|it| it == node)
+        self.detector.reported.contains(&node) && self.detector.silent.contains_key(&node)
     }
 
     /// Records that an answer or pong has arrived from `node`.
@@ -77,12 +81,20 @@ impl Shell {
         self.detector.silent.remove(&node);
     }
 
-    /// Records another message from `node`. The core trusts its sender again, so if `node` was
-    /// given up, it gets new pings before it is suspected again.
+    /// Records another message from `node`. If `node` was given up, it may be back, so it gets a ping.
     pub(super) fn overheard(&mut self, node: NodeId) {
-        if let Some(rounds) = self.detector.silent.get_mut(&node).filter(|it| **it > MISSED_PINGS) {
-            *rounds = 1;
+        if self.is_silent(node) {
             self.send(node, &self.detector.ping(self.now.at));
+        }
+    }
+
+    /// Suspects the members that do not answer or are stopping. Call this after each frame, because
+    /// any message from a member ends the core's suspicion.
+    pub(super) fn renew_suspicions(&mut self) {
+        let absent = self.detector.unanswering().chain(self.closing.stopping(self.now.at));
+        let is_trusted = |member: &NodeId| self.node.suspects().all(|suspect| suspect != *member);
+        for member in Vec::from_iter(absent.filter(is_trusted)) {
+            self.step(Input::Suspect(member));
         }
     }
 
@@ -122,6 +134,7 @@ impl Shell {
     }
 
     fn give_up_on(&mut self, node: NodeId, name: &str, is_suspect: bool) {
+        self.detector.found.remove(&node);
         if self.detector.reported.insert(node) {
             tracing::warn!("{name} does not answer {}", self.me.name);
         }

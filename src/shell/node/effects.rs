@@ -106,7 +106,10 @@ impl Shell {
         let mut untried = [None; 2];
         if is_gossip(frame) {
             let staged = self.book.staged(to).filter(|_| self.named.contains(&to));
-            untried = [self.book.untried(to), staged];
+            // A member answers from the address that was last called. After a call to its former
+            // address, this node would drop its messages.
+            let former = self.book.untried(to).filter(|_| !self.detector.found.contains(&to));
+            untried = [former, staged];
         }
         for address in addresses.iter().chain(untried.iter().flatten()) {
             self.endpoint.queue_for((*address, Some(to)), frame, self.now.at);

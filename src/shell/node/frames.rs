@@ -63,7 +63,7 @@ impl Shell {
     pub(super) fn frame(&mut self, address: SocketAddr, frame: Frame) {
         self.keep_early_forward(address, &frame);
         self.dispatch(address, frame);
-        self.suspect_stopping_members();
+        self.renew_suspicions();
     }
 
     fn peer_message(&mut self, address: SocketAddr, from: NodeId, view: View, message: Message) {
@@ -99,7 +99,13 @@ impl Shell {
         }
         self.delays.heard(from, &mut self.timers, self.now.at);
         let is_page = matches!(message, Message::SameLayout(SameLayout::RefillPage { .. }));
+        let answered = message.request().filter(|_| message.is_answer());
         self.step(Input::Peer { from, view, message, ambient });
+        if let Some(id) = answered
+            && !self.node.needs_answer(id, from)
+        {
+            self.repeats.settled(from, id, self.now.at);
+        }
         if is_page {
             self.retry_outlines(from);
         }
@@ -127,6 +133,7 @@ impl Shell {
                 if self.node.is_verifying() => {}
             Frame::Ping { nonce } => {
                 let (node, clock_ms) = (self.node.id(), self.now.clock_us / 1000);
+                self.notify(address);
                 self.send_to(address, &Frame::Pong { nonce, node, clock_ms });
             }
             Frame::Examine { nonce, digests } => self.examine(address, nonce, digests),

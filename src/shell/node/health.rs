@@ -59,6 +59,7 @@ impl Shell {
     /// If this node has stalled, stops counting any range as equal, because the node may have
     /// missed writes. `at` is the start of the new event-loop iteration.
     pub(super) fn notice_stall(&mut self, at: Duration) {
+        self.note_delay(self.detector.deadline, at);
         if at > self.began + STALL && self.next_deadline().is_some_and(|due| at > due + STALL) {
             self.confirmations.ranges.clear();
         }

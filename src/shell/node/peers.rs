@@ -31,11 +31,19 @@ impl Shell {
         if !is_expected || !self.book.of(node).contains(&address) {
             return self.endpoint.counters.count("refused-unexpected");
         }
+        let was_silent = self.is_silent(node);
         self.heard(node);
-        // Stop suspecting the node only if it answers a retry ping, not a heartbeat. A node that
-        // answers heartbeats may still be too slow, or its disk too full, to serve requests.
+        self.detector.found.insert(node);
+        // A heartbeat ends only a suspicion that silence has caused. A node that answers heartbeats
+        // may still be too slow, or its disk too full, to serve requests.
         match heartbeat {
-            Some(round_trip) => self.detector.distances.measured(node, round_trip),
+            Some(round_trip) => {
+                self.detector.distances.measured(node, round_trip);
+                self.repeats.confirmed(node, self.now.at - round_trip, self.now.at);
+                if was_silent {
+                    self.end_suspicion(node);
+                }
+            }
             None if nonce == FAREWELL => self.closing.replied(node),
             None => self.end_suspicion(node),
         }

@@ -1,23 +1,36 @@
-//! Retransmission, so that no request fails for one lost datagram.
+//! Retransmission, so that one lost datagram neither delays a request for long nor makes a suspect.
 //!
 //! While a request waits for a peer, the shell repeats the message to that peer. The core ignores a
 //! put that it has seen before, so the shell also keeps the answers to puts, and repeats them. To
 //! the receiving core, each repetition is a duplicate that the network could have made.
+//!
+//! If an answer is a few round trips late, the shell pings the peer. A peer answers in order, so a
+//! pong without the answer shows a loss, and the message is repeated at once. A slow or overloaded
+//! peer gets only these pings. Pings can be lost too, so a request that still lacks its quorum also
+//! repeats its messages at a fixed, long interval.
 
 use super::Shell;
 use crate::delays::Lengths;
+use crate::round_trip::RoundTrip;
 use crate::wire::codec::{self, Frame};
+use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// A message is sent at most this often within one request timeout.
+/// Without a sign of loss, a message is sent at most this often within one request timeout.
 const ATTEMPTS: u32 = 4;
 
-/// With more messages than this, finished requests are also removed from the middle of the queue.
-const TIDY_FROM: usize = 64;
+/// Signs of loss repeat a message at most this often. A peer with a full disk drops it each time.
+const MAX_QUICK_REPEATS: u32 = 5;
+
+/// An answer is not late before `request-timeout-ms` divided by this number.
+const SLACK_ONE_IN: u32 = 100;
+
+/// The least slack, which keeps a very short `request-timeout-ms` from flooding the network.
+const MIN_SLACK: Duration = Duration::from_millis(1);
 
 /// The number of sessions whose last answer is kept. The oldest session goes first.
 const MAX_ANSWERS: usize = 16 * 1024;
@@ -28,22 +41,47 @@ const MAX_EARLY: usize = 256;
 #[derive(Debug)]
 pub(super) struct Repeats {
     interval: Duration,
-    /// In the order in which they are due.
-    unanswered: VecDeque<Sent>,
-    tidy_at: usize,
+    slack: Duration,
+    links: BTreeMap<NodeId, Link>,
     /// Forwarded puts that the core has ignored, each with the end of its repetitions.
     early: Vec<(SocketAddr, Frame, Duration)>,
     /// For each session, the sequence number of its last put, and the frame that answered it.
     answers: BTreeMap<ClientId, (u64, Asker, Frame)>,
 }
 
+/// The messages to one peer that have no answer yet.
+#[derive(Debug)]
+struct Link {
+    unanswered: BTreeMap<RequestId, Sent>,
+    round_trip: RoundTrip,
+    /// When to look for late messages next.
+    due: Duration,
+    /// The number of pings since the peer's last answer.
+    pings: u32,
+    next_ping: Duration,
+    /// When the latest ping was sent that the peer has answered.
+    confirmed: Duration,
+}
+
 #[derive(Debug)]
 struct Sent {
-    id: RequestId,
-    to: NodeId,
     frame: Frame,
-    due: Duration,
-    expires: Duration,
+    /// Whether the frame fits one datagram. `None` until it is late.
+    is_small: Option<bool>,
+    first: Duration,
+    last: Duration,
+    /// Only a ping from this time on can show that the message or its answer is lost.
+    left: Duration,
+    repeats: u32,
+}
+
+impl Sent {
+    fn message(&self) -> Option<&SameLayout> {
+        match &self.frame {
+            Frame::Peer { message: Message::SameLayout(message), .. } => Some(message),
+            _ => None,
+        }
+    }
 }
 
 /// Who has sent a put to this node.
@@ -57,18 +95,13 @@ impl Repeats {
     pub(super) fn new(lengths: &Lengths) -> Repeats {
         // A repetition is a delayed message. Reaping allows half of `reap-ms` for such delays.
         let window = Duration::from_millis(lengths.request_timeout_ms.min(lengths.reap_ms / 2));
-        let (unanswered, answers) = Default::default();
-        Repeats {
-            interval: window / ATTEMPTS,
-            unanswered,
-            tidy_at: TIDY_FROM,
-            early: Vec::new(),
-            answers,
-        }
+        let slack = MIN_SLACK.max(Duration::from_millis(lengths.request_timeout_ms) / SLACK_ONE_IN);
+        let (links, early, answers) = Default::default();
+        Repeats { interval: MIN_SLACK.max(window / ATTEMPTS), slack, links, early, answers }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.unanswered.front().map(|sent| sent.due)
+        self.links.values().filter(|link| !link.unanswered.is_empty()).map(|link| link.due).min()
     }
 
     /// Keeps a frame that was sent to a peer, if it may have to be repeated.
@@ -78,9 +111,41 @@ impl Repeats {
         if matches!(message, Message::AnyLayout(AnyLayout::Forwarded { .. })) {
             self.answered(id, Asker::Forwarder(to), frame);
         } else if !message.is_answer() {
-            let (due, expires) = (now + self.interval, now + self.interval * ATTEMPTS);
-            self.unanswered.push_back(Sent { id, to, frame, due, expires });
+            let link = self.links.entry(to).or_insert_with(|| Link {
+                unanswered: BTreeMap::new(),
+                round_trip: RoundTrip::new(self.slack),
+                due: now,
+                pings: 0,
+                next_ping: now,
+                confirmed: Duration::ZERO,
+            });
+            let late = now + link.round_trip.backoff(link.pings).min(self.interval);
+            link.due = if link.unanswered.is_empty() { late } else { late.min(link.due) };
+            let sent = Sent { frame, is_small: None, first: now, last: now, left: now, repeats: 0 };
+            link.unanswered.insert(id, sent);
         }
+    }
+
+    /// Records that `peer` has answered the request `id`, which needs nothing more from it.
+    pub(super) fn settled(&mut self, peer: NodeId, id: RequestId, now: Duration) {
+        let Some(link) = self.links.get_mut(&peer) else { return };
+        link.pings = 0;
+        // A forwarded put takes longer, and the answer to a repetition may be that to the original.
+        if let Some(sent) = link.unanswered.remove(&id)
+            && sent.repeats == 0
+            && sent.message().is_some()
+        {
+            link.round_trip.measured(now - sent.first);
+        }
+    }
+
+    /// Records that `peer` has answered the ping that was sent at `pinged`.
+    pub(super) fn confirmed(&mut self, peer: NodeId, pinged: Duration, now: Duration) {
+        let Some(link) = self.links.get_mut(&peer) else { return };
+        (link.pings, link.confirmed) = (0, link.confirmed.max(pinged));
+        // The pong may have overtaken the answers.
+        let soon = now + self.slack / 4;
+        (link.due, link.next_ping) = (link.due.min(soon), link.next_ping.min(soon));
     }
 
     pub(super) fn answered(&mut self, put: RequestId, asker: Asker, frame: Frame) {
@@ -120,47 +185,87 @@ impl Shell {
         }
     }
 
-    /// Repeats the messages that are due and still awaited.
+    /// Repeats the messages that are lost, and pings the peers whose answers are late.
     pub(super) fn repeat_unanswered(&mut self) {
-        let Shell { repeats, node, .. } = self;
-        if repeats.unanswered.len() > repeats.tidy_at {
-            repeats.unanswered.retain(|sent| node.needs_answer(sent.id, sent.to));
-            repeats.tidy_at = TIDY_FROM.max(2 * repeats.unanswered.len());
+        if self.repeats.deadline().is_none_or(|due| self.began < due) {
+            return;
         }
-        let now = self.now.at;
-        while let Some(sent) = self.repeats.unanswered.pop_front() {
-            if now >= sent.expires || !self.node.needs_answer(sent.id, sent.to) {
-                continue;
+        let mut links = std::mem::take(&mut self.repeats.links);
+        for (peer, link) in &mut links {
+            if link.due <= self.began && !link.unanswered.is_empty() {
+                self.repeat_to(*peer, link);
             }
-            if self.began < sent.due {
-                return self.repeats.unanswered.push_front(sent);
+        }
+        self.repeats.links = links;
+    }
+
+    fn repeat_to(&mut self, peer: NodeId, link: &mut Link) {
+        let (now, interval) = (self.now.at, self.repeats.interval);
+        link.unanswered.retain(|id, sent| self.is_awaited(*id, peer, sent));
+        let (mut is_any_late, mut due) = (false, now + interval);
+        for (id, sent) in &mut link.unanswered {
+            let is_urgent = self.node.needs_answer(*id, peer);
+            // This node may be cut off, long before the failure detector can tell.
+            if is_urgent && link.pings > 2 && sent.message().is_some() {
+                self.note_delay(sent.first, now);
             }
-            if self.may_repeat(&sent) {
+            let overdue = if is_urgent { sent.last + interval } else { Duration::MAX };
+            let late = |sent: &Sent| match sent.repeats {
+                ..MAX_QUICK_REPEATS => sent.last + link.round_trip.backoff(sent.repeats),
+                _ => Duration::MAX,
+            };
+            if self.began < late(sent).min(overdue) {
+                due = due.min(late(sent)).min(overdue);
+            } else if !self.may_repeat(peer, sent) {
+                sent.left = now + MIN_SLACK;
+                due = due.min(now + link.round_trip.patience());
+            } else if link.confirmed >= late(sent).max(sent.left) || self.began >= overdue {
                 self.endpoint.counters.count("messages-repeated");
-                self.send(sent.to, &sent.frame);
+                self.send(peer, &sent.frame);
+                (sent.last, sent.left, sent.repeats) = (now, now, sent.repeats + 1);
+                due = due.min(late(sent));
+            } else {
+                is_any_late = true;
+                due = due.min(overdue);
             }
-            self.repeats.unanswered.push_back(Sent { due: now + self.repeats.interval, ..sent });
         }
+        if is_any_late && now >= link.next_ping {
+            self.send(peer, &self.detector.ping(now));
+            link.next_ping = now + link.round_trip.backoff(link.pings);
+            link.pings += 1;
+        }
+        link.due = if is_any_late { due.min(link.next_ping) } else { due };
+    }
+
+    /// A put that has its quorum still awaits the other replicas, because it suspects the silent ones.
+    fn is_awaited(&self, id: RequestId, peer: NodeId, sent: &Sent) -> bool {
+        let is_put = matches!(sent.message(), Some(SameLayout::Replicate { .. }));
+        self.now.at < sent.first + self.repeats.interval * ATTEMPTS
+            && !self.is_replaying()
+            && (self.node.needs_answer(id, peer) || (is_put && self.node.is_answered(id)))
     }
 
     /// While a transfer is under way, a late answer is more likely slow than lost. So a message that
     /// could begin another transfer is not repeated then: a large one, or one that asks for a copy.
     /// With reaping, one transfer may use up all the delay that is allowed.
-    fn may_repeat(&self, sent: &Sent) -> bool {
-        let is_small = codec::pack_stamped(self.endpoint.cluster(), &sent.frame)
-            .is_ok_and(|packed| packed.count() == 1);
-        let asks_for_copy = matches!(
-            sent.frame,
-            Frame::Peer {
-                message: Message::SameLayout(SameLayout::Read { .. } | SameLayout::Confirm { .. }),
-                ..
-            }
-        );
-        let is_idle =
-            || !self.book.of(sent.to).iter().any(|at| self.endpoint.has_transfer_with(*at));
-        !self.is_replaying()
-            && (is_small || !self.config.settings().reap)
-            && ((is_small && !asks_for_copy) || is_idle())
+    fn may_repeat(&self, peer: NodeId, sent: &mut Sent) -> bool {
+        let is_small = *sent.is_small.get_or_insert_with(|| {
+            codec::pack_stamped(self.endpoint.cluster(), &sent.frame)
+                .is_ok_and(|packed| packed.count() == 1)
+        });
+        let asks_for_copy =
+            matches!(sent.message(), Some(SameLayout::Read { .. } | SameLayout::Confirm { .. }));
+        let is_idle = || !self.book.of(peer).iter().any(|at| self.endpoint.has_transfer_with(*at));
+        (is_small || !self.config.settings().reap) && ((is_small && !asks_for_copy) || is_idle())
+    }
+
+    /// Ends the get `id` if it has been answered, and only waits for copies to repair. The core would
+    /// ignore the repetition of a client whose answer was lost.
+    pub(super) fn end_answered_get(&mut self, id: RequestId) {
+        if self.node.is_answered(id) && !self.is_replaying() {
+            self.timers.cancel(Timer::Straggler(id));
+            self.step(Input::Timer(Timer::Straggler(id)));
+        }
     }
 
     /// If `put` is a repetition, and has been answered, sends the answer again.

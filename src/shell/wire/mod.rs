@@ -11,6 +11,7 @@
 //! | `window` | congestion control |
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
+//! | `notice` | what a node tells a client beside a pong or a reply |
 //! | `inquiry` | requests inside a scan: pages without new keys, and parts of a comparison |
 
 pub(crate) mod cluster;
@@ -19,6 +20,7 @@ pub mod endpoint;
 pub mod fragments;
 mod header;
 pub(crate) mod inquiry;
+pub(crate) mod notice;
 mod receiver;
 pub mod scan;
 pub mod seal;

@@ -47,9 +47,9 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn every_procedure_happens_and_ends_with_a_whole_cluster() {
-    for file in ["procedures.toml", "reaping.toml"] {
-        // In `procedures.toml`, few runs have reaping on for long enough. The first twelve have none.
-        let all = safe_runs(&read(file), sample(12..24, 0..500));
+    // Few runs have reaping on for long enough, so the small samples are chosen.
+    for (file, seeds) in [("procedures.toml", 24..36), ("reaping.toml", 48..60)] {
+        let all = safe_runs(&read(file), sample(seeds, 0..500));
         let has_own_test = |name: &&str| ["pair", "restart"].contains(name);
         let procedures = Procedure::ALL.iter().map(|it| it.name()).filter(|it| !has_own_test(it));
         for name in procedures.chain(["old-disks", "full-disks-named", "messages-for-other-nodes"])
@@ -96,10 +96,14 @@ fn a_clean_stop_leaves_no_forwarded_put_in_doubt() {
 /// A removed node starts, and then the only member in its file moves.
 #[test]
 fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
-    // The seed gives this rare run only without the messages that repeat rollback counters.
-    let (simulation, mut policy) = (read("reaping.toml"), Policy::default());
-    assert!(policy.choose("forgotten-counter", "vouches"));
-    let Outcome { violations, counts, .. } = simulation.run_with_policy(430, policy).unwrap();
+    // This rare run needs these procedures in quick succession, and this seed.
+    let mut simulation = read("reaping.toml");
+    let (setup, changes) = (&mut simulation.setup, simulation.changes.as_mut().unwrap());
+    (setup.faults, setup.load.clients, setup.load.duration_ms) = (Faults::default(), 1, 40_000);
+    (changes.every_ms, changes.replications) = (Some(1), Vec::new());
+    changes.procedures =
+        vec![Procedure::ReuseAddress, Procedure::BootRemoved, Procedure::MoveFounder];
+    let Outcome { violations, counts, .. } = simulation.run(219).unwrap();
     assert!(!violations.keys().any(|broken| simulation.setup.must_hold(*broken)), "{violations:?}");
     assert_eq!(counts["stranded"], 1);
 }

@@ -38,7 +38,7 @@ fn wrong_decisions_deviate() {
         assert!(policy.choose(decision, choice));
         let deviation =
             |seed| run_with_policy(&setup(), seed, policy).unwrap().1.steps.first_deviation;
-        let found = (0..10).find_map(deviation).unwrap_or_else(|| panic!("{decision} follows"));
+        let found = (4..14).find_map(deviation).unwrap_or_else(|| panic!("{decision} follows"));
         assert!(found.what.contains(guard), "{decision}: {found:?}");
     }
 }

@@ -154,8 +154,9 @@ impl ConnectArgs {
         self.contact.find()
     }
 
+    /// `--node` chooses the coordinator of a single request, which does not repay fetching the layout.
     pub(super) fn client(&self, found: &Found) -> Result<Client> {
-        let client = self.contact.client(found)?;
+        let client = self.contact.client(found)?.server_driven();
         Ok(match self.quorum {
             Some(quorum) => client.with_quorum(quorum),
             None => client,
@@ -187,9 +188,18 @@ impl ConnectArgs {
         self.contact.sealing.examine(node, Digests::Layout, self.contact.timeout).ok()?
     }
 
-    /// Says what `node` waits for, if it has refused a request as busy because it is unconfirmed.
+    /// Says what `node` waits for, if it has refused a request as busy because it is unconfirmed
+    /// or cut off.
     pub(super) fn why_busy(&self, node: SocketAddr) -> Option<String> {
-        let its = self.layout_at(node).filter(Status::is_unconfirmed)?.members?;
+        let Contact { sealing, timeout, .. } = &self.contact;
+        let status = sealing.examine(node, Digests::Nothing, *timeout).ok()??;
+        if !status.is_unconfirmed() {
+            let name = &status.members.as_ref().filter(|_| status.is_cut_off())?.me.name;
+            return Some(format!(
+                "{name} reaches too few nodes for a quorum; start or reconnect them, or ask for fewer with --w"
+            ));
+        }
+        let its = status.members?;
         let others = its.membership.members().filter(|it| it.id != its.me.id);
         let advice = match Vec::from_iter(others.map(|it| it.name.as_str())).join(" ") {
             names if names.is_empty() => "wait a few seconds".into(),

@@ -4,8 +4,17 @@
 mod network;
 mod story;
 
+use dynamo_client::{Client, Count, Key, Level, PutError, Read, Value};
+use dynamo_protocol::message::Refusal;
 use network::{Fault, Network, address};
-use story::Story;
+use std::time::Duration;
+use story::{Findings, Story};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn put(client: &mut Client, number: usize) -> Result<(), PutError> {
+    client.put(&Key::from(number.to_string().as_str()), Value::from("v"), None).map(drop)
+}
 
 fn seeds(quick: u64) -> std::ops::Range<u64> {
     let number = |name| std::env::var(name).map(|text| text.parse::<u64>().unwrap());
@@ -16,13 +25,72 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 }
 
 #[test]
-fn an_old_key_never_reads_as_missing() {
+fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
     for seed in seeds(24) {
         let findings = Story::run(seed);
-        if !findings.missing.is_empty() {
+        if findings != Findings::default() {
             wrong.push(format!("seed {seed}: {findings:?}"));
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_slow_replica_gets_pings_in_place_of_repetitions() {
+    let story = Story::new(0, 5);
+    story.network().set_fault(2, Fault::Slow(Duration::from_millis(400)));
+    let mut client = story.client(0);
+    (0..500).for_each(|number| put(&mut client, number).unwrap());
+    let repeated = story.network().count("messages-repeated");
+    assert!(repeated < 25, "{repeated}");
+}
+
+#[test]
+fn a_large_put_that_waits_for_its_replicas_is_uploaded_once() {
+    const BYTES: usize = 1 << 20;
+    let story = Story::new(0, 3);
+    let mut client = Client::connect(&[address(0)]).unwrap().server_driven();
+    (1..3).for_each(|node| story.network().set_fault(node, Fault::Dead));
+    let result = client.put(&Key::from("k"), Value(vec![0; BYTES]), None);
+    assert!(matches!(result, Err(PutError::MaybeApplied(_))), "{result:?}");
+    let sent = story.network().sockets.last().unwrap().sent_bytes;
+    assert!(sent < BYTES * 3 / 2, "{sent}");
+}
+
+#[test]
+fn a_node_that_is_cut_off_refuses_only_what_it_cannot_finish() {
+    let story = Story::new(0, 5);
+    story.network().set_fault(0, Fault::Deaf { hears_clients: true });
+    story.network().wait(2 * SECOND);
+    let mut client = Client::connect(&[address(0)]).unwrap().server_driven();
+    for number in 0..20 {
+        let (key, began) = (Key::from(number.to_string().as_str()), story.network().now);
+        client.set_write_level(Level::default());
+        assert!(matches!(put(&mut client, number), Err(PutError::Refused(Refusal::Busy))));
+        client.set_read_level(Count::Quorum);
+        assert_eq!(client.get(&key).unwrap(), Read::QuorumUnavailable { got: 1, need: 2 });
+        assert!(story.network().now < began + SECOND / 10);
+        client.set_write_level(Count::Number(1));
+        put(&mut client, number).unwrap();
+        client.set_read_level(Count::Number(1));
+        assert!(matches!(client.get(&key), Ok(Read::Found { .. })));
+    }
+}
+
+#[test]
+fn a_client_that_reaches_only_one_node_lets_it_forward() {
+    let story = Story::new(0, 9);
+    story.network().entrance = Some(0);
+    let mut client = Client::connect(&[address(0)]).unwrap();
+    let mut slowest = |numbers: std::ops::Range<usize>| {
+        let took = |number| {
+            let began = story.network().now;
+            put(&mut client, number).unwrap();
+            story.network().now - began
+        };
+        numbers.map(took).max().unwrap()
+    };
+    assert!(slowest(0..100) < SECOND * 3 / 10);
+    assert!(slowest(100..200) < SECOND / 50);
 }

@@ -66,6 +66,8 @@ pub(super) struct Network {
     in_flight: BTreeMap<(Duration, u64), (SocketAddr, Datagram)>,
     flights: u64,
     pub(super) loss_per_mille: u64,
+    /// The only node that clients can reach, if they cannot reach all.
+    pub(super) entrance: Option<usize>,
     /// Each node that has ever suspected another, with that other.
     pub(super) suspicions: BTreeSet<(usize, usize)>,
 }
@@ -98,6 +100,7 @@ impl Network {
             in_flight: BTreeMap::new(),
             flights: 0,
             loss_per_mille: 0,
+            entrance: None,
             suspicions: BTreeSet::new(),
         };
         network.machines = (0..nodes).map(|node| network.start(node, nodes, true)).collect();
@@ -131,6 +134,10 @@ impl Network {
 
     pub(super) fn nodes(&self) -> usize {
         self.machines.len()
+    }
+
+    pub(super) fn count(&self, name: &str) -> u64 {
+        self.machines.iter().map(|machine| machine.shell.counters().get(name)).sum()
     }
 
     pub(super) fn set_fault(&mut self, node: usize, fault: Fault) {
@@ -176,6 +183,9 @@ impl Network {
 
     fn deliver(&mut self, from: SocketAddr, datagram: Datagram) {
         let (to, is_of_client) = (socket_at(datagram.to), socket_at(from) >= self.nodes());
+        if is_of_client && self.entrance.is_some_and(|entrance| entrance != to) {
+            return;
+        }
         if let Some(machine) = self.machines.get_mut(to) {
             match machine.fault {
                 Some((Fault::Dead, _)) => return,

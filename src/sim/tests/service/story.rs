@@ -2,7 +2,7 @@
 
 use super::{Fault, Network, address};
 use dynamo_client::internal::simulate;
-use dynamo_client::{Client, Count, Key, Read, Value};
+use dynamo_client::{Client, Count, Key, Put, Read, Value};
 use std::cell::{RefCell, RefMut};
 use std::rc::Rc;
 use std::time::Duration;
@@ -15,11 +15,17 @@ const LATE: Duration = Duration::from_millis(300);
 /// The failure detector needs up to 1.5 s.
 const KNOWN_AFTER: Duration = Duration::from_millis(1_600);
 
+/// The shortest time for which a node is down. No peer suspects it by then.
+const QUICK_RESTART: Duration = Duration::from_millis(100);
+
+/// The index of the client whose puts are forwarded.
+const SERVER_DRIVEN: usize = 3;
+
 /// All that went wrong in a run.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Findings {
     /// Gets of a key that all owners have had for long, which found nothing.
-    pub(super) missing: Vec<String>,
+    missing: Vec<String>,
     /// Healthy nodes that have suspected a healthy node, with that node.
     suspicions: Vec<(usize, usize)>,
     /// Requests that failed or were late, although the fault could be known.
@@ -30,6 +36,8 @@ pub(super) struct Story {
     network: Rc<RefCell<Network>>,
     clients: Vec<Client>,
     fault: Option<Fault>,
+    /// Whether a forwarder can know the fault. It learns of no stall and no forgotten session.
+    forwarders_know: bool,
     findings: Findings,
 }
 
@@ -43,7 +51,8 @@ impl Story {
         let network = Rc::new(RefCell::new(Network::new(seed, nodes)));
         simulate(network.clone());
         network.borrow_mut().wait(Duration::from_secs(1));
-        Story { network, clients: Vec::new(), fault: None, findings: Findings::default() }
+        let (clients, fault, findings) = Default::default();
+        Story { network, clients, fault, forwarders_know: true, findings }
     }
 
     pub(super) fn network(&self) -> RefMut<'_, Network> {
@@ -72,11 +81,9 @@ impl Story {
             3 => Fault::Slow(stopped),
             kind => Fault::Deaf { hears_clients: kind == 4 },
         };
-        story.fault = Some(fault);
+        (story.fault, story.forwarders_know) = (Some(fault), !matches!(seed % 6, 1..=3));
         story.network().set_fault(victim, fault);
-        if seed % 6 != 2 {
-            story.load(KNOWN_AFTER, false);
-        }
+        story.load(if seed % 6 == 2 { QUICK_RESTART } else { KNOWN_AFTER }, false);
         if matches!(seed % 6, 1 | 2) {
             story.network().replace_disk(victim);
         }
@@ -96,7 +103,7 @@ impl Story {
 
     /// Two clients prefer the victim. With the level `one`, a single fallback makes a quorum.
     fn add_clients(&mut self, victim: usize) {
-        let mut hasty = self.client(victim + 1);
+        let mut hasty = self.client(victim + 1).server_driven();
         hasty.set_read_level(Count::Number(1));
         let aware = self.client(victim).partition_aware();
         self.clients = vec![self.client(victim), self.client(victim + 2), aware, hasty];
@@ -114,6 +121,7 @@ impl Story {
             let began = self.network().now;
             let result = if kind == 0 { self.get(client, key) } else { self.put(client, began) };
             let took = self.network().now - began;
+            let is_known = is_known && (client != SERVER_DRIVEN || self.forwarders_know);
             if is_known && (result.is_err() || took > LATE) {
                 let what = format!("{:?}: client {client} at {began:.3?}", self.fault);
                 self.findings.noticed.push(format!("{what}: {result:?} after {took:.0?}"));
@@ -132,9 +140,17 @@ impl Story {
         }
     }
 
+    /// Puts one new key, or sometimes a batch.
     fn put(&mut self, client: usize, now: Duration) -> Result<&'static str, String> {
-        let key = Key::from(format!("new-{}", now.as_micros()).as_str());
-        let result = self.clients[client].put(&key, Value::from("new"), None);
-        result.map(|_| "stored").map_err(|error| error.to_string())
+        let count = [1, 1, 1, 4][self.network().draw(4)];
+        let puts = Vec::from_iter((0..count).map(|number| Put {
+            key: Key::from(format!("new-{}-{number}", now.as_micros()).as_str()),
+            value: Some(Value::from("new")),
+            context: None,
+            after: Vec::new(),
+        }));
+        let results = self.clients[client].put_all(&Vec::from_iter(&puts));
+        let error = results.into_iter().find_map(|(_, result)| result.err());
+        error.map_or(Ok("stored"), |error| Err(error.to_string()))
     }
 }

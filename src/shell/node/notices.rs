@@ -1,0 +1,40 @@
+//! Warns clients of what would make their next put late or its outcome unknown. A client cannot
+//! send a put to a second node, so it must know before it sends.
+
+use super::Shell;
+use crate::wire::notice::Notice;
+use crate::wire::session_started_ms;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// A node has stalled if it misses a deadline by more than this, if one commit takes longer, or if a
+/// request waits this long for peers that answer no ping.
+const SHORT_STALL: Duration = Duration::from_millis(100);
+
+/// A node warns its clients for this time after a stall.
+const WARN_FOR: Duration = Duration::from_secs(3);
+
+/// No client still uses a session that began this many milliseconds ago.
+const MAX_SESSION_AGE_MS: u64 = 30_000;
+
+impl Shell {
+    /// Records that work which was due at `due` has waited until `now`.
+    pub(super) fn note_delay(&mut self, due: Duration, now: Duration) {
+        if now > due + SHORT_STALL {
+            self.warns_until = now + WARN_FOR;
+        }
+    }
+
+    /// Queues the notices for a client. Call it just before a pong or a reply.
+    pub(super) fn notify(&mut self, client: SocketAddr) {
+        let oldest_ms = (self.now.clock_us / 1000).saturating_sub(MAX_SESSION_AGE_MS);
+        let forgotten = self.node.forgotten_sessions();
+        let forgotten = forgotten.filter(|last| session_started_ms(*last) > oldest_ms);
+        let stalls = (self.now.at < self.warns_until).then_some(Notice::Stalls);
+        for notice in forgotten.map(Notice::Forgotten).into_iter().chain(stalls) {
+            if !self.trusts(client) && !self.is_replaying() {
+                self.send_to(client, &notice.into_frame(self.node.view()));
+            }
+        }
+    }
+}

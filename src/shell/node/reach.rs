@@ -1,0 +1,53 @@
+//! Finds the requests that a node cannot finish, because too few members answer it. The node fails
+//! them at once, so that their clients move on. An accepted put would end as "maybe applied".
+//!
+//! Only the failure detector's verdicts count. A request's timeout may be a sign of load.
+
+use super::Shell;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::level::Count;
+use dynamo_protocol::message::{Operation, Request};
+use dynamo_protocol::ring::Ring;
+
+/// The number of replicas that a node reaches, and the larger number that a request needs.
+#[derive(Clone, Copy)]
+pub(super) struct Shortfall {
+    pub(super) got: u8,
+    pub(super) need: u8,
+}
+
+impl Shell {
+    /// Returns `None` if the request may succeed, or if the core has a better reason to refuse it.
+    pub(super) fn shortfall(&self, request: &Request) -> Option<Shortfall> {
+        self.detector.unanswering().next()?;
+        if self.node.is_unconfirmed() || self.node.is_verifying() || !self.node.is_member() {
+            return None;
+        }
+        let shortfall = self.shortfall_in(self.node.ring(), request)?;
+        // During a layout change, a get may need only the other ring.
+        let rings = self.node.layouts()?.rings;
+        rings.iter().all(|ring| self.shortfall_in(ring, request).is_some()).then_some(shortfall)
+    }
+
+    fn shortfall_in(&self, ring: &Ring, request: &Request) -> Option<Shortfall> {
+        let (settings, is_put) = (self.config.settings(), request.operation != Operation::Get);
+        let quorum = request.quorum.map_or(settings.quorum, |own| own.in_cluster(settings.quorum));
+        let replication = ring.replication(settings);
+        let need = match quorum.level().and_then(|level| level.replicas) {
+            None if is_put => replication.w,
+            None => replication.r,
+            // The core refuses a put whose own level depends on suspects.
+            Some(_) if is_put => return None,
+            Some(Count::LocalQuorum | Count::EachQuorum) => return None,
+            Some(count) => count.of(replication.n),
+        };
+        let owners = ring.preference_list(&request.key).primaries();
+        let replicas = if quorum.is_sloppy() { ring.nodes() } else { owners };
+        let is_reached = |node: &&NodeId| !self.is_silent(**node);
+        let got = replicas.iter().filter(is_reached).take(need.into()).count() as u8;
+        // The coordinator of a forwarded put may reach more replicas than this node does.
+        let can_forward = is_put && got > 0 && !replicas.contains(&self.me.id);
+        (got < need && usize::from(need) <= owners.len() && !can_forward)
+            .then_some(Shortfall { got, need })
+    }
+}

@@ -1,0 +1,39 @@
+//! What a node tells a client before the client sends it a put.
+//!
+//! A notice precedes a pong or a reply, and shares its datagram. It has the form of a reply to an
+//! id that no request has, so clients of earlier releases ignore it.
+
+use super::codec::Frame;
+use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::membership::View;
+use dynamo_protocol::message::{Answer, Refusal};
+
+const NO_REQUEST: RequestId = RequestId { client: ClientId(u64::MAX), sequence: 0 };
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Notice {
+    /// The node has forgotten the sessions up to this one. Their puts would end as "maybe applied".
+    Forgotten(ClientId),
+    /// The node has stalled recently, and may do so again while it holds a put.
+    Stalls,
+}
+
+impl Notice {
+    pub fn of(frame: &Frame) -> Option<Notice> {
+        let Frame::Reply { id: NO_REQUEST, answer, .. } = frame else { return None };
+        match answer {
+            Answer::OtherSession { after } => Some(Notice::Forgotten(*after)),
+            Answer::Refused(Refusal::Busy) => Some(Notice::Stalls),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn into_frame(self, view: View) -> Frame {
+        let answer = match self {
+            Notice::Forgotten(after) => Answer::OtherSession { after },
+            Notice::Stalls => Answer::Refused(Refusal::Busy),
+        };
+        Frame::Reply { id: NO_REQUEST, view, answer }
+    }
+}
