@@ -15,6 +15,10 @@ use std::time::Duration;
 /// The longest interval between two attempts to hand off hints to an owner that does not answer.
 pub const MAX_HANDOFF: Duration = Duration::from_secs(10);
 
+/// A node begins at most this many anti-entropy exchanges within `exchange-ms`. In a cluster with
+/// more members, the interval grows with their number.
+const MAX_EXCHANGES: usize = 100;
+
 /// The base lengths of the core's delays, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
@@ -109,6 +113,10 @@ impl Delays {
             // reasons: a page of that data needs many datagrams and is easily lost, and the node
             // serves no reads of that data until it has fetched it.
             Timer::Exchange(peer) if node.is_refilling() => self.until_next_pull(peer),
+            Timer::Exchange(_) if node.ring().members() > MAX_EXCHANGES => {
+                let (usual, members) = (self.usual(timer, delay, chance()), node.ring().members());
+                usual * members as u32 / MAX_EXCHANGES as u32
+            }
             _ => self.usual(timer, delay, chance()),
         }
     }

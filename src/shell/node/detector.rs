@@ -8,6 +8,10 @@
 //! detector counts pings instead of elapsed time, so a pause of this node does not make it suspect
 //! others.
 //!
+//! Heartbeats between all members would grow with the square of their number. So from
+//! [`MANY_PEERS`] on, the first ping is left out. Beyond [`MAX_WATCHED`], the silent members take
+//! turns instead, unless a request waits for them.
+//!
 //! Only an answer ends such a suspicion. `peers.rs` pings a suspect until it answers. Suspicions are
 //! not shared with other nodes.
 
@@ -21,6 +25,15 @@ use std::time::Duration;
 
 const MISSED_PINGS: u32 = 4;
 
+/// With this many other members, two pings and two pongs a second for each are too many.
+const MANY_PEERS: usize = 24;
+
+/// With at most this many other members, a dead one is suspected within 1.5 request timeouts.
+const MAX_WATCHED: usize = 29;
+
+/// With more members, this many silent ones get their first ping in one round.
+const FIRST_PINGS_A_ROUND: usize = 8;
+
 /// The minimum length of a heartbeat round. Without it, a very short `request-timeout-ms` would
 /// flood the network with pings.
 const SHORTEST_ROUND: Duration = Duration::from_millis(50);
@@ -28,6 +41,7 @@ const SHORTEST_ROUND: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(super) struct Detector {
     round: Duration,
+    rounds: usize,
     /// When the current heartbeat round ends.
     pub(super) deadline: Duration,
     /// The nonce of a ping is this random number plus the time in microseconds. The reply repeats it.
@@ -46,6 +60,7 @@ impl Detector {
         let round = SHORTEST_ROUND.max(request_timeout / MISSED_PINGS);
         Detector {
             round,
+            rounds: 0,
             deadline: now + round,
             nonce,
             distances: Distances::default(),
@@ -116,17 +131,23 @@ impl Shell {
             .farthest(others.keys().filter(|member| !self.is_silent(**member)));
         let measures = self.detector.distances.begin_round(self.admission.is_throttled());
         let ping = self.detector.ping(self.now.at);
-        for (node, name) in others {
-            let rounds = self
-                .detector
-                .silent
-                .entry(node)
-                .and_modify(|it| *it = it.saturating_add(1))
-                .or_default();
-            match *rounds {
+        let stride =
+            if others.len() > MAX_WATCHED { others.len().div_ceil(FIRST_PINGS_A_ROUND) } else { 1 };
+        let skips_first = (MANY_PEERS..=MAX_WATCHED).contains(&others.len());
+        self.detector.rounds += 1;
+        for (place, (node, name)) in others.into_iter().enumerate() {
+            let is_due = (self.detector.rounds + place).is_multiple_of(stride);
+            let rounds = match self.detector.silent.get(&node) {
+                None => 0,
+                Some(0) if !is_due && !self.repeats.awaits(node) => continue,
+                Some(rounds) => rounds.saturating_add(1),
+            };
+            self.detector.silent.insert(node, rounds);
+            match rounds {
                 0 if self.detector.reported.remove(&node) => tracing::info!("{name} answers again"),
                 0 if measures && self.admission.has_clients => self.send(node, &ping),
                 0 => {}
+                1 if skips_first => {}
                 1..=MISSED_PINGS => self.send(node, &ping),
                 _ => self.give_up_on(node, &name, suspects.contains(&node)),
             }

@@ -104,6 +104,10 @@ impl Repeats {
         self.links.values().filter(|link| !link.unanswered.is_empty()).map(|link| link.due).min()
     }
 
+    pub(super) fn awaits(&self, peer: NodeId) -> bool {
+        self.links.get(&peer).is_some_and(|link| !link.unanswered.is_empty())
+    }
+
     /// Keeps a frame that was sent to a peer, if it may have to be repeated.
     pub(super) fn sent(&mut self, to: NodeId, frame: Frame, now: Duration) {
         let Frame::Peer { message, .. } = &frame else { return };

@@ -94,3 +94,21 @@ fn a_client_that_reaches_only_one_node_lets_it_forward() {
     assert!(slowest(0..100) < SECOND * 3 / 10);
     assert!(slowest(100..200) < SECOND / 50);
 }
+
+#[test]
+fn an_idle_node_sends_at_most_130_datagrams_a_second_and_notices_a_death() {
+    for (nodes, notices_ms) in
+        [(24, 1_510), (30, 1_510), (31, 2_510), crate::sample((60, 3_510), (200, 8_000))]
+    {
+        let story = Story::new(0, nodes);
+        let network = &mut *story.network();
+        network.wait(SECOND);
+        network.sockets.iter_mut().for_each(|socket| socket.sent_datagrams = 0);
+        network.wait(4 * SECOND);
+        let most = network.sockets.iter().map(|socket| socket.sent_datagrams).max().unwrap();
+        assert!(most <= 4 * 130, "{nodes} nodes: {most}");
+        network.set_fault(0, Fault::Dead);
+        network.wait(Duration::from_millis(notices_ms));
+        assert_eq!(network.suspicions, (1..nodes).map(|node| (node, 0)).collect());
+    }
+}
