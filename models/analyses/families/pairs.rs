@@ -97,7 +97,8 @@ pub(super) fn sample(pair: Pair, seed: u64) -> Sample {
 fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<&'static str> {
     let mut steps = vec!["call 0"];
     if matches!(first, NoticedBackup | UnnoticedBackup) || second == UnnoticedBackup {
-        steps.extend(["flush 0", "flush 1"]);
+        // A flush raises the node's counters. In the second order, both backups have the same counter of n0.
+        steps.extend(if is_lossy { ["flush 1", "flush 0"] } else { ["flush 0", "flush 1"] });
     }
     steps.push("call 0");
     steps.extend_from_slice(match (first, second) {
