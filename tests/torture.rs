@@ -66,6 +66,8 @@ fn five_nodes_two_kills_and_a_lost_disk_lose_no_acknowledged_write() {
 fn without_handoff_anti_entropy_and_read_repair_the_copies_do_not_agree() {
     let report = torture(20_071_015, |options| {
         options.load = Duration::from_secs(6);
+        // With few keys, later puts can replace all the writes that a node has missed.
+        options.keys = 200;
         options.cluster.handoff = false;
         options.cluster.anti_entropy = false;
         options.cluster.read_repair = ReadRepair::Off;

@@ -248,7 +248,7 @@ fn turn_without_n2(shell: &mut Shell<Disk>, ms: u64) -> Vec<NodeId> {
 
 /// The cluster has exactly N nodes and no client, so only heartbeats can reveal the failure.
 #[test]
-fn a_silent_member_is_suspected_after_four_pings_until_it_speaks() {
+fn a_silent_member_is_suspected_after_four_pings_until_it_answers() {
     let folder = tempfile::tempdir().unwrap();
     let shell = &mut started(folder.path());
     for ms in (250..=1250).step_by(250) {
@@ -260,7 +260,18 @@ fn a_silent_member_is_suspected_after_four_pings_until_it_speaks() {
     let (view, message) = (shell.node().view(), AnyLayout::Marked { mark: 1 }.into());
     let frame = Frame::Peer { from: NodeId(2), view, message };
     shell.receive(Plan::default().addresses().unwrap()[2], &codec::encode(&frame, 1).unwrap()[0]);
-    assert_eq!(turn_without_n2(shell, 9250), []);
+    assert_eq!(turn_without_n2(shell, 9250), [NodeId(2)], "n2 may speak and hear nothing");
+
+    let now = Now { at: Duration::from_millis(9500), clock_us: 0 };
+    shell.begin(now);
+    shell.tick(true);
+    for frame in end_turn(shell).1 {
+        if let Frame::Ping { nonce } = frame {
+            shell.begin(now);
+            receive_of(shell, 2, &Frame::Pong { nonce, node: NodeId(2), clock_ms: 0 });
+        }
+    }
+    assert_eq!(turn_without_n2(shell, 9750), []);
 }
 
 #[test]
