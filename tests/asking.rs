@@ -187,6 +187,31 @@ fn a_cause_names_the_fallback_that_refused() {
 }
 
 #[test]
+fn an_impossible_setup_is_a_verdict_only_in_a_built_in_scenario() {
+    let folder = tempfile::tempdir().unwrap();
+    let plain = "format = 1\ncluster = { nodes = 1, n = 1, r = 1, w = 1 }\nclient = [{ steps = ['put k@0'] }]\nexpect.no-lost-write = 'holds'\n";
+    for topic in ["models/scenarios/topic", "mine"] {
+        let topic = folder.path().join(topic);
+        std::fs::create_dir_all(&topic).unwrap();
+        std::fs::write(topic.join("a.toml"), format!("{plain}setup = ['call 0', 'call 0']"))
+            .unwrap();
+        std::fs::write(topic.join("b.toml"), plain).unwrap();
+    }
+    let check = |arguments| crate::support::dynamo_in(folder.path(), arguments);
+    let output = check("check models/scenarios/topic");
+    let said = out(&output);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    for words in ["NOT AS EXPECTED in a: the step `call 0`", "c0 <- stored", "no-lost-write holds"]
+    {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+    let output = check("check models/scenarios/topic --json");
+    assert_eq!((output.status.code(), out(&output).lines().count()), (Some(1), 2));
+    assert!(out(&output).contains("\"impossible-setup\""));
+    assert_eq!(check("check mine").status.code(), Some(64));
+}
+
+#[test]
 fn the_cause_is_that_of_the_run() {
     for (cluster, steps, rest, line, cause) in [
         (

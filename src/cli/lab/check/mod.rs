@@ -251,6 +251,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         let ending = surprises.ending(args);
         let has_failed = ending.is_some() || !stuck.is_empty();
         if asked > 0 && !(has_failed && args.fail_fast) {
+            say(if stuck.is_empty() { "" } else { "The scenarios whose setup is possible:\n" })?;
             say_findings(&args.text(&reports, asked, elapsed, tried.as_ref()))?;
         }
         say_findings(&ending.unwrap_or(smaller))?;
@@ -261,13 +262,17 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     if args.json && !is_silent && reports.len() < asked {
         eprintln!("interrupted: {} of {} scenarios checked", reports.len(), scenarios.len());
     }
+    Ok(if stuck.is_empty() { exit_code(&reports, asked, tried) } else { judged(true, false) })
+}
+
+fn exit_code(reports: &[Checked], asked: usize, tried: Option<Tried>) -> ExitCode {
     let worst = reports.iter().map(|(_, report)| report.outcome()).max();
-    let is_whole = reports.len() == scenarios.len()
+    let is_whole = reports.len() == asked
         && reports.iter().any(|(_, report)| report.judgements.len() + report.outcomes().len() > 0)
         && tried.as_ref().is_none_or(|tried| tried.is_whole)
         && worst == Some(Outcome::AsExpected);
-    let is_refuted = tried.is_some_and(|tried| tried.is_refuted()) || !stuck.is_empty();
-    Ok(judged(worst == Some(Outcome::Different) || is_refuted, is_whole))
+    let is_refuted = tried.is_some_and(|tried| tried.is_refuted());
+    judged(worst == Some(Outcome::Different) || is_refuted, is_whole)
 }
 
 fn is_built_in(named: &Named) -> bool {
