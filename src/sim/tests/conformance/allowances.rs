@@ -3,9 +3,10 @@
 use crate::draw::Outer;
 use crate::run::Moment;
 use dynamo_models::check::Gap;
-use dynamo_models::cluster_model::{Action, ClusterModel};
+use dynamo_models::cluster_model::{Action, ClusterModel, State};
 use dynamo_models::scenario::{Fault, Membership, Scenario};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::{Answer, Refusal};
 
 /// Returns the model of `scenario`, with the setting that adds each of `gaps`.
 pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> ClusterModel {
@@ -26,6 +27,21 @@ pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> C
         }
     }
     ClusterModel::new(&scenario).unwrap()
+}
+
+/// Returns `state` after a cut-off node has refused the client's next put. The shell gives such a put
+/// to the core as `Input::Overload`, which no scenario has ([`Gap::OtherInputs`]). No node changes
+/// here, so a simulated run in which such a put takes effect still lies outside.
+pub(crate) fn after_refusal(model: &ClusterModel, state: &State, client: usize) -> State {
+    let mut next = state.clone();
+    let script = &mut *next.run.clients[client];
+    let busy = Answer::Refused(Refusal::Busy);
+    let ends_session = model.plan().ends_session(client, script.done.into(), &busy);
+    script.done += 1;
+    if ends_session {
+        script.session = script.done;
+    }
+    next
 }
 
 /// Whether the faults in `past` can explain `action`, if it is a suspicion or a premature timeout.

@@ -7,7 +7,7 @@
 //! The first searches follow the simulated run's timeline, which is fast. Only the last search,
 //! which tries every action, can show that the model has no matching run.
 
-use crate::allowances::is_explained;
+use crate::allowances::{after_refusal, is_explained};
 use crate::draw::{Outer, Random};
 use crate::run::{Done, Ending, Run, pair};
 use dynamo_models::cluster_model::hashed::long_fingerprint;
@@ -102,6 +102,12 @@ impl Search<'_> {
 
     /// Takes a step. Returns `None` if a request ends differently than in the simulated run.
     fn step(&self, state: &State, action: &Action, guide: Guide) -> Option<State> {
+        if let Action::Call { client, .. } = *action
+            && self.keeps_outcome(guide)
+            && self.run.outcome[client][usize::from(state.run.clients[client].done)].is_cut_off
+        {
+            return Some(after_refusal(self.model, state, client));
+        }
         // The last client is the one of the final read.
         let mut endings = [Ending::Failed; 3];
         let next = self.model.explain(state, action, &mut |_, effects| {
