@@ -260,18 +260,17 @@ fn a_silent_member_is_suspected_after_four_pings_until_it_answers() {
     let (view, message) = (shell.node().view(), AnyLayout::Marked { mark: 1 }.into());
     let frame = Frame::Peer { from: NodeId(2), view, message };
     shell.receive(Plan::default().addresses().unwrap()[2], &codec::encode(&frame, 1).unwrap()[0]);
-    assert_eq!(turn_without_n2(shell, 9250), [NodeId(2)], "n2 may speak and hear nothing");
-
-    let now = Now { at: Duration::from_millis(9500), clock_us: 0 };
+    let now = Now { at: Duration::from_millis(9250), clock_us: 0 };
     shell.begin(now);
     shell.tick(true);
+    assert!(shell.node().suspects().eq([NodeId(2)]), "n2 may speak and hear nothing");
     for frame in end_turn(shell).1 {
         if let Frame::Ping { nonce } = frame {
             shell.begin(now);
             receive_of(shell, 2, &Frame::Pong { nonce, node: NodeId(2), clock_ms: 0 });
         }
     }
-    assert_eq!(turn_without_n2(shell, 9750), []);
+    assert_eq!(turn_without_n2(shell, 9500), []);
 }
 
 #[test]
