@@ -20,14 +20,10 @@ impl Client {
         let Some(routing) = self.routing.as_ref().filter(|_| !is_local) else {
             return self.suspects_last(self.given_nodes());
         };
-        let mut nodes = routing.order(key, is_put, &self.given_nodes(), system::now());
         // The preferred node has answered most recently, so a put needs no ping.
-        if !self.is_partition_aware
-            && !routing.is_silent(self.preferred, system::now())
-            && routing.owns(self.preferred, key, is_put)
-        {
-            nodes.sort_by_key(|node| *node != self.preferred);
-        }
+        let preferred = (!self.is_partition_aware).then_some(self.preferred);
+        let nodes =
+            routing.order_from(preferred, (key, is_put), &self.given_nodes(), system::now());
         let mut nodes = self.suspects_last(nodes)?;
         // A member that this client cannot reach gets only pings.
         let is_known = |node| self.nodes.contains(&node) || self.heard.contains_key(&node);

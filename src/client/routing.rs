@@ -16,7 +16,7 @@ use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// Interval between requests for the layout (§6.4).
@@ -63,12 +63,21 @@ struct Known {
 }
 
 impl Known {
+    /// The clients of a process share the rings, which are large and take long to build.
     fn new(membership: Arc<Membership>) -> Arc<Known> {
+        static LATEST: Mutex<Weak<Known>> = Mutex::new(Weak::new());
+        let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = latest.upgrade().filter(|known| known.membership == membership) {
+            return known;
+        }
         let view = membership.view();
         let change = membership.change().filter(|_| view.phase != Phase::Settled);
         let next: &Layout = change.map_or(membership.current(), |change| &change.layout);
         let read = if view.phase == Phase::Reading { next } else { membership.current() };
-        Arc::new(Known { view, gets: Ring::new(read), puts: Ring::new(next), membership })
+        let known =
+            Arc::new(Known { view, gets: Ring::new(read), puts: Ring::new(next), membership });
+        *latest = Arc::downgrade(&known);
+        known
     }
 
     fn list(&self, key: &Key, is_put: bool) -> PreferenceList<'_> {
@@ -100,21 +109,35 @@ impl Routing {
         others: &[SocketAddr],
         now: Instant,
     ) -> Vec<SocketAddr> {
-        let (mut order, mut rest) = (Vec::new(), others.to_vec());
-        if let Some(known) = &self.known {
-            let list = known.list(key, is_put);
-            for &node in list.primaries() {
-                order.extend(self.addresses.of(node));
-            }
-            let fallbacks = list.fallbacks().take(MAX_FALLBACKS);
-            rest.extend(fallbacks.flat_map(|node| self.addresses.of(node)));
+        self.order_from(None, (key, is_put), others, now)
+    }
+
+    /// Like [`Routing::order`], but `preferred` is the first of the owners if it is one.
+    pub(super) fn order_from(
+        &self,
+        preferred: Option<SocketAddr>,
+        (key, is_put): (&Key, bool),
+        others: &[SocketAddr],
+        now: Instant,
+    ) -> Vec<SocketAddr> {
+        let list = self.known.as_ref().map(|known| known.list(key, is_put));
+        let mut order = Vec::with_capacity(others.len());
+        for &owner in list.map_or(&[][..], PreferenceList::primaries) {
+            order.extend(self.addresses.of(owner));
         }
-        for node in rest {
+        if let Some(place) = order.iter().position(|owner| Some(*owner) == preferred) {
+            order[..=place].rotate_right(1);
+        }
+        let fallbacks = list.into_iter().flat_map(|list| list.fallbacks().take(MAX_FALLBACKS));
+        let fallbacks = fallbacks.flat_map(|node| self.addresses.of(node));
+        for node in others.iter().copied().chain(fallbacks) {
             if !order.contains(&node) {
                 order.push(node);
             }
         }
-        order.sort_by_key(|node| self.is_silent(*node, now));
+        if !self.silent.is_empty() {
+            order.sort_by_key(|node| self.is_silent(*node, now));
+        }
         order
     }
 
