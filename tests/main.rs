@@ -57,6 +57,7 @@ mod shards;
 mod simulate_cli;
 mod splits;
 mod status_cli;
+mod store;
 mod stories;
 mod support;
 mod theorems_cli;

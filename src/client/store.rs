@@ -1,0 +1,93 @@
+//! [`Store`] on real nodes.
+
+use super::{Client, Context, Failed, Key, PutError, Read, Store, Value};
+use dynamo_protocol::message::Replicas;
+use dynamo_protocol::versions::Written;
+use std::collections::BTreeMap;
+
+/// A [`Client`] as a [`Store`]. It keeps a context for each key that it has read, so make a new one for
+/// each task, as the checker does for each client.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ClientStore<'a> {
+    client: &'a mut Client,
+    contexts: BTreeMap<String, Context>,
+    last_failure: Option<String>,
+}
+
+impl Client {
+    /// This client as a [`Store`] that has read nothing yet.
+    pub fn store(&mut self) -> ClientStore<'_> {
+        ClientStore { client: self, contexts: BTreeMap::new(), last_failure: None }
+    }
+}
+
+impl ClientStore<'_> {
+    /// The cause of the latest failure, as a sentence for a log.
+    pub fn last_failure(&self) -> Option<&str> {
+        self.last_failure.as_deref()
+    }
+
+    fn fail(&mut self, failed: Failed, cause: impl ToString) -> Failed {
+        self.last_failure = Some(cause.to_string());
+        failed
+    }
+
+    fn end_write(&mut self, result: Result<Replicas, PutError>) -> Result<(), Failed> {
+        match result {
+            Ok(_) => Ok(()),
+            Err(error @ PutError::MaybeApplied(_)) => Err(self.fail(Failed::MaybeApplied, error)),
+            Err(error @ (PutError::Refused(_) | PutError::NobodyThere | PutError::NotSent(_))) => {
+                Err(self.fail(Failed::NotApplied, error))
+            }
+        }
+    }
+}
+
+impl Store for ClientStore<'_> {
+    /// Also fails if only fallbacks have answered, and have found nothing ([`Read::is_in_doubt`]).
+    fn get(&mut self, key: &str) -> Result<Vec<String>, Failed> {
+        let read = self.client.get(&Key::from(key));
+        let (siblings, context) = match read {
+            Ok(read) if read.is_in_doubt() => {
+                return Err(self.fail(Failed::NotApplied, "no owner of the key has answered"));
+            }
+            Ok(Read::Found { siblings, context, .. }) => (siblings, context),
+            Ok(Read::NotFound { context, .. }) => (Vec::new(), context),
+            Ok(Read::QuorumUnavailable { got, need }) => {
+                let cause = format!("only {got} of {need} replicas answered");
+                return Err(self.fail(Failed::NotApplied, cause));
+            }
+            Ok(Read::TimedOut) => return Err(self.fail(Failed::NotApplied, "no node answered")),
+            Err(error) => return Err(self.fail(Failed::NotApplied, error)),
+        };
+        // With this context, the next put would replace a value that the application has not seen.
+        let values = texts(siblings).ok_or_else(|| self.fail(Failed::NotText, Failed::NotText))?;
+        self.contexts.insert(key.into(), context);
+        Ok(values)
+    }
+
+    fn put(&mut self, key: &str, value: &str) -> Result<(), Failed> {
+        let context = self.contexts.get(key).cloned();
+        let result = self.client.put(&Key::from(key), Value::from(value), context);
+        self.end_write(result)
+    }
+
+    fn delete(&mut self, key: &str) -> Result<(), Failed> {
+        let result = self.client.delete(&Key::from(key), self.contexts.get(key).cloned());
+        self.end_write(result)
+    }
+}
+
+/// The sorted values, or `None` if one is not UTF-8. A put that has made two versions counts once, as in
+/// the model.
+fn texts(mut siblings: Vec<Written>) -> Option<Vec<String>> {
+    siblings.sort();
+    siblings.dedup();
+    let mut values = Vec::new();
+    for Value(bytes) in siblings.into_iter().filter_map(|sibling| sibling.value) {
+        values.push(String::from_utf8(bytes).ok()?);
+    }
+    values.sort();
+    Some(values)
+}

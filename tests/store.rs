@@ -1,0 +1,57 @@
+//! Tests `Store` on real nodes.
+
+use dynamo::client::{Client, Failed, Key, Store, Value};
+use dynamo_harness::{Cluster, free_address};
+use std::time::Duration;
+
+#[test]
+fn a_write_replaces_what_the_last_get_has_returned() {
+    let cluster = Cluster::start(3, 3, 2, 2);
+    let (mut client, mut other) = (cluster.client(0), cluster.client(1));
+    let mut store = client.store();
+    for value in ["b", "a", "b"] {
+        store.put("k", value).unwrap();
+    }
+    assert_eq!(store.get("k").unwrap(), ["a", "b", "b"]);
+    other.store().put("k", "unseen").unwrap();
+    store.put("k", "merged").unwrap();
+    assert_eq!(store.get("k").unwrap(), ["merged", "unseen"]);
+    store.delete("k").unwrap();
+    assert_eq!((store.get("k"), store.last_failure()), (Ok(Vec::new()), None));
+}
+
+#[test]
+fn a_value_that_is_not_text_is_an_error_and_is_not_replaced() {
+    let cluster = Cluster::start(3, 3, 2, 2);
+    let mut client = cluster.client(0);
+    client.put(&Key::from("k"), Value(vec![0xff]), None).unwrap();
+    let mut store = client.store();
+    assert_eq!(store.get("k"), Err(Failed::NotText));
+    store.delete("k").unwrap();
+    assert_eq!(store.get("k"), Err(Failed::NotText));
+}
+
+#[test]
+fn a_failure_says_whether_the_write_may_be_applied() {
+    let mut client =
+        Client::connect(&[free_address()]).unwrap().with_timeout(Duration::from_millis(200));
+    let mut store = client.store();
+    assert_eq!(
+        (store.put("k", "x"), store.get("k")),
+        (Err(Failed::NotApplied), Err(Failed::NotApplied))
+    );
+    assert!(store.last_failure().is_some());
+
+    // A node refuses a put once it knows that its peer is dead, so a slow machine needs another try.
+    let is_in_doubt = |_| {
+        let mut cluster = Cluster::start(2, 2, 1, 2);
+        let mut client = cluster.client(0).server_driven();
+        client.store().put("k", "x").unwrap();
+        cluster.kill(1);
+        let result = client.store().put("k", "y");
+        let is_there = client.store().get("k").unwrap().contains(&"y".into());
+        assert_eq!(result, Err(if is_there { Failed::MaybeApplied } else { Failed::NotApplied }));
+        is_there
+    };
+    assert!((0..10).any(is_in_doubt));
+}
