@@ -7,6 +7,7 @@
 //! |---|---|
 //! | [`scenario`] | the input, read from a TOML file: cluster, clients, faults, properties |
 //! | [`check`] | decides each property of a scenario with the cheapest sufficient search |
+//! | [`application`] | checks your own code, which then runs unchanged on real nodes |
 //! | [`why`] | the settings and protections on which a verdict rests |
 //! | [`trace`] | one run as text, JSON, Mermaid, SVG or ShiViz, and its replay |
 //! | `stateright` | the cluster as a Stateright model and as Stateright actors |
@@ -27,6 +28,7 @@
 // | `actor_search/` | runs Stateright's checkers, and our engine on the actors |
 // | `guarantees/` | what the theorems, the table and the rules say without a search |
 // | `check/` | chooses the searches for one scenario, and derives its verdicts |
+// | `application/` | turns a user's clients into scenarios, and sums up their checks |
 // | `analyses/` | runs many checks: `--why`, `promises`, `theorems`, `museum`, generated scenarios |
 // | `compat/` | deprecated modules of earlier releases |
 // | `stateright/` | the Explorer, and the public names of the first six layers |
@@ -43,6 +45,7 @@ mod actor_search;
 mod actor_state;
 #[doc(hidden)]
 pub mod analyses;
+pub mod application;
 pub mod check;
 #[doc(hidden)]
 mod compat;

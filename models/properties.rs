@@ -38,6 +38,8 @@ pub(crate) enum Claim {
 pub(crate) struct UserProperty {
     pub(crate) name: &'static str,
     pub(crate) is_goal: bool,
+    /// Whether each fair run must come to a state in which the condition is true.
+    pub(crate) is_liveness: bool,
     condition: Arc<dyn Fn(&Snapshot<'_>) -> bool + Send + Sync>,
     reads_messages: Arc<AtomicBool>,
 }
@@ -51,9 +53,14 @@ impl UserProperty {
         UserProperty {
             name,
             is_goal,
+            is_liveness: false,
             condition: Arc::new(condition),
             reads_messages: Arc::default(),
         }
+    }
+
+    pub(crate) fn eventually(self) -> UserProperty {
+        UserProperty { is_liveness: true, ..self }
     }
 
     pub(crate) fn is_true(&self, cluster: &ClusterModel, state: &ActorState) -> bool {

@@ -24,6 +24,7 @@
 //! |---|---|
 //! | describe a cluster, its clients and faults | [`Scenario`], [`scenario`] |
 //! | check it, also with a property or a variant of your own | [`Check`], [`Property`], [`Snapshot`], [`check`] |
+//! | check your own application, and run it unchanged on real nodes | [`Application`], [`client::Store`] |
 //! | check, explore or spawn it with Stateright | [`actor`] |
 //! | step through the cluster model, or print a run | [`model`], [`trace`] |
 //! | search any Stateright model: in memory, on disk, on many machines | [`engine`] |
@@ -39,6 +40,7 @@ pub use dynamo_protocol as protocol;
 #[cfg(feature = "lab")]
 pub use {
     dynamo_engine as engine,
+    dynamo_models::application::{self, Application},
     dynamo_models::check::{Check, Encoding, Engine, Report, Status},
     dynamo_models::scenario::{Property, Scenario},
     dynamo_models::search::Limits,

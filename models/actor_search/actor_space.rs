@@ -11,7 +11,8 @@ use dynamo_engine::{Property, Violated};
 
 pub(super) struct ActorSpace<'a> {
     pub(super) actors: &'a ActorCluster,
-    /// These replace the scenario's properties, and are numbered by their places.
+    /// These replace the scenario's properties, and are numbered by their places. An `eventually` is
+    /// alone here. It is the goal of the space, and a run ends when it is true.
     pub(super) own: &'a [UserProperty],
     pub(super) checks_convergence: bool,
 }
@@ -26,6 +27,16 @@ impl ActorSpace<'_> {
     fn bound<'s>(&self, state: &'s ActorState) -> Option<(&DelayBound, &'s Delayed)> {
         self.actors.bound.as_ref().zip(state.delayed.as_deref())
     }
+
+    /// The truth of the `eventually`, if there is one.
+    fn has_arrived(&self, state: &ActorState) -> Option<bool> {
+        let awaited = self.own.first().filter(|own| own.is_liveness)?;
+        Some(awaited.is_true(&self.actors.cluster, state))
+    }
+
+    fn unfinished<'s>(&self, state: &'s Option<ActorState>) -> Option<&'s ActorState> {
+        state.as_ref().filter(|state| self.has_arrived(state) != Some(true))
+    }
 }
 
 impl Space for ActorSpace<'_> {
@@ -38,7 +49,7 @@ impl Space for ActorSpace<'_> {
     }
 
     fn actions(&self, state: &Self::State) -> Vec<Move> {
-        let Some(state) = state else { return Vec::new() };
+        let Some(state) = self.unfinished(state) else { return Vec::new() };
         let bound = self.bound(state).filter(|_| self.checks_convergence);
         let beyond = bound.into_iter().flat_map(|(bound, at)| bound.beyond(at));
         let to_move = |is_beyond| move |action| Move { action, is_beyond };
@@ -58,7 +69,9 @@ impl Space for ActorSpace<'_> {
         if self.own.is_empty() {
             return self.actors.violated(state);
         }
-        let is_found = |own: &UserProperty| own.is_true(&self.actors.cluster, state) == own.is_goal;
+        let is_found = |own: &UserProperty| {
+            !own.is_liveness && own.is_true(&self.actors.cluster, state) == own.is_goal
+        };
         Violated((0..).zip(self.own).map(|(place, own)| u64::from(is_found(own)) << place).sum())
     }
 
@@ -90,7 +103,7 @@ impl Space for ActorSpace<'_> {
     }
 
     fn held_back(&self, state: &Self::State) -> Vec<Duty> {
-        state.as_ref().map_or(Vec::new(), |it| self.actors.held_back(it))
+        self.unfinished(state).map_or(Vec::new(), |it| self.actors.held_back(it))
     }
 
     fn kind(&self, next: &Move) -> u8 {
@@ -102,6 +115,11 @@ impl Space for ActorSpace<'_> {
     }
 
     fn goal(&self, state: &Self::State) -> Goal {
-        state.as_ref().map_or(Goal::Vacuous, |it| self.actors.goal(it))
+        let Some(state) = state else { return Goal::Vacuous };
+        match self.has_arrived(state) {
+            Some(true) => Goal::Met,
+            Some(false) => Goal::Missed,
+            None => self.actors.goal(state),
+        }
     }
 }

@@ -11,4 +11,4 @@ mod checker;
 mod passes;
 
 pub use checker::{Order, can_judge, run};
-pub(crate) use passes::{example_on_actors, on_actors, own_on_actors};
+pub(crate) use passes::{eventually_on_actors, example_on_actors, on_actors, own_on_actors};

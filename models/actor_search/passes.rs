@@ -6,8 +6,8 @@ use crate::actor_model::ActorCluster;
 use crate::cluster_model::Action;
 use crate::cluster_model::internal::asked_within_bound;
 use crate::properties::{Claim, UserProperty};
-use crate::scenario::Property;
-use crate::search::{self, Exploration, Limits, Marks, Progress};
+use crate::scenario::Property::{self, CanConverge, Converges};
+use crate::search::{self, Exploration, Limits, Marks, Progress, fair_run};
 use ::stateright::Model as _;
 use dynamo_engine::{self as engine, PropertyKind, Search};
 
@@ -74,6 +74,34 @@ pub(crate) fn own_on_actors(
     let runs = places.map(|it| found.trace(it).map(Vec::from)).collect();
     found.refuted.clear();
     (found.map_properties(|_| unreachable!("no run is left")), runs)
+}
+
+/// Searches for a fair run in which `own` is never true, as for `converges`. Also returns whether a bound
+/// on delays has kept a run from the goal, which neither refutes nor clears.
+pub(crate) fn eventually_on_actors(
+    mut actors: ActorCluster,
+    own: &UserProperty,
+    limits: Limits,
+    report: Report<'_>,
+) -> (Runs, bool) {
+    let (actors, own) = (&mut actors, std::slice::from_ref(own));
+    actors.keep_answers();
+    let is_bounded = actors.bound.is_some();
+    let asked = if is_bounded { asked_within_bound(&[Converges]) } else { vec![Converges] };
+    let space = ActorSpace { actors, own, checks_convergence: true };
+    let mut found = search::of(&space, &asked, limits, report).breadth_first().map(|it| it.action);
+    let mut lasso = found.trace(Converges).map(Vec::from);
+    let stuck = found.trace(CanConverge).map(Vec::from);
+    found.refuted.clear();
+    if let (None, Some(run)) = (&lasso, &stuck) {
+        actors.bound = None;
+        let step = |state, action| actors.step(&state, action, &mut Marks::default());
+        let last = Some(run.iter().fold(actors.initial(), step));
+        let rest = fair_run(&ActorSpace { actors, own, checks_convergence: true }, &last);
+        let rest = rest.map(|moves| moves.into_iter().map(|next| next.action));
+        lasso = rest.map(|rest| run.iter().cloned().chain(rest).collect());
+    }
+    ((found, vec![lasso]), stuck.is_some())
 }
 
 /// Searches the actors breadth-first for one run that reaches all mechanisms of `goal`.

@@ -52,6 +52,8 @@ pub struct Check<'a> {
     pub(crate) brief_states: Option<u64>,
     encoding: Encoding,
     engine: Option<Engine>,
+    /// For a caller that sums up many checks, and so chooses lemmas and seeks witnesses itself.
+    is_part: bool,
     pub(crate) variant: Variant,
     #[cfg(feature = "stateright")]
     own: Vec<UserProperty>,
@@ -76,6 +78,7 @@ impl<'a> Check<'a> {
             keeps_placement: false,
             brief_states: None,
             engine: None,
+            is_part: false,
             variant: Variant::default(),
             #[cfg(feature = "stateright")]
             own: Vec::new(),
@@ -168,6 +171,26 @@ impl<'a> Check<'a> {
         self
     }
 
+    /// Adds a condition that must become true in every fair run, and need not stay true. The fairness is
+    /// that of `converges`: faults end, clients finish, messages arrive, and timers fire. A counterexample
+    /// ends in a [cycle](crate::trace::Trace::lasso). Otherwise it is checked like [`Check::always`].
+    #[cfg(feature = "stateright")]
+    pub fn eventually(
+        mut self,
+        name: &'static str,
+        condition: impl Fn(&Snapshot<'_>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.own.push(UserProperty::new(name, false, condition).eventually());
+        self
+    }
+
+    /// Ends the check at its first run, and leaves out the searches after the verdicts.
+    pub(crate) fn part_of_many(self) -> Self {
+        let properties = self.scenario.expect.iter().map(|it| it.0).collect();
+        let focus = Focus { properties, has_outcomes: true, ends_at_first_run: true, past: None };
+        Check { focus: Some(focus), is_part: true, ..self }
+    }
+
     /// Lets a search that runs out of memory restart on disk, in a new subfolder of `folder`.
     pub fn overflow(self, folder: &'a Path) -> Self {
         Check { overflow: Some(folder), ..self }
@@ -249,7 +272,9 @@ impl<'a> Check<'a> {
         let mut report =
             Report { outcomes, own: question.own_results(), ..question.report(&placed) };
         let (tries_other_owners, progress) = (!self.keeps_placement, &mut self.progress);
-        FollowUp { question: &question, tries_other_owners, progress }.complete(&mut report);
+        if !self.is_part {
+            FollowUp { question: &question, tries_other_owners, progress }.complete(&mut report);
+        }
         Ok(report)
     }
 
@@ -311,6 +336,11 @@ impl<'a> Check<'a> {
         let lines =
             lines.map(|line| placed.seeking(Sought::Line(line))).collect::<Result<Vec<_>, _>>()?;
         question.ask(lines.iter().chain([&placed]), &focus.properties);
+        // A test, a saved search and another engine keep to the model of each line.
+        let is_usual = question.takes_shortcuts && matches!(question.storage, Storage::Memory(_));
+        if is_usual && !lines.is_empty() && focus.past.is_none() && !self.is_test && !self.is_part {
+            question.ask_lemmas(&placed)?;
+        }
         for wanted in &self.examples {
             question.ask_example(*wanted, &placed);
         }

@@ -131,7 +131,8 @@ impl Report {
 
     /// The properties that hold and the outcomes that never happen, each with its report.
     pub(super) fn holding(&self) -> impl Iterator<Item = (&Report, Property)> {
-        let reports = self.outcomes.iter().map(|it| &it.search.report).chain([self]);
+        let bases = self.summed.iter().flat_map(|summed| &summed.bases);
+        let reports = self.outcomes.iter().map(|it| &it.search.report).chain(bases).chain([self]);
         let all = reports.flat_map(|it| it.judgements.iter().map(move |one| (it, one.property)));
         all.filter(|(report, property)| report.holds(*property))
     }
@@ -151,7 +152,12 @@ impl Report {
             };
             Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
         };
-        self.open_gaps().filter_map(named)
+        let is_refusal_open = self.summed.as_ref().is_some_and(|summed| summed.rests_on_no_refusal);
+        let refusal = is_refusal_open.then(|| {
+            let setting = format!("{} = 1 in [faults]", Fault::FullDisk.budget());
+            ("a put that a busy or cut-off node refuses".into(), setting)
+        });
+        self.open_gaps().filter_map(named).chain(refusal)
     }
 
     /// The gaps that limit some `holds`.

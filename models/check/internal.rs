@@ -3,6 +3,7 @@
 use super::{Check, Gap, Report};
 
 pub use super::ahead::Ahead;
+pub use super::choose::lemmas::needs_stale_read;
 pub use super::choose::schedule::schedule;
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
@@ -107,4 +108,9 @@ pub fn searches(report: &Report) -> &[Searched] {
 /// The limits of the check, without the time that it has used.
 pub fn limits_left(report: &Report) -> crate::search::Limits {
     report.details.limits_left
+}
+
+/// The property from which the "never" of `line` follows.
+pub fn lemma_of(line: &super::OutcomeVerdict) -> Option<crate::scenario::Property> {
+    line.search.report.details.lemma
 }

@@ -112,6 +112,7 @@ pub struct Report {
     own: run::own::OwnResults,
     outcomes: Vec<OutcomeVerdict>,
     further: run::further::Further,
+    summed: Option<Box<word::summed::Summed>>,
 }
 
 #[doc(hidden)]
@@ -246,6 +247,7 @@ impl Report {
             outcomes: Vec::new(),
             further: run::further::Further::default(),
             details: run::summary::Details::default(),
+            summed: None,
         }
     }
 
@@ -266,7 +268,7 @@ impl Report {
             Some(_) if self.limited_by().is_some() => Outcome::Inconclusive,
             Some(_) => Outcome::Different,
         };
-        let own = self.own.of_user().map(|it| it.finding.status.outcome());
+        let own = self.own_findings().map(|it| it.status.outcome());
         let own = own.chain(self.outcomes.iter().map(OutcomeVerdict::outcome));
         self.judgements.iter().map(Judgement::outcome).chain(own).fold(reached, Ord::max)
     }
@@ -311,7 +313,8 @@ impl Report {
     /// and for your own properties.
     pub fn passes(&self) -> impl Iterator<Item = &Exploration<Action>> {
         let outcomes = self.outcomes.iter().flat_map(|it| &it.search.report.history);
-        self.main.iter().chain(&self.history).chain(outcomes).chain(&self.own.searches)
+        let others = self.details.lemma_searches.iter().chain(&self.own.searches);
+        self.main.iter().chain(&self.history).chain(outcomes).chain(others)
     }
 
     /// The number of unique states, summed over the main search and the search for `linearizable`.

@@ -78,6 +78,7 @@ impl Monitor {
     pub(crate) fn new(goal: Goal, model: &ClusterModel, own: &OwnProperties) -> Option<Monitor> {
         let model = match goal {
             _ if goal.class() != Class::Safety => return None,
+            Goal::Lemma(_) | Goal::Own { is_liveness: true, .. } => return None,
             Goal::Violation(Property::Linearizable) => model.clone().with_history(),
             Goal::Violation(_) => model.clone(),
             Goal::Outcome(sought) => {

@@ -14,6 +14,7 @@
 //! | `<!-- slow -->` | the block is run only if `THOROUGH` is set, as in `.ci/thorough` |
 //! | `<!-- changes PATH -->` | the block is a diff, and each line that it removes is in this file once |
 //! | `<!-- quotes PATH -->` | the block is the whole text of this file, with or without its tests |
+//! | `<!-- from PATH -->` | each paragraph of the block is in this file, apart from its indentation |
 //!
 //! A command that ends with ` &` keeps running in the background. The test replaces the ports 7400
 //! to 7409 in a page by other ports, so that it does not disturb a cluster that you are running.
@@ -21,6 +22,7 @@
 #![cfg(feature = "lab")]
 #![allow(unreachable_pub, reason = "a test has no users")]
 
+mod applications;
 mod own;
 mod page;
 mod reader;
@@ -72,6 +74,23 @@ fn quoted_files_are_quoted_whole() {
             assert!(is_whole, "{name}:{}: copy {path} into this block", block.line);
         }
     }
+}
+
+#[test]
+fn excerpts_are_in_their_files() {
+    let mut count = 0;
+    for (name, page) in pages() {
+        for block in blocks(&page) {
+            let Some(path) = block.mark("from ") else { continue };
+            let bare = |text: &str| Vec::from_iter(text.lines().map(str::trim)).join("\n");
+            let file = bare(&fs::read_to_string(root().join(path)).unwrap());
+            for paragraph in block.lines.join("\n").split("\n\n") {
+                assert!(file.contains(&bare(paragraph)), "{name}: {path} lacks:\n{paragraph}");
+                count += 1;
+            }
+        }
+    }
+    assert!(count > 0);
 }
 
 #[test]

@@ -9,13 +9,17 @@ use crate::search::Marks;
 pub(crate) enum Goal {
     Violation(Property),
     Outcome(Sought),
+    /// A violation that matters only to the lines of `[outcomes]`.
+    Lemma(Property),
     /// One run that uses all these mechanisms.
     Example(Marks),
-    /// A state that violates a user's invariant, or that meets a user's wanted condition.
+    /// A state that violates a user's invariant, or that meets a user's wanted condition. For liveness, a
+    /// fair run that never meets the condition.
     #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
     Own {
         name: &'static str,
         is_wanted: bool,
+        is_liveness: bool,
     },
 }
 
@@ -24,7 +28,7 @@ impl Goal {
     /// have no flag for an outcome, see [`Scenario::seeking`].
     pub(crate) fn flag(self) -> Property {
         match self {
-            Goal::Violation(property) => property,
+            Goal::Violation(property) | Goal::Lemma(property) => property,
             Goal::Outcome(_) => Property::Linearizable,
             Goal::Own { .. } | Goal::Example(_) => unreachable!("the model has no flag for it"),
         }
@@ -35,7 +39,7 @@ impl Goal {
     }
 
     pub(crate) fn has_flag(self) -> bool {
-        matches!(self, Goal::Violation(_) | Goal::Outcome(_))
+        matches!(self, Goal::Violation(_) | Goal::Outcome(_) | Goal::Lemma(_))
     }
 
     /// Whether the model's flag alone shows that a state meets this goal.
@@ -45,7 +49,7 @@ impl Goal {
 
     pub(crate) fn name(self, scenario: &Scenario) -> &'static str {
         match self {
-            Goal::Violation(property) => property.name(),
+            Goal::Violation(property) | Goal::Lemma(property) => property.name(),
             Goal::Outcome(Sought::Line(index)) => &scenario.outcomes()[index].name,
             Goal::Outcome(_) => "another outcome",
             Goal::Example(marks) => mechanisms(marks).first().map_or("a run", |it| it.name()),

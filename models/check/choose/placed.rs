@@ -4,7 +4,7 @@ use crate::cluster_model::internal::{kind_of_placement, model_like};
 use crate::cluster_model::placements::Placements;
 use crate::cluster_model::{ClusterModel, ModelError, Variant};
 use crate::scenario::internal::Down;
-use crate::scenario::{Scenario, Sought, Switch};
+use crate::scenario::{Property, Scenario, Sought, Switch};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug)]
@@ -32,20 +32,32 @@ impl Placed {
 
     /// The same placements for an outcome, which tells clients with equal steps apart.
     pub(crate) fn seeking(&self, sought: Sought) -> Result<Placed, ModelError> {
-        // The others differ only in zones, for the properties that count zones.
-        let distinct = self
-            .models
-            .iter()
-            .filter(|it| it.scenario().expect == self.models[0].scenario().expect);
-        let models = distinct.map(|it| model_like(it, &it.scenario().clone().seeking(sought)));
+        let models =
+            self.distinct().map(|it| model_like(it, &it.scenario().clone().seeking(sought)));
         Ok(Placed { models: models.collect::<Result<_, _>>()?, ..*self })
+    }
+
+    /// The placements of [`Placed::seeking`] for `property` alone.
+    pub(crate) fn asking(&self, property: Property) -> Result<Placed, ModelError> {
+        let mut models = Vec::new();
+        for model in self.distinct() {
+            let (expect, reaches) = (vec![(property, None)], Vec::new());
+            let scenario = Scenario { expect, reaches, ..model.scenario().clone() };
+            models.push(model_like(model, &scenario)?.up_to_symmetry());
+        }
+        Ok(Placed { models, ..*self })
+    }
+
+    /// The others differ only in zones, for the properties that count zones.
+    fn distinct(&self) -> impl Iterator<Item = &ClusterModel> {
+        self.models.iter().filter(|it| it.scenario().expect == self.models[0].scenario().expect)
     }
 
     /// Adds the placements that differ only in which owners share a zone, as `durable-f` does.
     #[cfg(feature = "stateright")]
     pub(crate) fn telling_zones_apart(&self) -> Result<Placed, ModelError> {
         let (first, mut counting) = (&self.models[0], self.models[0].scenario().clone());
-        counting.expect.push((crate::scenario::Property::DurableF, None));
+        counting.expect.push((Property::DurableF, None));
         let Placements { scenarios, missed } = Placements::of(&counting)?;
         let model =
             |it| model_like(first, &Scenario { expect: first.scenario().expect.clone(), ..it });

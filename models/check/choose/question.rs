@@ -2,12 +2,13 @@
 
 use super::budgets::{THOROUGH_STATES, first_states};
 use super::goal::Goal;
+use super::lemmas::ruling_out;
 use super::placed::Placed;
 use super::record::Record;
 use super::storage::Storage;
 use crate::check::deadline::Deadline;
 use crate::check::monitor::OwnProperties;
-use crate::cluster_model::{Action, ClusterModel, internal::dropping_hopeless};
+use crate::cluster_model::{Action, ClusterModel, ModelError, internal::dropping_hopeless};
 use crate::scenario::{Property, Scenario, Sought};
 use crate::search::Marks;
 
@@ -23,6 +24,17 @@ pub(crate) enum Pass {
     Premise(Property),
     /// A user's properties. Their states record the answers.
     Own,
+    /// A user's `eventually`, by its name. A space has only one goal for liveness.
+    #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
+    Eventually(&'static str),
+    /// A property that the scenario does not list, but from which some "never" follows (`lemmas.rs`).
+    Lemma(Property),
+}
+
+impl Pass {
+    pub(crate) fn is_own(self) -> bool {
+        matches!(self, Pass::Own | Pass::Eventually(_))
+    }
 }
 
 /// One pass in one placement of the keys.
@@ -49,6 +61,8 @@ pub(crate) enum Aim {
 pub(crate) struct Question<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) tasks: Vec<Task>,
+    /// Lines of `[outcomes]`, each with a property that rules it out.
+    pub(crate) lemmas: Vec<(Sought, Property)>,
     pub(crate) aim: Aim,
     pub(crate) deadline: Deadline,
     pub(crate) storage: Storage<'a>,
@@ -92,6 +106,7 @@ impl<'a> Question<'a> {
         Question {
             scenario,
             tasks: Vec::new(),
+            lemmas: Vec::new(),
             aim: Aim::Verdicts,
             deadline,
             storage: Storage::Memory(None),
@@ -130,6 +145,23 @@ impl<'a> Question<'a> {
         }
     }
 
+    /// Adds a task in each placement for each property that rules out a line of `[outcomes]`.
+    pub(crate) fn ask_lemmas(&mut self, placed: &Placed) -> Result<(), ModelError> {
+        for (line, claim) in self.scenario.outcomes().iter().enumerate() {
+            let Some(property) = ruling_out(self.scenario, &claim.outcome) else { continue };
+            self.lemmas.push((Sought::Line(line), property));
+            let (pass, goal) = (Pass::Lemma(property), Goal::Lemma(property));
+            if self.tasks_in(pass).next().is_some() {
+                continue;
+            }
+            for (place, model) in placed.asking(property)?.in_order().into_iter().enumerate() {
+                let task = Task::with_goals(pass, model.clone(), vec![goal]);
+                self.tasks.push(Task { is_further_placement: place > 0, ..task });
+            }
+        }
+        Ok(())
+    }
+
     /// Lets all runs begin with `past`.
     pub(crate) fn continue_after(&mut self, past: Vec<Action>) {
         for Task { model, .. } in &mut self.tasks {
@@ -156,7 +188,7 @@ impl<'a> Question<'a> {
     pub(crate) fn storage_of(&self, task: &Task) -> Storage<'a> {
         match (self.storage, task.pass, self.scenario.delays()) {
             _ if self.actors.is_some() => Storage::OtherEngine,
-            (_, Pass::Own, _) => Storage::Memory(None),
+            (_, Pass::Own | Pass::Eventually(_), _) => Storage::Memory(None),
             (Storage::Memory(_), ..) | (_, Pass::Main | Pass::History, None) => self.storage,
             _ => Storage::Memory(None),
         }

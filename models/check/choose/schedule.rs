@@ -138,6 +138,9 @@ impl Question<'_> {
 
     /// `None` if `task` has nothing more to do for `goal`.
     fn kind(&self, task: &Task, goal: Goal) -> Option<Goals> {
+        if !self.matters(goal) {
+            return None;
+        }
         if self.covering_search(task, goal).is_some() {
             return (!self.is_found(goal) && !task.is_cut_short(goal)).then_some(Covered);
         }

@@ -103,7 +103,9 @@ impl Turn<'_> {
             return None;
         }
         let coarse = match (goal, self.mode) {
-            (Goal::Violation(property), Mode::Usual) => coarse_form(&task.model, property),
+            (Goal::Violation(property) | Goal::Lemma(property), Mode::Usual) => {
+                coarse_form(&task.model, property)
+            }
             _ => None,
         };
         let mut forms = coarse.map(Search::Coarse).into_iter().chain([Search::Abstraction]);

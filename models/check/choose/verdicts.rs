@@ -1,7 +1,7 @@
 //! Derives verdicts and bounds from the records.
 //!
 //! A goal has no run if each placement has a search that covers all runs, and owes no search with
-//! heartbeats. A limit can only take records away, so it can only make a verdict inconclusive.
+//! heartbeats. An outcome also has no run if that is so for its lemma (`lemmas.rs`). A limit can only take records away, so it can only make a verdict inconclusive.
 
 use super::goal::Goal;
 use super::question::{Aim, Pass, Question, Task};
@@ -41,7 +41,7 @@ impl Method {
 
 impl Question<'_> {
     pub(crate) fn verdict(&self, goal: Goal) -> (Verdict, Option<Method>) {
-        match (self.runs(goal).next(), self.holds(goal)) {
+        match (self.runs(goal).next(), self.holds(self.basis(goal))) {
             (Some((run, method)), _) => (Verdict::Refuted(run.actions.clone()), Some(method)),
             (None, Some(method)) => (Verdict::Holds, Some(method)),
             (None, None) => (Verdict::Inconclusive, None),
@@ -69,7 +69,33 @@ impl Question<'_> {
     }
 
     pub(crate) fn is_open(&self, task: &Task, goal: Goal) -> bool {
-        !self.is_found(goal) && self.holds_in(task, goal).is_none()
+        !self.is_found(goal) && self.holds_in(task, goal).is_none() && self.basis(goal) == goal
+    }
+
+    /// The goal whose records decide `goal`: its lemma if only that holds, or else `goal` itself.
+    pub(crate) fn basis(&self, goal: Goal) -> Goal {
+        for &(line, property) in &self.lemmas {
+            let lemma = Goal::Lemma(property);
+            if goal == Goal::Outcome(line)
+                && self.holds(lemma).is_some()
+                && !self.is_found(lemma)
+                && self.needs_lemma(goal)
+            {
+                return lemma;
+            }
+        }
+        goal
+    }
+
+    /// Whether a search for `goal` can still change a verdict.
+    pub(crate) fn matters(&self, goal: Goal) -> bool {
+        let Goal::Lemma(property) = goal else { return self.basis(goal) == goal };
+        let mut lines = self.lemmas.iter().filter(|(_, lemma)| *lemma == property);
+        !self.is_found(goal) && lines.any(|(line, _)| self.needs_lemma(Goal::Outcome(*line)))
+    }
+
+    fn needs_lemma(&self, line: Goal) -> bool {
+        !self.is_found(line) && self.holds(line).is_none()
     }
 
     pub(crate) fn is_done(&self, task: &Task) -> bool {

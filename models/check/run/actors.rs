@@ -3,7 +3,7 @@
 use super::caches::Extras;
 use super::searches::Searcher;
 use crate::actor_model::ActorCluster;
-use crate::actor_search::{Order, on_actors, own_on_actors};
+use crate::actor_search::{Order, eventually_on_actors, on_actors, own_on_actors};
 use crate::check::Engine;
 use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
@@ -28,8 +28,16 @@ impl Question<'_> {
         let own = placed.telling_zones_apart()?;
         placed.missed = placed.missed.max(own.missed);
         for model in own.in_order().into_iter().cloned() {
-            let goals = self.own.0.iter().map(goal_of).collect();
-            self.tasks.push(Task::with_goals(Pass::Own, model, goals));
+            let (liveness, safety): (Vec<_>, Vec<_>) =
+                self.own.0.iter().partition(|own| own.is_liveness);
+            if !safety.is_empty() {
+                let goals = safety.into_iter().map(goal_of).collect();
+                self.tasks.push(Task::with_goals(Pass::Own, model.clone(), goals));
+            }
+            for own in liveness {
+                let pass = Pass::Eventually(own.name);
+                self.tasks.push(Task::with_goals(pass, model.clone(), vec![goal_of(own)]));
+            }
         }
         Ok(placed)
     }
@@ -37,7 +45,7 @@ impl Question<'_> {
     /// Only the actors keep the answers that a user's property reads. For other goals, the searches with
     /// heartbeats use the cluster model, because their budgets count its states.
     pub(crate) fn runs_actors(&self, task: &Task, search: Search) -> bool {
-        task.pass == Pass::Own || (self.actors.is_some() && !search.adds_heartbeats())
+        task.pass.is_own() || (self.actors.is_some() && !search.adds_heartbeats())
     }
 }
 
@@ -79,12 +87,17 @@ impl Searcher<'_> {
             self.conclude(model, &found, ended);
         } else {
             let report = &mut |now: &Progress| !is_blind() && (self.progress)(now);
-            let (found, runs) = own_on_actors(actors, &own, order, limits, report);
+            let ((found, runs), is_stuck) = if own[0].is_liveness {
+                eventually_on_actors(actors, &own[0], limits, report)
+            } else {
+                (own_on_actors(actors, &own, order, limits, report), false)
+            };
             if is_blind() {
                 return self.actors(extras);
             }
             self.count(&found);
-            let is_whole = !found.hit_limit() && !model.is_reduced_wrongly(found.marks);
+            let is_whole =
+                !found.hit_limit() && !is_stuck && !model.is_reduced_wrongly(found.marks);
             self.conclude_own(model, own.iter().map(goal_of).zip(runs), is_whole);
         }
         if self.has_pruned_wrongly(&space) {
@@ -108,5 +121,5 @@ impl Searcher<'_> {
 }
 
 fn goal_of(own: &UserProperty) -> Goal {
-    Goal::Own { name: own.name, is_wanted: own.is_goal }
+    Goal::Own { name: own.name, is_wanted: own.is_goal, is_liveness: own.is_liveness }
 }

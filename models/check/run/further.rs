@@ -83,7 +83,8 @@ impl FollowUp<'_> {
                 search.known.extend(record.runs.iter().map(|run| &run.actions[..]));
             }
         }
-        let is_whole = holding(report).any(|one| report.method(one) == Some(Method::Exhaustive));
+        let is_whole = report.details.lemma.is_none()
+            && holding(report).any(|one| report.method(one) == Some(Method::Exhaustive));
         let mut end = "complete";
         for (down, models) in &choices {
             for mut unmet in search.unmet(models, wanted.clone()) {

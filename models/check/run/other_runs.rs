@@ -27,7 +27,8 @@ impl Question<'_> {
     }
 
     fn other_run(&self, task: &Task, goal: Goal) -> Option<Run> {
-        if self.is_found(goal) || matches!(task.pass, Pass::Example(_) | Pass::Premise(_)) {
+        let is_asked = !matches!(task.pass, Pass::Example(_) | Pass::Premise(_) | Pass::Lemma(_));
+        if self.is_found(goal) || !is_asked {
             return None;
         }
         let placed = task.model.scenario();

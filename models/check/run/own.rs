@@ -38,7 +38,9 @@ impl OwnResults {
 impl Question<'_> {
     pub(crate) fn own_results(&self) -> OwnResults {
         let mut all = OwnResults { properties: self.own.clone(), ..OwnResults::default() };
-        for task in self.tasks.iter().filter(|it| matches!(it.pass, Pass::Own | Pass::Example(_))) {
+        for task in
+            self.tasks.iter().filter(|it| it.pass.is_own() || matches!(it.pass, Pass::Example(_)))
+        {
             if all.results.iter().any(|it| task.goals.contains(&it.goal)) {
                 continue;
             }
@@ -71,7 +73,9 @@ impl Question<'_> {
                 Goal::Example(marks) => {
                     trace.reaching(&crate::check::choose::goal::mechanisms(marks))
                 }
-                Goal::Own { name, is_wanted: false } => refuting(trace, name),
+                Goal::Own { name, is_wanted: false, is_liveness } => {
+                    refuting(trace, name, is_liveness)
+                }
                 _ => trace,
             }
         });

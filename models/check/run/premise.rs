@@ -88,7 +88,9 @@ impl Question<'_> {
     fn contradicts_the_proof(&self, task: &Task) -> bool {
         let is_forbidden = |goal| match goal {
             Goal::Violation(Property::Refines | Property::OnlyMerges) => true,
-            Goal::Violation(property) => theorems_for(self.scenario, property).is_some(),
+            Goal::Violation(property) | Goal::Lemma(property) => {
+                theorems_for(self.scenario, property).is_some()
+            }
             _ => false,
         };
         let marks = task.marks();

@@ -29,6 +29,12 @@ pub(crate) struct Callbacks<'a> {
     pub(crate) observe: &'a mut dyn FnMut(&Question<'_>, Event<'_>),
 }
 
+type Lap = (Round, fn(Pass) -> bool);
+
+fn is_lemma(pass: Pass) -> bool {
+    matches!(pass, Pass::Lemma(_))
+}
+
 impl Question<'_> {
     /// Runs the loop for a question that uses no file.
     pub(crate) fn answer(&mut self, progress: &mut dyn FnMut(&Progress) -> bool) {
@@ -38,8 +44,10 @@ impl Question<'_> {
 
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
         let mut caches = Caches::default();
-        for round in self.rounds() {
+        for (round, takers) in self.laps() {
             let mut turns = VecDeque::from_iter(0..self.tasks.len());
+            turns.retain(|index| takers(self.tasks[*index].pass));
+            turns.make_contiguous().sort_by_key(|index| !is_lemma(self.tasks[*index].pass));
             let is_last = round.0 == Phase::Last || self.storage == Storage::OtherEngine;
             if is_last && self.aim != Aim::FirstRun {
                 // The other passes usually end early, and leave their share of the time to the main one.
@@ -64,9 +72,20 @@ impl Question<'_> {
         Ok(())
     }
 
+    /// Each round, with the passes that take part. A lemma begins only if the opening has left a line open.
+    fn laps(&self) -> Vec<Lap> {
+        let rounds = self.rounds();
+        let mut laps: Vec<Lap> = vec![(rounds[0], |pass| !is_lemma(pass)), (rounds[0], is_lemma)];
+        for round in &rounds[1..] {
+            laps.push((*round, |_| true));
+        }
+        laps
+    }
+
     /// Whether `task` has a run, and no search for a shorter one is due.
     fn has_final_run(&self, task: &Task, round: Round) -> bool {
-        task.records.iter().any(|it| !it.runs.is_empty())
+        !is_lemma(task.pass)
+            && task.records.iter().any(|it| !it.runs.is_empty())
             && !self.next(task, round).is_some_and(|(_, goals)| self.is_found(goals[0]))
     }
 

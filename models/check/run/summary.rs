@@ -30,6 +30,10 @@ pub(crate) struct Details {
     /// Whether only the continuations of one run were searched.
     pub(crate) has_past: bool,
     pub(crate) limits_left: Limits,
+    /// In the report on an outcome, the property from which its "never" follows.
+    pub(crate) lemma: Option<Property>,
+    /// In the report on a whole check, the counts of these properties.
+    pub(crate) lemma_searches: Vec<Exploration<Action>>,
 }
 
 impl Question<'_> {
@@ -47,8 +51,21 @@ impl Question<'_> {
         let judgements = goals.iter().map(|it| self.judgement(*it)).collect();
         let report = Report::of(model, passes, judgements, self.methods(&goals));
         let searches = if sought.is_none() { Searched::all(self) } else { Vec::new() };
-        let details = Details { searches, ..self.details(&goals) };
+        let lemma_searches = if sought.is_none() { self.lemma_counts() } else { Vec::new() };
+        let details = Details { searches, lemma_searches, ..self.details(&goals) };
         Report { placed: placed.clone(), details, ..report }
+    }
+
+    /// The counts of each lemma that has decided a line.
+    fn lemma_counts(&self) -> Vec<Exploration<Action>> {
+        let bases = Vec::from_iter(self.lemmas.iter().map(|it| self.basis(Goal::Outcome(it.0))));
+        let mut counts = Vec::new();
+        for task in self.tasks.iter().filter(|task| !task.is_further_placement) {
+            if matches!(task.pass, Pass::Lemma(_)) && bases.contains(&task.goals[0]) {
+                counts.push(self.counts(task));
+            }
+        }
+        counts
     }
 
     pub(crate) fn judgement(&self, goal: Goal) -> Judgement {
@@ -74,7 +91,10 @@ impl Question<'_> {
             ..Details::default()
         };
         for &goal in goals {
-            let flag = goal.flag();
+            let (flag, goal) = (goal.flag(), self.basis(goal));
+            if let Goal::Lemma(property) = goal {
+                details.lemma = Some(property);
+            }
             details.refuting.extend(self.runs(goal).next().map(|it| (flag, it.0.model.clone())));
             details.heartbeats.extend(self.heartbeats(goal).map(|it| (flag, it)));
             if self.tasks_for(goal).all(|it| it.covers_heartbeats(goal)) {

@@ -4,7 +4,7 @@ use super::conclusion::Conclusion;
 use crate::check::choose::goal::Goal;
 use crate::check::monitor::{broken_in, outcomes_of};
 use crate::check::{Report, Status};
-use crate::cluster_model::internal::{actions_after_setup, model_like};
+use crate::cluster_model::internal::{actions_after_setup, labelled, model_like};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::internal::{OPEN, brief_line};
 use crate::scenario::{Scenario, Sought};
@@ -32,8 +32,8 @@ impl Caption {
             Some((number, run.model.readable(&run.words(&run.steps[number.checked_sub(1)?]))))
         });
         Some(Caption {
-            answer: conclusion.answer(),
-            cause: explanation.text(),
+            answer: labelled(&run.model, &conclusion.answer()),
+            cause: labelled(&run.model, &explanation.text()),
             steps: steps.collect(),
         })
     }

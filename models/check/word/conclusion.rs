@@ -28,12 +28,12 @@ pub struct Conclusion {
     /// Whether the verdict is the expected one.
     pub outcome: Outcome,
     /// Sentences on what the user may have meant otherwise.
-    remarks: Vec<String>,
+    pub(super) remarks: Vec<String>,
     /// The verdict as a clause, such as `a get is stale`.
     pub(crate) words: String,
     line: Option<&'static ClientOutcome>,
     /// The words that narrow a verdict without a run, such as ` with up to 1 delay`.
-    scope: String,
+    pub(super) scope: String,
     /// Why nothing in the scenario could have met the goal.
     pub empty: Option<String>,
     lacks_witness_for_sure: bool,
@@ -48,7 +48,7 @@ pub struct Conclusion {
     /// What real nodes do, and the searches do not cover.
     gaps: Vec<String>,
     /// The limit that has left the verdict inconclusive.
-    limit: Option<&'static str>,
+    pub(super) limit: Option<&'static str>,
     /// A clause on how far an inconclusive search came, in all placements together.
     pub searched: Option<String>,
     /// The theorem that covers an inconclusive property.
@@ -261,6 +261,7 @@ impl Report {
             all.push(self.conclusion(one.goal, one.finding.clone(), one.finding.status.outcome()));
         }
         all.extend(self.outcomes.iter().map(conclusion_of_line));
+        all.extend(self.summed.iter().flat_map(|summed| summed.conclusions.clone()));
         all
     }
 
@@ -337,7 +338,7 @@ impl Report {
             .extend(it.line.and_then(|line| kept_session(&self.model, line)).map(String::from));
         it.untried.extend(internal::lack_of_nodes(self.model.scenario()));
         if !it.goal.has_flag() {
-            it.empty = self.why_own_is_empty();
+            it.empty = self.why_own_is_empty(it.goal);
             return;
         }
         (it.empty, it.larger) = (self.why_empty(it.goal.flag()), self.further.larger.clone());

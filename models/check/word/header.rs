@@ -67,6 +67,12 @@ impl Report {
     /// What limits the runs, beside the cluster. The brief form omits the reductions and the setup's steps.
     pub(crate) fn bounds_of_runs(&self, is_brief: bool) -> String {
         let scenario = self.model.scenario();
+        let delays = scenario.delays().map(|delays| format!("runs {}", with_delays(delays)));
+        let changes = scenario.membership.as_ref().map(possible_changes);
+        let faults = [Some(self.possible_faults()), delays, changes].into_iter().flatten();
+        if let Some(summed) = &self.summed {
+            return joined([summed.clients.clone()].into_iter().chain(faults), ", ");
+        }
         let (setup, past) = (&scenario.setup, scenario.past.len());
         let taken =
             self.model.setup().iter().filter(|action| Kind::of(action) == Kind::Call).count();
@@ -80,10 +86,7 @@ impl Report {
             text +=
                 if is_brief { ", a final get" } else { ", then a get once nothing is in flight" };
         }
-        let delays = scenario.delays().map(|delays| format!("runs {}", with_delays(delays)));
-        let changes = scenario.membership.as_ref().map(possible_changes);
-        let parts = [Some(self.possible_faults()), delays, changes, self.placements()];
-        text.extend(parts.iter().flatten().map(|part| format!(", {part}")));
+        text.extend(faults.chain(self.placements()).map(|part| format!(", {part}")));
         if has_properties && !is_brief {
             text += self.model.leaves_out();
         }

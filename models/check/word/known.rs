@@ -114,7 +114,7 @@ impl Question<'_> {
     pub(crate) fn known(&self) -> Vec<Known> {
         let mut goals = Vec::new();
         for goal in self.tasks.iter().flat_map(|it| &it.goals) {
-            if !goals.contains(goal) {
+            if !goals.contains(goal) && !matches!(goal, Goal::Lemma(_)) {
                 goals.push(*goal);
             }
         }

@@ -2,6 +2,7 @@
 
 use crate::check::{Method, Report, Status, Verdict};
 use crate::cluster_model::numbers::{counted, grouped};
+use std::collections::BTreeSet;
 
 /// Such as `Searched 385 states: an abstraction of the runs.`
 pub fn method_line(report: &Report) -> String {
@@ -26,5 +27,11 @@ pub fn method_line(report: &Report) -> String {
     }
     let unit = if report.unique() == 1 { "state" } else { "states" };
     let colon = if parts.is_empty() { "" } else { ": " };
-    format!("Searched {} {unit}{colon}{}.", grouped(report.unique()), parts.join(", "))
+    let mut text =
+        format!("Searched {} {unit}{colon}{}.", grouped(report.unique()), parts.join(", "));
+    let lemmas = report.outcomes().iter().filter_map(|line| line.search.report.details.lemma);
+    for lemma in BTreeSet::from_iter(lemmas) {
+        text += &format!(" A \"never\" follows from {lemma}, which holds.");
+    }
+    text
 }

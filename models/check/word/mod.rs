@@ -5,6 +5,7 @@
 //! | `header.rs`, `gist.rs`, `method.rs` | what was checked, each property in brief, and how |
 //! | `empty.rs`, `clients.rs`, `placements.rs` | why a "holds" may say less than it seems to |
 //! | `known.rs` | the status of a goal without a verdict |
+//! | `summed.rs` | the verdicts on an application, which rest on many checks |
 //! | `caption.rs` | the lines above a run in the Explorer and in the web page |
 
 pub(crate) mod caption;
@@ -16,3 +17,4 @@ pub(crate) mod header;
 pub(crate) mod known;
 pub(crate) mod method;
 pub(crate) mod placements;
+pub(crate) mod summed;

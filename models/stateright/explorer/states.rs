@@ -152,6 +152,9 @@ impl<'a, M: Encodes> States<'a, M> {
                     .map_or(String::new(), |why| format!(": {}", at.trace.model.readable(&why)));
                 ("⚠", "False here", Some(format!("{name} is false here{why}.")))
             }
+            (Goal::Own { is_liveness: true, .. }, true) => {
+                ("⚠", "Never true", Some(format!("{name} is never true in this run.")))
+            }
             (Goal::Own { is_wanted: false, .. }, true) => {
                 ("⚠", "False here", Some(format!("{name} is false here.")))
             }
@@ -200,7 +203,9 @@ impl<'a, M: Encodes> States<'a, M> {
             .find(|it| matches!(it, Goal::Violation(_) | Goal::Own { is_wanted: false, .. }))
         {
             Some(Goal::Violation(property)) => self.judged(at, Some(property)),
-            Some(Goal::Own { name, .. }) => refuting(self.judged(at, None), name),
+            Some(Goal::Own { name, is_liveness, .. }) => {
+                refuting(self.judged(at, None), name, is_liveness)
+            }
             _ => self.judged(at, None),
         };
         let trace = trace.reaching(&Vec::from_iter(start.run.reaches().iter().map(|it| it.0)));
@@ -229,7 +234,15 @@ impl<'a, M: Encodes> States<'a, M> {
                 .map(|it| [it.steps.start + 1, it.steps.end]),
         );
         let verdict = self.explorer.verdicts.iter().find(|it| Some(it.goal) == start.goal);
-        let caption = Caption::of(&trace, verdict.and_then(Conclusion::outcome_line));
+        let mut caption = Caption::of(&trace, verdict.and_then(Conclusion::outcome_line));
+        // An application's run answers the user's condition, and not its line of `[outcomes]`.
+        if let (Some(caption), Some(verdict)) = (&mut caption, verdict)
+            && matches!(verdict.goal, Goal::Own { .. })
+            && !verdict.words.is_empty()
+            && whole.starts_with(path)
+        {
+            caption.answer = verdict.answer();
+        }
         let (svg, tops) = explored_diagram(&trace);
         Some(json!({
             "svg": svg,

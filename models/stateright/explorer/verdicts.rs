@@ -270,7 +270,7 @@ fn is_property(goal: Goal) -> bool {
 /// An entry in Stateright's JSON list of properties. `more` holds extra fields for `page.js`.
 pub(super) fn entry(goal: Goal, name: &str, link: Option<String>, more: Value) -> Value {
     let expectation = match goal {
-        Goal::Violation(Property::Converges) => "Eventually",
+        Goal::Violation(Property::Converges) | Goal::Own { is_liveness: true, .. } => "Eventually",
         _ if is_property(goal) => "Always",
         _ => "Sometimes",
     };

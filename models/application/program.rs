@@ -1,0 +1,217 @@
+//! Runs the user's code on given replies.
+//!
+//! A closure cannot be paused or copied. So it starts again each time, gets the replies so far, and is
+//! unwound at its first new request.
+
+use super::{ApplicationError, Failed, Store};
+use std::cell::{Cell, RefCell};
+use std::fmt::{self, Debug};
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::Once;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Request {
+    Get(String),
+    Put(String, String),
+    Delete(String),
+}
+
+/// One client's requests so far, each with the siblings of a get, or with the failure.
+pub(super) type Replies = Vec<(Request, Result<Vec<String>, Failed>)>;
+
+/// What a client does after its replies.
+#[derive(PartialEq)]
+pub(super) enum Next<T> {
+    Sends(Request),
+    Returns(T),
+    Panics(String),
+}
+
+/// What the conditions say about one ending.
+#[derive(Default)]
+pub(super) struct Judged {
+    /// The indexes of the conditions whose goal it meets. The index after the last stands for a panic.
+    pub(super) goals: Vec<usize>,
+    /// A clause on the results, or on the panic.
+    pub(super) words: String,
+}
+
+/// The user's code, without the type of its results.
+pub(super) trait Program {
+    fn next(&self, client: usize, replies: &Replies) -> Result<Next<()>, ApplicationError>;
+
+    /// An ending in which a client has more to send meets no goal, unless another one panics.
+    fn judge(&self, all: &[Replies]) -> Result<Judged, ApplicationError>;
+}
+
+type Client<'a, T> = Box<dyn Fn(&mut dyn Store) -> T + 'a>;
+type Condition<'a, T> = Box<dyn Fn(&[T]) -> bool + 'a>;
+
+pub(super) struct Closures<'a, T> {
+    pub(super) clients: Vec<Client<'a, T>>,
+    /// Each is true of the results that refute an `always`, or that reach a `sometimes`.
+    pub(super) conditions: Vec<Condition<'a, T>>,
+}
+
+impl<T: Debug + PartialEq> Closures<'_, T> {
+    fn replay(&self, client: usize, replies: &Replies) -> Result<Next<T>, ApplicationError> {
+        let mut store = Replay { replies, done: 0, unanswered: None };
+        let result = quietly(|| (self.clients[client])(&mut store));
+        let next = match (store.unanswered, result) {
+            (Some(request), _) => Next::Sends(request),
+            (None, Ok(result)) => Next::Returns(result),
+            (None, Err(message)) => Next::Panics(message),
+        };
+        match replies.get(store.done) {
+            Some((request, _)) => Err(deviation(client, &Next::Sends(request.clone()), &next)),
+            None => Ok(next),
+        }
+    }
+}
+
+impl<T: Debug + PartialEq> Program for Closures<'_, T> {
+    fn next(&self, client: usize, replies: &Replies) -> Result<Next<()>, ApplicationError> {
+        Ok(match self.replay(client, replies)? {
+            Next::Sends(request) => Next::Sends(request),
+            Next::Returns(_) => Next::Returns(()),
+            Next::Panics(message) => Next::Panics(message),
+        })
+    }
+
+    fn judge(&self, all: &[Replies]) -> Result<Judged, ApplicationError> {
+        let panic = self.conditions.len();
+        let mut results = Vec::new();
+        for (client, replies) in all.iter().enumerate() {
+            let (first, second) = (self.replay(client, replies)?, self.replay(client, replies)?);
+            match (first, second) {
+                (Next::Panics(message), Next::Panics(_)) => {
+                    let words = format!("client c{client} panics {message}");
+                    return Ok(Judged { goals: vec![panic], words });
+                }
+                (first, second) if first != second => {
+                    return Err(deviation(client, &first, &second));
+                }
+                (Next::Returns(result), _) => results.push(result),
+                _ => {}
+            }
+        }
+        if results.len() < self.clients.len() {
+            return Ok(Judged::default());
+        }
+        let mut judged =
+            Judged { goals: Vec::new(), words: format!("the clients return {results:?}") };
+        for (goal, condition) in self.conditions.iter().enumerate() {
+            match quietly(|| condition(&results)) {
+                Ok(true) => judged.goals.push(goal),
+                Ok(false) => {}
+                Err(message) => {
+                    judged.goals.push(panic);
+                    judged.words += &format!(", and a condition panics {message}");
+                }
+            }
+        }
+        Ok(judged)
+    }
+}
+
+fn deviation<T: Debug>(client: usize, first: &Next<T>, second: &Next<T>) -> ApplicationError {
+    ApplicationError::NotDeterministic(format!(
+        "client c{client} is not deterministic: after the same answers, it once {first} and once {second}"
+    ))
+}
+
+/// Gives a client its replies, and unwinds at the first request that has none.
+struct Replay<'a> {
+    replies: &'a Replies,
+    done: usize,
+    unanswered: Option<Request>,
+}
+
+impl Replay<'_> {
+    fn ask(&mut self, request: Request) -> Result<Vec<String>, Failed> {
+        // A guard may use the store while it is dropped, and a second unwinding would abort the process.
+        if std::thread::panicking() {
+            return Err(Failed::NotApplied);
+        }
+        if let (None, Some((asked, reply))) = (&self.unanswered, self.replies.get(self.done))
+            && *asked == request
+        {
+            self.done += 1;
+            return reply.clone();
+        }
+        self.unanswered.get_or_insert(request);
+        panic::resume_unwind(Box::new(()))
+    }
+}
+
+impl Store for Replay<'_> {
+    fn get(&mut self, key: &str) -> Result<Vec<String>, Failed> {
+        self.ask(Request::Get(key.into()))
+    }
+
+    fn put(&mut self, key: &str, value: &str) -> Result<(), Failed> {
+        self.ask(Request::Put(key.into(), value.into())).map(drop)
+    }
+
+    fn delete(&mut self, key: &str) -> Result<(), Failed> {
+        self.ask(Request::Delete(key.into())).map(drop)
+    }
+}
+
+thread_local! {
+    static IS_QUIET: Cell<bool> = const { Cell::new(false) };
+    static PANIC_LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
+}
+
+/// Runs `code`, and returns its panic as in `at main.rs:7:5: no sibling`. The panic is not printed, because
+/// most of the tried answers never happen.
+fn quietly<T>(code: impl FnOnce() -> T) -> Result<T, String> {
+    install_hook();
+    let was_quiet = IS_QUIET.replace(true);
+    let result = panic::catch_unwind(AssertUnwindSafe(code));
+    IS_QUIET.set(was_quiet);
+    result.map_err(|payload| {
+        let text = payload.downcast_ref::<String>().map(String::as_str);
+        let text = text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message");
+        format!("at {}: {}", PANIC_LOCATION.take(), text.replace('\n', " "))
+    })
+}
+
+/// All other panics go to the hook that the program had before.
+fn install_hook() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let usual = panic::take_hook();
+        panic::set_hook(Box::new(move |info| match info.location() {
+            Some(location) if IS_QUIET.get() => PANIC_LOCATION.set(location.to_string()),
+            _ => usual(info),
+        }));
+    });
+}
+
+impl Request {
+    pub(super) fn key(&self) -> &str {
+        let (Request::Get(key) | Request::Put(key, _) | Request::Delete(key)) = self;
+        key
+    }
+
+    pub(super) fn is_write(&self) -> bool {
+        !matches!(self, Request::Get(_))
+    }
+
+    pub(super) fn value(&self) -> Option<&String> {
+        if let Request::Put(_, value) = self { Some(value) } else { None }
+    }
+}
+
+impl<T: Debug> fmt::Display for Next<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Next::Sends(Request::Get(key)) => write!(f, "gets {key:?}"),
+            Next::Sends(Request::Put(key, value)) => write!(f, "puts {value:?} at {key:?}"),
+            Next::Sends(Request::Delete(key)) => write!(f, "deletes {key:?}"),
+            Next::Returns(result) => write!(f, "returns {result:?}"),
+            Next::Panics(message) => write!(f, "panics {message}"),
+        }
+    }
+}

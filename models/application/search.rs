@@ -1,0 +1,245 @@
+//! Asks [`Check`] which endings are real.
+//!
+//! Endings with the same scripts form one query. If a lemma rules them out, one check of that lemma clears
+//! them all. Only if it does not hold does each ending get a search of its own.
+
+use super::ApplicationError;
+use super::endings::Logs;
+use super::program::Program;
+use super::scripts::{Setting, labels, line, replies_in};
+use crate::check::choose::lemmas::ruling_out;
+use crate::check::{Check, Deadline, Report, Status};
+use crate::cluster_model::internal::of_application;
+use crate::cluster_model::{Action, ClusterModel, Kind};
+use crate::scenario::{ClientOutcome, Property, Scenario};
+use crate::search::{Exploration, Limits, Progress, Stopped};
+use crate::trace::Trace;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Each query first gets this many states, so that a hard one does not hide an easy counterexample.
+const FIRST_STATES: u64 = 200_000;
+/// The most lines of one check. It builds a model for each line in each placement.
+const LINES_A_CHECK: usize = 16;
+/// The most queries, and the most steps of each, that a search for a run without failures tries by hand.
+const CALM_QUERIES: usize = 16;
+const CALM_STEPS: usize = 400;
+
+/// An ending, and the goals that it meets.
+struct Candidate {
+    logs: Logs,
+    line: ClientOutcome,
+    goals: Vec<usize>,
+}
+
+/// The endings with equal scripts and an equal lemma.
+pub(super) struct Query {
+    scenario: Scenario,
+    /// `None` too once it is refuted.
+    lemma: Option<Property>,
+    open: Vec<Candidate>,
+}
+
+/// What is known of one goal.
+#[derive(Default)]
+pub(super) struct Evidence {
+    /// A run, with its ending.
+    pub(super) run: Option<(Trace, Logs)>,
+    /// The checks that have cleared endings.
+    pub(super) bases: Vec<Report>,
+    pub(super) cleared: usize,
+}
+
+pub(super) struct Searches<'a> {
+    pub(super) deadline: Deadline,
+    pub(super) progress: &'a mut dyn FnMut(&Progress) -> bool,
+    pub(super) evidence: BTreeMap<usize, Evidence>,
+    /// The sum of all checks, and the last limit that has left an ending open.
+    pub(super) counts: Exploration<Action>,
+}
+
+/// Those that need no lemma come first, because they are usually possible. Then come the simplest.
+pub(super) fn queries(
+    setting: &Setting,
+    meeting: &BTreeMap<usize, BTreeSet<Logs>>,
+) -> Result<Vec<Query>, ApplicationError> {
+    let mut by_scripts = BTreeMap::<String, BTreeMap<&Logs, Vec<usize>>>::new();
+    for (goal, endings) in meeting {
+        for logs in endings {
+            by_scripts
+                .entry(setting.scripts(logs))
+                .or_default()
+                .entry(logs)
+                .or_default()
+                .push(*goal);
+        }
+    }
+    let mut queries = Vec::new();
+    for (scripts, endings) in by_scripts {
+        let scenario = setting.with_scripts(&scripts)?;
+        let mut by_lemma = BTreeMap::<_, Vec<_>>::new();
+        for (logs, goals) in endings {
+            let candidate = Candidate { logs: logs.clone(), line: line(logs, &scenario), goals };
+            by_lemma.entry(ruling_out(&scenario, &candidate.line)).or_default().push(candidate);
+        }
+        for (lemma, mut open) in by_lemma {
+            open.sort_by_key(|candidate| candidate.logs.failures());
+            queries.push(Query { scenario: scenario.clone(), lemma, open });
+        }
+    }
+    queries.sort_by_key(|query| {
+        let simplest = &query.open[0].logs;
+        (query.lemma.is_some(), simplest.failures(), simplest.entries().count())
+    });
+    Ok(queries)
+}
+
+impl Searches<'_> {
+    /// Searches until each goal has a run, or has no ending left.
+    pub(super) fn decide(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
+        if queries.len() > 1 && self.deadline.limits.states.is_none_or(|most| most > FIRST_STATES) {
+            self.look_briefly(queries)?;
+        }
+        let states = self.deadline.limits.states;
+        queries.iter_mut().try_for_each(|query| self.ask(query, states))
+    }
+
+    pub(super) fn look_briefly(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
+        let states =
+            self.deadline.limits.states.map_or(FIRST_STATES, |most| most.min(FIRST_STATES));
+        queries.iter_mut().try_for_each(|query| self.ask(query, Some(states)))
+    }
+
+    /// Runs the scripts once without a fault, one request after the other. That is most often a witness.
+    pub(super) fn try_calm_runs(&mut self, queries: &[Query]) -> Result<(), ApplicationError> {
+        for query in queries.iter().take(CALM_QUERIES) {
+            let model =
+                ClusterModel::new(&query.scenario).map_err(crate::check::CheckError::from)?;
+            let mut run = Trace::new(&model, None, &[]);
+            while run.steps.len() < CALM_STEPS && !model.has_ended(run.last()) {
+                let calm =
+                    model.actions(run.last()).into_iter().filter(|action| !action.is_fault());
+                let order = [Kind::Deliver, Kind::Lose, Kind::Call, Kind::RequestTimeout];
+                let rank =
+                    |action: &Action| order.iter().position(|kind| *kind == Kind::of(action));
+                let Some(next) = calm.min_by_key(|action| rank(action).unwrap_or(order.len()))
+                else {
+                    break;
+                };
+                run.push(next);
+            }
+            let outcome = run.outcome();
+            if let Some(met) = query.open.iter().find(|candidate| outcome.includes(&candidate.line))
+            {
+                self.add_run(met, run);
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn ask(&mut self, query: &mut Query, states: Option<u64>) -> Result<(), ApplicationError> {
+        query.open.retain(|candidate| self.matters(candidate));
+        if let (Some(lemma), false) = (query.lemma, query.open.is_empty()) {
+            let scenario = Scenario { expect: vec![(lemma, None)], ..query.scenario.clone() };
+            let Some(report) = self.check(&scenario, states)? else { return Ok(()) };
+            match report.finding(lemma.name()).map(|finding| finding.status) {
+                Some(Status::Holds) => self.clear(&std::mem::take(&mut query.open), &report),
+                Some(Status::Refuted) => query.lemma = None,
+                _ if states != self.deadline.limits.states => return Ok(()),
+                _ => {}
+            }
+        }
+        let mut waiting = std::mem::take(&mut query.open);
+        while !waiting.is_empty() {
+            let asked = Vec::from_iter(waiting.drain(..waiting.len().min(LINES_A_CHECK)));
+            let mut scenario = query.scenario.clone();
+            scenario.set_outcomes(asked.iter().map(|candidate| (candidate.line.clone(), false)));
+            let Some(report) = self.check(&scenario, states)? else {
+                query.open.extend(asked.into_iter().chain(waiting));
+                break;
+            };
+            // A check ends at its first run, so its other lines have not had their turn.
+            let has_run = report.outcomes().iter().any(|line| line.finding.trace.is_some());
+            let mut left = Vec::new();
+            for (candidate, line) in asked.into_iter().zip(report.outcomes()) {
+                match (&line.finding.trace, line.finding.status) {
+                    (Some(run), _) => self.add_run(&candidate, run.clone()),
+                    (_, Status::Unreachable) => self.clear(&[candidate], &line.search.report),
+                    _ => left.push(candidate),
+                }
+            }
+            if has_run {
+                waiting.splice(..0, left);
+            } else {
+                query.open.extend(left);
+            }
+            waiting.retain(|candidate| self.matters(candidate));
+        }
+        Ok(())
+    }
+
+    /// `None` if the time is up, or the user has interrupted.
+    fn check(
+        &mut self,
+        scenario: &Scenario,
+        states: Option<u64>,
+    ) -> Result<Option<Report>, ApplicationError> {
+        if let Some(limit) = self.deadline.met() {
+            self.counts.stopped = Some(limit);
+        }
+        if self.is_stopped() {
+            return Ok(None);
+        }
+        let (before, limits) = (self.counts.progress, Limits { states, ..self.deadline.left() });
+        let check = Check::new(scenario).limits(limits).part_of_many();
+        let report = check.progress(|now| (self.progress)(&before.and(now))).run()?;
+        for pass in report.passes() {
+            self.counts.progress = self.counts.progress.and(&pass.progress);
+            self.counts.elapsed += pass.elapsed;
+            if pass.hit_limit() && !self.is_stopped() {
+                self.counts.stopped = pass.stopped;
+            }
+        }
+        report.forget_steps();
+        Ok(Some(report))
+    }
+
+    fn is_stopped(&self) -> bool {
+        matches!(self.counts.stopped, Some(Stopped::Time | Stopped::Interrupted))
+    }
+
+    fn matters(&self, candidate: &Candidate) -> bool {
+        candidate.goals.iter().any(|goal| self.evidence.get(goal).is_none_or(|it| it.run.is_none()))
+    }
+
+    fn clear(&mut self, candidates: &[Candidate], base: &Report) {
+        let goals = Vec::from_iter(candidates.iter().flat_map(|candidate| &candidate.goals));
+        for goal in BTreeSet::from_iter(&goals) {
+            let evidence = self.evidence.entry(**goal).or_default();
+            evidence.bases.push(base.clone());
+            evidence.cleared += goals.iter().filter(|other| *other == goal).count();
+        }
+    }
+
+    fn add_run(&mut self, candidate: &Candidate, run: Trace) {
+        for goal in &candidate.goals {
+            let evidence = self.evidence.entry(*goal).or_default();
+            evidence.run.get_or_insert_with(|| (run.clone(), candidate.logs.clone()));
+        }
+    }
+}
+
+/// Runs the user's code on the answers in `run`. Returns the run with the real values, and the results.
+pub(super) fn confirm(
+    program: &dyn Program,
+    goal: Option<usize>,
+    (run, logs): (Trace, Logs),
+) -> Result<(Trace, String), ApplicationError> {
+    let judged = program.judge(&replies_in(&run, &logs))?;
+    if goal.is_some_and(|goal| !judged.goals.contains(&goal)) {
+        let why =
+            format!("a condition is not deterministic: it changes its mind when {}", judged.words);
+        return Err(ApplicationError::NotDeterministic(why));
+    }
+    Ok((of_application(run, labels(&logs), judged.words.clone()), judged.words))
+}

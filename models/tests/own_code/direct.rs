@@ -1,0 +1,331 @@
+//! Compares `Application` with a plain search that runs drawn applications on two nodes.
+//!
+//! The plain search has real values, clients that branch as they go, and every order of the messages. It shares
+//! only the protocol with the checker: no scripts, no outcomes, no lemma and no reduction.
+
+use dynamo_models::application::{Application, Failed, Store};
+use dynamo_models::check::internal::needs_stale_read;
+use dynamo_models::check::{Check, Status};
+use dynamo_models::cluster_model::hashed::fingerprint;
+use dynamo_models::cluster_model::{ClusterModel, Disk, Variant};
+use dynamo_models::scenario::{ClientOutcome, Scenario};
+use dynamo_protocol::door::{Ambient, Effect, Input};
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
+use dynamo_protocol::message::{Answer, Operation, Request};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::versions::{Context, Epoch, Stamp};
+use dynamo_sample::is_thorough;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+/// What a client has seen. It is also its result.
+type Seen = Vec<Result<Vec<String>, Failed>>;
+
+/// Each condition forbids one of this many classes of results.
+const CLASSES: u64 = 24;
+const CONDITIONS: [&str; 4] = ["0", "1", "2", "3"];
+
+enum Call {
+    Get(&'static str),
+    Put(&'static str, &'static str),
+    Delete(&'static str),
+}
+
+/// An application as a random decision tree, on a random cluster.
+#[derive(Debug)]
+struct Drawn {
+    seed: u64,
+    /// The most requests of each client.
+    lengths: Vec<usize>,
+    /// The clients after these start in turn.
+    racing: usize,
+    loses_an_answer: bool,
+    setting: String,
+}
+
+impl Drawn {
+    fn new(seed: u64) -> Drawn {
+        let pick = |what: &str, count: u64| (fingerprint(&(seed, what)) % count) as usize;
+        let shapes: [(&[usize], usize); 5] =
+            [(&[2, 2], 2), (&[3, 1], 2), (&[1, 2, 1], 2), (&[3, 2], 1), (&[1, 2, 1], 1)];
+        let (lengths, racing) = shapes[pick("shape", 5)];
+        let quorums = ["r = 1, w = 1", "r = 1, w = 2", "r = 2, w = 1"][pick("quorums", 3)];
+        let versioning = ["dotted", "dotted", "last-writer-wins"][pick("versioning", 3)];
+        let loses_an_answer = pick("faults", 3) == 0;
+        let setting = format!(
+            "cluster = {{ nodes = 2, n = 2, {quorums}, quorum = 'strict', anti-entropy = 'off', \
+             read-repair = 'off', versioning = '{versioning}' }}\nfaults = {{ lost-answers = {} }}",
+            u8::from(loses_an_answer)
+        );
+        Drawn { seed, lengths: lengths.into(), racing, loses_an_answer, setting }
+    }
+
+    /// `None` if the client returns.
+    fn next(&self, client: usize, seen: &Seen) -> Option<Call> {
+        let pick = |what: &str, count: u64| fingerprint(&(self.seed, client, seen, what)) % count;
+        let key = if self.seed % 4 == 0 && pick("key", 3) == 0 { "b" } else { "a" };
+        let is_last_client = client + 1 == self.lengths.len();
+        Some(match pick("call", 8) {
+            _ if seen.len() == self.lengths[client] => return None,
+            _ if is_last_client && seen.len() + 1 == self.lengths[client] => Call::Get(key),
+            0 if !seen.is_empty() && !is_last_client => return None,
+            0..=2 => Call::Get(key),
+            3 => Call::Delete(key),
+            _ => Call::Put(key, if pick("value", 2) == 0 { "x" } else { "y" }),
+        })
+    }
+
+    fn run(&self, client: usize, store: &mut dyn Store) -> Seen {
+        let mut seen = Seen::new();
+        while let Some(call) = self.next(client, &seen) {
+            seen.push(match call {
+                Call::Get(key) => store.get(key),
+                Call::Put(key, value) => store.put(key, value).map(|()| Vec::new()),
+                Call::Delete(key) => store.delete(key).map(|()| Vec::new()),
+            });
+        }
+        seen
+    }
+
+    fn application(&self) -> Application<'_, Seen> {
+        let mut application = Application::on(&self.setting).unwrap();
+        for client in 0..self.lengths.len() {
+            let code = move |store: &mut dyn Store| self.run(client, store);
+            application = if client < self.racing {
+                application.client(code)
+            } else {
+                application.then(code)
+            };
+        }
+        application
+    }
+
+    fn scenario(&self, scripts: &str) -> Scenario {
+        let text = format!(
+            "format = 1\n{}\nclient = [{scripts}]\nexpect = {{ regular = '?' }}",
+            self.setting
+        );
+        Scenario::parse(&text, "drawn").unwrap()
+    }
+}
+
+#[derive(Clone, Default, Hash)]
+struct Client {
+    seen: Seen,
+    contexts: BTreeMap<&'static str, Context>,
+    session: u64,
+    /// The open request: its id, its key, and whether it is a get.
+    waiting: Option<(RequestId, &'static str, bool)>,
+}
+
+/// Nodes and messages are numbers in [`Plain`].
+#[derive(Clone, Hash)]
+struct World {
+    nodes: [usize; 2],
+    network: Vec<usize>,
+    clients: Vec<Client>,
+    writes: u64,
+    may_lose: bool,
+}
+
+/// A node's next state, its messages and its answers.
+type Handled = (usize, Vec<usize>, Vec<(RequestId, Answer)>);
+
+#[derive(Default)]
+struct Plain {
+    nodes: Vec<Node<Disk>>,
+    digests: HashMap<(NodeId, [u8; 32]), usize>,
+    inputs: Vec<(usize, Input)>,
+    numbers: HashMap<u64, usize>,
+    steps: HashMap<(usize, usize), Handled>,
+}
+
+impl Plain {
+    /// The results of all runs.
+    fn results(drawn: &Drawn) -> BTreeSet<Vec<Seen>> {
+        let (mut plain, mut results) = (Plain::default(), BTreeSet::new());
+        let founded =
+            ClusterModel::new(&drawn.scenario("{ steps = ['get a'] }")).unwrap().initial();
+        let nodes = [0, 1].map(|node| plain.node(founded.nodes[node].up().unwrap().clone()));
+        let clients = vec![Client::default(); drawn.lengths.len()];
+        let mut open = vec![World {
+            nodes,
+            network: Vec::new(),
+            clients,
+            writes: 0,
+            may_lose: drawn.loses_an_answer,
+        }];
+        let mut seen = HashSet::new();
+        while let Some(world) = open.pop() {
+            let mut next = Vec::new();
+            let mut busy = 0;
+            for (number, client) in world.clients.iter().enumerate() {
+                let Some(call) = drawn.next(number, &client.seen) else { continue };
+                if client.waiting.is_none() && (number < drawn.racing || busy == 0) {
+                    next.extend(plain.calls(&world, number, &call));
+                }
+                busy += 1;
+            }
+            if busy == 0 {
+                results.insert(world.clients.into_iter().map(|client| client.seen).collect());
+                continue;
+            }
+            for place in 0..world.network.len() {
+                let mut after = world.clone();
+                let input = after.network.remove(place);
+                plain.handle(&mut after, input);
+                next.push(after);
+            }
+            open.extend(next.into_iter().filter(|after| seen.insert(fingerprint(after))));
+        }
+        results
+    }
+
+    /// The request at each node, with its answer and without.
+    fn calls(&mut self, world: &World, number: usize, call: &Call) -> Vec<World> {
+        let client = &world.clients[number];
+        let write =
+            |key, value| Operation::Put { context: client.contexts.get(key).cloned(), value };
+        let (key, operation) = match *call {
+            Call::Get(key) => (key, Operation::Get),
+            Call::Put(key, value) => (key, write(key, Some(Value::from(value)))),
+            Call::Delete(key) => (key, write(key, None)),
+        };
+        let (is_get, sequence) = (operation == Operation::Get, client.seen.len() as u64 + 1);
+        let id = RequestId { client: ClientId(number as u64 + 10 * client.session), sequence };
+        let (writes, mut all) = (world.writes + u64::from(!is_get), Vec::new());
+        let ambient = Ambient { stamp: Stamp(writes), epoch: Epoch(10 * number as u64 + sequence) };
+        let request = Request { id, key: key.into(), operation, quorum: None };
+        for (node, is_lost) in [(0, false), (1, false), (0, true), (1, true)] {
+            let mut after = World { writes, ..world.clone() };
+            let client = &mut after.clients[number];
+            if !is_lost {
+                client.waiting = Some((id, key, is_get));
+            } else if world.may_lose {
+                client.seen.push(Err(if is_get {
+                    Failed::NotApplied
+                } else {
+                    Failed::MaybeApplied
+                }));
+                (client.session, after.may_lose) = (client.session + 1, false);
+            } else {
+                continue;
+            }
+            let input = self.input(node, Input::Client { request: request.clone(), ambient });
+            self.handle(&mut after, input);
+            all.push(after);
+        }
+        all
+    }
+
+    fn handle(&mut self, world: &mut World, input: usize) {
+        let to = self.inputs[input].0;
+        let step = (world.nodes[to], input);
+        if !self.steps.contains_key(&step) {
+            let handled = self.run(step);
+            self.steps.insert(step, handled);
+        }
+        let (node, sent, answers) = &self.steps[&step];
+        world.nodes[to] = *node;
+        world.network.extend(sent);
+        world.network.sort_unstable();
+        for (id, answer) in answers {
+            let is_its = |client: &&mut Client| client.waiting.is_some_and(|open| open.0 == *id);
+            let Some(client) = world.clients.iter_mut().find(is_its) else { continue };
+            let (_, key, _) = client.waiting.take().unwrap();
+            let (siblings, context) = match answer {
+                Answer::Found { siblings, context, .. } => (&siblings[..], Some(context)),
+                Answer::NotFound { context, .. } => (&[][..], Some(context)),
+                Answer::Stored { .. } => (&[][..], None),
+                _ => panic!("{answer} without a fault"),
+            };
+            client.contexts.extend(context.map(|context| (key, context.clone())));
+            let mut values = Vec::from_iter(
+                siblings.iter().filter_map(|it| Some(it.value.as_ref()?.to_string())),
+            );
+            values.sort();
+            client.seen.push(Ok(values));
+        }
+    }
+
+    fn run(&mut self, (node, input): (usize, usize)) -> Handled {
+        let (mut node, mut sent, mut answers) = (self.nodes[node].clone(), Vec::new(), Vec::new());
+        for effect in Variant::default().handle(&mut node, self.inputs[input].1.clone()) {
+            match effect {
+                Effect::Send { to, view, message } => {
+                    let input =
+                        Input::Peer { from: node.id(), view, message, ambient: Ambient::default() };
+                    sent.push(self.input(to.0 as usize, input));
+                }
+                Effect::Reply { id, answer } => answers.push((id, answer)),
+                _ => {}
+            }
+        }
+        (self.node(node), sent, answers)
+    }
+
+    fn node(&mut self, node: Node<Disk>) -> usize {
+        *self.digests.entry((node.id(), node.digest())).or_insert_with(|| {
+            self.nodes.push(node);
+            self.nodes.len() - 1
+        })
+    }
+
+    fn input(&mut self, to: usize, input: Input) -> usize {
+        *self.numbers.entry(fingerprint(&(to, &input))).or_insert_with(|| {
+            self.inputs.push((to, input));
+            self.inputs.len() - 1
+        })
+    }
+}
+
+/// Each real result must be reached, and some classes of the others must not.
+#[test]
+fn a_plain_search_of_drawn_applications_agrees() {
+    let (seeds, mut counts) = (if is_thorough() { 200 } else { 12 }, [0, 0]);
+    for drawn in (0..seeds).map(Drawn::new) {
+        let real = Plain::results(&drawn);
+        let class = |results: &[Seen]| fingerprint(&(drawn.seed, results)) % CLASSES;
+        let mut application = drawn.application();
+        for (number, name) in (0..).zip(CONDITIONS) {
+            application = application.always(name, move |results| class(results) != number);
+        }
+        for (place, results) in real.iter().enumerate() {
+            application =
+                application.sometimes(format!("real {place}").leak(), move |all| all == results);
+        }
+        let report = application.run().unwrap();
+        for (number, finding) in (0..).zip(report.findings()) {
+            let wanted = match real.iter().any(|results| class(results) == number) {
+                _ if finding.name.starts_with("real") => Status::Reached,
+                true => Status::Refuted,
+                false => Status::Holds,
+            };
+            assert_eq!(finding.status, wanted, "{}: {drawn:?}\n{report}\n{real:?}", finding.name);
+            counts[usize::from(wanted == Status::Holds)] += 1;
+        }
+    }
+    println!("{} verdicts with a run, and {} without", counts[0], counts[1]);
+    assert!(counts.iter().all(|count| *count > seeds), "{counts:?}");
+}
+
+/// The canary of the lemma `regular`: under last-writer-wins it would clear a real ending.
+#[test]
+fn the_ideal_store_is_wrong_under_last_writer_wins() {
+    let mut drawn = Drawn::new(0);
+    drawn.setting =
+        "cluster = { nodes = 2, n = 2, r = 1, w = 2, versioning = 'last-writer-wins' }".into();
+    let scenario = drawn.scenario("{ steps = ['put a', 'put a', 'get a'] }");
+    let line = ClientOutcome::parse("c0.1 = stored, c0.2 = stored, c0.3 = v2", &scenario).unwrap();
+    assert!(needs_stale_read(&scenario, &line));
+    assert_eq!(
+        Check::new(&scenario).run().unwrap().finding("regular").unwrap().status,
+        Status::Holds
+    );
+    let client = |store: &mut dyn Store| {
+        store.put("a", "x").and_then(|()| store.put("a", "y")).and_then(|()| store.get("a"))
+    };
+    let application = Application::on(&drawn.setting).unwrap().client(client);
+    let report =
+        application.sometimes("y alone", |all| all[0] == Ok(vec!["y".into()])).run().unwrap();
+    assert_eq!(report.finding("y alone").unwrap().status, Status::Reached);
+}
