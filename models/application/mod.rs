@@ -20,17 +20,17 @@
 //! assert_eq!(report.finding("one winner").map(|it| it.status), Some(Status::Refuted));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
-
-// Nodes never look into a value (`tests/own_code/values.rs` tests that). So each run of an application
-// is a run of fixed scripts, in which `v1`, `v2` and so on stand for its values.
-//
-// | file | job |
-// |---|---|
-// | `program.rs` | runs the user's code on given replies |
-// | `endings.rs` | lists each way in which the clients could end, if a get might return any earlier puts |
-// | `scripts.rs` | turns one ending into a scenario and a line of `[outcomes]`, and a run back into replies |
-// | `search.rs` | asks `Check` which of the endings that matter are real |
-// | `verdicts.rs` | chooses the bounds, and derives the verdicts |
+//!
+//! Nodes never look into a value (`tests/own_code/values.rs` tests that). So each run of an application
+//! is a run of fixed scripts, in which `v1`, `v2` and so on stand for its values.
+//!
+//! | file | job |
+//! |---|---|
+//! | `program.rs` | runs the user's code on given replies |
+//! | `endings.rs` | lists each way in which the clients could end, if a get might return any earlier puts |
+//! | `scripts.rs` | turns one ending into a scenario and a line of `[outcomes]`, and a run back into replies |
+//! | `search.rs` | asks `Check` which of the endings that matter are real |
+//! | `verdicts.rs` | chooses the bounds, and derives the verdicts |
 
 mod endings;
 mod program;
