@@ -107,6 +107,16 @@ class Session(ExitStack):
         child.communicate(timeout=SECONDS)
         return child.returncode, names_in(log.read_text(errors="replace"))
 
+    def files(self) -> dict[str, bytes]:
+        """The files that the commands have written, by their relative paths."""
+        paths = {str(it.relative_to(self.home)): it for it in self.home.rglob("*") if it.is_file()}
+        return {name: it.read_bytes() for name, it in paths.items() if not re.fullmatch(r"bin/dynamo|errors|output-\d+", name)}
+
+    def write(self, files: dict[str, bytes]) -> None:
+        for name, content in files.items():
+            (self.home / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.home / name).write_bytes(content)
+
     def errors(self) -> str:
         """The end of the last command's standard error."""
         return (self.home / "errors").read_text(errors="replace")[-300:].strip()
