@@ -17,7 +17,7 @@ export DYNAMO_NODES
 ask() { "${programs[0]}" "$@"; }
 start() {
   "$1" cluster --nodes "$NODES" --port "$PORT" --data data </dev/null >log 2>&1 &
-  ask status --wait 600 >status 2>&1 || { cat log status >&2; false; }
+  ask status --wait 600 >status.txt 2>&1 || { cat log status.txt >&2; false; }
 }
 stop() { kill $!; wait $!; }
 rate() {

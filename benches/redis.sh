@@ -11,7 +11,7 @@ mapfile -t programs < <(realpath "$@")
 : "${CLIENTS:=50 200}" "${ROUNDS:=5}" "${TURN:=5}" "${CONTACTS:=3}" "${PORT:=14300}"
 folder=$(mktemp -d)
 stop() {
-  { kill $(jobs -p) || true; wait; } 2>/dev/null
+  { jobs -p | xargs kill || true; wait; } 2>/dev/null
   rm -rf "$folder/data"
 }
 trap 'stop; rm -rf "$folder"' EXIT
@@ -39,7 +39,7 @@ start_nodes() {
   : >log
   "$program" cluster --nodes 3 --port "$PORT" --data data </dev/null >>log 2>&1 &
   await_servers 1 'nodes are up'
-  "$program" status --wait 60 >status 2>&1 || { cat log status >&2; false; }
+  "$program" status --wait 60 >status.txt 2>&1 || { cat log status.txt >&2; false; }
 }
 
 # The same servers as in `benches/stores/redis.rs`.
