@@ -56,6 +56,7 @@ mod sessions;
 mod shards;
 mod simulate_cli;
 mod splits;
+mod stages;
 mod status_cli;
 mod store;
 mod stories;

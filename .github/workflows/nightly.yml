@@ -19,6 +19,7 @@ jobs:
           - mistakes noticed deviates
           - benchmarks upgrade procedures changes
           - released programs scenarios
+          - long
           - samples
           - overflows
     runs-on: ubuntu-latest
