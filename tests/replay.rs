@@ -129,3 +129,30 @@ fn a_changed_trace_is_refused_with_its_step() {
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(said.contains("has a trace of format 1"), "{said}");
 }
+
+#[test]
+fn a_run_that_a_replay_cannot_follow_is_unsupported_and_does_not_differ() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("run.json").display().to_string();
+    let dynamo = |arguments: &[&str]| {
+        let output = Command::new(BINARY).args(arguments).output().unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    for (scenario, venue, reason) in [
+        ("grace-period-missed", "sim", "nothing expires"),
+        ("hint-small-batches", "sim", "other sizes"),
+        ("reap-unnoticed", "udp", "refuses a backup"),
+        ("G2", "udp", "rebuilds its Merkle trees"),
+    ] {
+        dynamo(&["trace", scenario, "--save", &file]);
+        let (code, said) = dynamo(&["replay", &file, &file, "--on", venue]);
+        assert!(code == Some(1) && said.contains(reason), "{said}");
+        assert!(said.contains("  unsupported: ") && !said.contains("differs"), "{said}");
+        // The columns `equal`, `differ` and `unsupported`.
+        assert!(said.replace(' ', "").contains("┆0┆0┆2┆"), "{said}");
+        let (_, said) = dynamo(&["replay", &file, "--on", venue, "--json"]);
+        let result = &serde_json::from_str::<serde_json::Value>(&said).unwrap()["results"][0];
+        assert!(result["equal"] == false && result["difference"].is_string(), "{said}");
+        assert!(result["unsupported"].as_str().is_some_and(|why| why.contains(reason)), "{said}");
+    }
+}

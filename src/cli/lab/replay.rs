@@ -4,10 +4,11 @@ use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
 use dynamo_lab::replay::{Venue, replay};
-use dynamo_models::cluster_model::{ClusterModel, internal::old_rules};
-use dynamo_models::scenario::Scenario;
+use dynamo_models::cluster_model::{Action, ClusterModel, internal::old_rules};
+use dynamo_models::scenario::{Batches, Scenario};
 use dynamo_models::trace::json::FORMAT;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
+use dynamo_protocol::ids::NodeId;
 use indicatif::{ProgressBar, ProgressStyle};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -24,7 +25,7 @@ use std::time::{Duration, Instant};
 /// the nodes are processes with real sockets and disks; a crash is `kill -9`.
 #[derive(clap::Args)]
 #[command(after_help = "\
-Exit codes: 0 everything is equal, 1 a step differs, 2 Ctrl-C came first, 64 bad usage or input.
+Exit codes: 0 everything is equal, 1 a step differs or is unsupported, 2 Ctrl-C came first, 64 bad usage or input.
 
 Examples:
   dynamo replay hint.json --on udp --step        # from dynamo trace ... --save hint.json
@@ -62,9 +63,40 @@ struct Replayed {
     command: Option<String>,
     steps: usize,
     old_rules: Vec<String>,
-    /// For each place of replay (model, simulator or real nodes): how long the replay took, or an
-    /// error that describes the difference from the model.
-    results: Vec<(Venue, anyhow::Result<Duration>)>,
+    /// For each place of replay (model, simulator or real nodes): how long the replay took, or why
+    /// it stopped.
+    results: Vec<(Venue, Result<Duration, ReplayFailure>)>,
+}
+
+struct ReplayFailure {
+    /// The first difference from the model.
+    error: anyhow::Error,
+    /// Why the replay cannot follow that step. The difference then shows no fault of a node.
+    unsupported: Option<String>,
+}
+
+/// Says why `venue` cannot follow the step after the first `matched` ones, if that is a known limit.
+fn unsupported(trace: &Trace, venue: Venue, matched: usize) -> Option<String> {
+    let scenario = trace.model.scenario();
+    if scenario.batches != Batches::Shipped {
+        return Some("real nodes have other sizes than `batches = \"small\"`".into());
+    }
+    let step = trace.steps.get(matched)?;
+    let mut nodes = (0..trace.nodes() as u64).filter_map(|node| step.after.up(NodeId(node)));
+    let refuses_backup = scenario.cluster.reap && nodes.any(|node| !node.is_started());
+    let has_late_trees =
+        scenario.cluster.policy.unsafe_choices().any(|choice| choice == ("tree-update", "later"));
+    let reason = match (&step.action, venue) {
+        (Action::ExpireTombstones(_) | Action::ExpireHint { .. }, _) => {
+            "nothing expires on real nodes"
+        }
+        (_, Venue::Udp) if refuses_backup => "a real node exits when it refuses a backup",
+        (Action::Recover(_), Venue::Udp) if has_late_trees => {
+            "a real node rebuilds its Merkle trees at each start"
+        }
+        _ => return None,
+    };
+    Some(format!("step {}, `{}`: {reason}", matched + 1, step.text))
 }
 
 pub(crate) fn run(args: ReplayArgs) -> anyhow::Result<ExitCode> {
@@ -179,19 +211,24 @@ impl Replayed {
         shows: bool,
     ) -> Replayed {
         let at = |trace: &Trace, venue: Venue| {
-            let started = Instant::now();
+            let (started, mut matched) = (Instant::now(), 0);
             let mut watch = |step| {
+                matched = step;
                 if shows {
                     show(trace, venue, step)
                 }
             };
-            replay(trace, venue, binary, &mut watch).map(|()| started.elapsed())
+            replay(trace, venue, binary, &mut watch).map(|()| started.elapsed()).map_err(|error| {
+                ReplayFailure { error, unsupported: unsupported(trace, venue, matched) }
+            })
         };
         let trace = replay_on_core(&file);
         let old_rules = trace.as_ref().map_or(Vec::new(), |it| old_rules(it).into());
         let results = match trace {
             Ok(trace) => venues.iter().map(|&venue| (venue, at(&trace, venue))).collect(),
-            Err(error) => vec![(Venue::Model, Err(error.into()))],
+            Err(error) => {
+                vec![(Venue::Model, Err(ReplayFailure { error: error.into(), unsupported: None }))]
+            }
         };
         let (title, property) = (file.scenario.title, file.property);
         Replayed { title, property, command, steps: file.steps.len(), old_rules, results }
@@ -214,7 +251,8 @@ impl Replayed {
         for (venue, result) in &self.results {
             let result = match result {
                 Ok(_) => "after every step, every node is as in the model".into(),
-                Err(error) => format!("differs: {error:#}"),
+                Err(ReplayFailure { unsupported: Some(why), .. }) => format!("unsupported: {why}"),
+                Err(ReplayFailure { error, .. }) => format!("differs: {error:#}"),
             };
             text += &format!("  {:5}  {result}\n", venue.name());
         }
@@ -225,13 +263,16 @@ impl Replayed {
     }
 
     fn json(&self) -> String {
-        let result = |(venue, result): &(Venue, anyhow::Result<Duration>)| {
+        let result = |(venue, result): &(Venue, Result<Duration, ReplayFailure>)| {
             let on = venue.name();
             match result {
                 Ok(took) => json!({ "on": on, "equal": true, "ms": took.as_secs_f64() * 1000.0 }),
-                Err(error) => {
-                    json!({ "on": on, "equal": false, "difference": format!("{error:#}") })
-                }
+                Err(ReplayFailure { error, unsupported }) => json!({
+                    "on": on,
+                    "equal": false,
+                    "difference": format!("{error:#}"),
+                    "unsupported": unsupported,
+                }),
             }
         };
         let results: Vec<_> = self.results.iter().map(result).collect();
@@ -261,18 +302,30 @@ fn show(trace: &Trace, venue: Venue, step: usize) {
 /// Formats a table of how many traces matched the model, with a row for each place of replay
 /// (model, simulator or real nodes).
 fn summary(all: &[Replayed], venues: &[Venue]) -> String {
-    let mut table =
-        table(["replayed on", "traces", "steps", "equal", "differ", "median ms a trace"]);
+    let mut table = table([
+        "replayed on",
+        "traces",
+        "steps",
+        "equal",
+        "differ",
+        "unsupported",
+        "median ms a trace",
+    ]);
     for venue in venues {
         let here = |one: &Replayed| one.results.iter().any(|(at, _)| at == venue);
         let steps: usize = all.iter().filter(|one| here(one)).map(|one| one.steps).sum();
         let results = all.iter().flat_map(|one| &one.results).filter(|(at, _)| at == venue);
-        let (equal, differ): (Vec<_>, Vec<_>) = results.partition(|(_, result)| result.is_ok());
-        let mut took: Vec<_> =
-            equal.iter().filter_map(|(_, result)| result.as_ref().ok()).collect();
+        let (mut took, mut differ, mut unsupported) = (Vec::new(), 0, 0);
+        for (_, result) in results {
+            match result {
+                Ok(duration) => took.push(duration),
+                Err(ReplayFailure { unsupported: None, .. }) => differ += 1,
+                Err(_) => unsupported += 1,
+            }
+        }
         took.sort();
         let median = took.get(took.len() / 2).map_or(0.0, |took| took.as_secs_f64() * 1000.0);
-        let counts = [equal.len() + differ.len(), steps, equal.len(), differ.len()];
+        let counts = [took.len() + differ + unsupported, steps, took.len(), differ, unsupported];
         let counts = counts.map(|count| count.to_string());
         let median = format!("{median:.1}");
         table.add_row([venue.name().into()].into_iter().chain(counts).chain([median]));
