@@ -35,6 +35,17 @@ fn without_a_solver_it_says_how_to_install_one_and_still_writes_obligations() {
 }
 
 #[test]
+#[cfg(unix)]
+fn the_premises_of_convergence_are_listed_as_assumed() {
+    let (_, said) = with_fake_solver("converges", "echo sat", "echo unknown", "1m");
+    let assumed = said.split_once("Assumed:").expect(&said).1;
+    let assumed = Vec::from_iter(assumed.split_whitespace()).join(" ");
+    for premise in ["a fixed layout", "A round of anti-entropy makes progress"] {
+        assert!(assumed.contains(premise), "{said}");
+    }
+}
+
+#[test]
 fn models_are_found_by_name_and_an_included_file_beside_the_model_comes_first() {
     let folder = tempfile::tempdir().unwrap();
     let prove = |arguments: &[&str]| prove(folder.path(), None, arguments);
@@ -88,10 +99,15 @@ fn installed_z3_proves_nothing_from_a_contradiction_or_a_broken_axiom() {
     }
 }
 
-/// Proves one obligation with a shell script in place of z3. The script runs `on_assumptions` for
-/// the query for a contradiction, and `on_obligation` for the obligation.
+/// Proves a model with a shell script in place of z3. The model `mine.ivy` has one obligation. The
+/// script runs `on_assumptions` for its query for a contradiction, and `on_obligation` for others.
 #[cfg(unix)]
-fn with_fake_solver(on_assumptions: &str, on_obligation: &str, timeout: &str) -> (i32, String) {
+fn with_fake_solver(
+    model: &str,
+    on_assumptions: &str,
+    on_obligation: &str,
+    timeout: &str,
+) -> (i32, String) {
     let folder = tempfile::tempdir().unwrap();
     let script = format!(
         "#!/bin/sh\ncase \"$1$(cat)\" in\n--version) echo version 0;;\n\
@@ -104,7 +120,7 @@ fn with_fake_solver(on_assumptions: &str, on_obligation: &str, timeout: &str) ->
     let copied = Command::new("install").current_dir(&folder).args(["script", "z3"]).status();
     assert!(copied.unwrap().success());
     let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
-    prove(folder.path(), Some(&path), &["mine.ivy", "--solver", "z3", "--timeout", timeout])
+    prove(folder.path(), Some(&path), &[model, "--solver", "z3", "--timeout", timeout])
 }
 
 #[test]
@@ -118,7 +134,7 @@ fn only_clean_answers_of_the_solver_are_a_proof() {
         ("echo unsat", "echo unsat", 1, "the assumptions are contradictory"),
         ("echo unknown", "echo unsat", 2, "the assumptions may be contradictory"),
     ] {
-        let (code, said) = with_fake_solver(on_assumptions, on_obligation, "1m");
+        let (code, said) = with_fake_solver("mine.ivy", on_assumptions, on_obligation, "1m");
         assert!(code == expected && said.contains(part), "{on_obligation}: {said}");
     }
 }
@@ -127,7 +143,7 @@ fn only_clean_answers_of_the_solver_are_a_proof() {
 #[cfg(unix)]
 fn a_solver_that_hangs_is_killed() {
     for hang in ["exec sleep 60", "echo unsat; exec sleep 60 >&-"] {
-        let (code, said) = with_fake_solver("echo sat", hang, "1s");
+        let (code, said) = with_fake_solver("mine.ivy", "echo sat", hang, "1s");
         assert!(code == 2 && said.contains("stopped 1 of 1 obligations"), "{hang}: {said}");
     }
 }

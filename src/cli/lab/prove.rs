@@ -59,8 +59,9 @@ enum SolverName {
 const NO_SOLVER: &str = "no SMT solver is on the PATH; install one, for example with `apt-get install z3` or \
     `brew install z3`";
 
-const SCOPE: &str = "This is proved of five models for any size. The argument that combines them is not \
-    machine-checked. docs/proofs.md says what they leave out, and how the code is compared with them.";
+const SCOPE: &str = "This is proved of five models for any size. Convergence assumes a fixed layout, and that \
+    a round of repair makes progress. The argument that combines the models is not machine-checked. \
+    docs/proofs.md says what they leave out, and how the code is compared with them.";
 
 pub(crate) fn run(args: ProveArgs) -> anyhow::Result<ExitCode> {
     if args.print {

@@ -78,7 +78,8 @@ fn the_core_follows_the_model() {
 
 #[test]
 fn each_guard_has_a_rule_that_is_evaluated() {
-    let guards = dynamo_proofs::source("converges").unwrap().split("require [").skip(1);
+    let source = dynamo_proofs::source("converges").unwrap();
+    let guards = ["require [", "assume ["].into_iter().flat_map(|word| source.split(word).skip(1));
     let mut names = BTreeSet::from_iter(guards.map(|rest| rest.split_once(']').unwrap().0));
     // These premises select a part of a run, and demand nothing of the code.
     for premise in ["calm", "repaired", "idle"] {
