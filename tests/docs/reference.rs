@@ -165,22 +165,26 @@ fn the_faults_of_a_node() {
 #[test]
 fn the_choices_of_a_policy() {
     let source = read("src/protocol/policy.rs");
-    let mut text =
-        String::from("\n| key | safe choice | wrong choices | meaning |\n|---|---|---|---|\n");
+    let mut text = String::from(
+        "\n| key | safe choice | meaning | wrong choices, and their bugs |\n|---|---|---|---|\n",
+    );
     for (key, choices) in Policy::DECISIONS {
         let entry = source.split("\n\n").find(|entry| entry.contains(&format!(" \"{key}\": ")));
-        let meaning = comment(entry.expect(key), "// ").replace(" Museum bug", "<br>Bug");
-        let meaning = meaning.replace(" Earlier releases:", "<br>Earlier releases:");
-        assert_eq!(
-            meaning.matches("<br>").count(),
-            choices.len() - 1,
-            "explain each choice of {key}"
-        );
-        text += &format!(
-            "| `{key}` | `{}` | `{}` | {meaning} |\n",
-            choices[0],
-            choices[1..].join("`, `")
-        );
+        let comment = comment(entry.expect(key), "// ");
+        // Such a choice is not a bug of the museum. It only lets old traces and journals replay.
+        if comment.contains(" Earlier releases:") && choices.len() == 2 {
+            continue;
+        }
+        let parts = Vec::from_iter(comment.split(" Museum bug"));
+        assert_eq!(parts.len(), choices.len(), "explain each choice of {key}");
+        let wrong = choices.iter().zip(&parts).skip(1).map(|(choice, bugs)| {
+            let (ids, _) = bugs.trim_start_matches(['s', ' ']).split_once(':').expect(key);
+            format!("`{choice}` ({ids})")
+        });
+        let wrong = Vec::from_iter(wrong).join(", ");
+        let (terms, rule) = parts[0].split_once("Correct: ").expect(key);
+        let meaning = format!("{terms}{}{}", rule[..1].to_uppercase(), &rule[1..]);
+        text += &format!("| `{key}` | `{}` | {meaning} | {wrong} |\n", choices[0]);
     }
     ends_with("docs/policy.md", &text);
 }

@@ -1,6 +1,7 @@
 //! The syntax tree of models in Ivy 1.7, a language for verifying protocols. It supports only the
 //! features that our models use: sorts (types), relations, functions, axioms, invariants and
-//! actions. An action consists of guards, assignments and `ensure` clauses.
+//! actions. An action has labelled guards, and then either assignments or one `ensure`, which makes
+//! it a theorem. Several `after init` run in their order.
 //!
 //! The solver and the refinement check both work on this syntax tree.
 

@@ -10,7 +10,11 @@
 //!
 //! If the layout can change, `change/` does the same for the three models of layout changes.
 //! `reaping.rs` does it for the removal of tombstones, and `sloppy.rs` counts sloppy quorums.
-//! `horizons.rs` says which keys a page of a refill may omit.
+//! `horizons.rs` lets a page of a refill omit a key only if the check has seen its creation after the
+//! first page. In a journal that begins later, any key may be new.
+//!
+//! The checker applies `lose_disk` when the node starts again. That equals the earlier loss, from
+//! which the bounds of the theorems count, because a node takes no step while it is down.
 //!
 //! The model checker builds a [`Step`] itself. The simulator and the audit use a [`Watcher`].
 //!

@@ -71,7 +71,7 @@ fn choices() -> anyhow::Result<String> {
             }
         }
     }
-    Ok(text + "\nTo see a bug: dynamo museum D1 --trace. docs/policy.md explains each choice.\n")
+    Ok(text + "\nTo see a bug: dynamo museum D1 --trace. docs/policy.md has the safe rules.\n")
 }
 
 pub(crate) fn run(args: MuseumArgs) -> anyhow::Result<ExitCode> {
