@@ -222,6 +222,11 @@ impl Logs {
         self.entries().filter(|(.., answer)| matches!(answer, Answer::Failed(_))).count()
     }
 
+    pub(super) fn has_failed_get(&self) -> bool {
+        self.entries()
+            .any(|(_, request, answer)| !request.is_write() && matches!(answer, Answer::Failed(_)))
+    }
+
     /// Whether this ending needs a refused write, and no get returns such a write.
     pub(super) fn needs_true_refusal(&self) -> bool {
         let (mut refused, mut returned) = (BTreeSet::new(), BTreeSet::new());

@@ -126,14 +126,14 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
     /// order in which the clients were added.
     pub fn always(mut self, name: &'static str, condition: impl Fn(&[T]) -> bool + 'a) -> Self {
         self.plan.conditions.push((name, false));
-        self.closures.conditions.push(Box::new(move |results| !condition(results)));
+        self.closures.conditions.push((Box::new(condition), false));
         self
     }
 
     /// Adds a condition that must be true of the results in some run.
     pub fn sometimes(mut self, name: &'static str, condition: impl Fn(&[T]) -> bool + 'a) -> Self {
         self.plan.conditions.push((name, true));
-        self.closures.conditions.push(Box::new(condition));
+        self.closures.conditions.push((Box::new(condition), true));
         self
     }
 

@@ -49,8 +49,8 @@ type Condition<'a, T> = Box<dyn Fn(&[T]) -> bool + 'a>;
 
 pub(super) struct Closures<'a, T> {
     pub(super) clients: Vec<Client<'a, T>>,
-    /// Each is true of the results that refute an `always`, or that reach a `sometimes`.
-    pub(super) conditions: Vec<Condition<'a, T>>,
+    /// Each condition, and the value that makes a run worth showing: false for an `always`.
+    pub(super) conditions: Vec<(Condition<'a, T>, bool)>,
 }
 
 impl<T: Debug + PartialEq> Closures<'_, T> {
@@ -100,11 +100,11 @@ impl<T: Debug + PartialEq> Program for Closures<'_, T> {
         }
         let mut judged =
             Judged { goals: Vec::new(), words: format!("the clients return {results:?}") };
-        for (goal, condition) in self.conditions.iter().enumerate() {
+        for (goal, (condition, sought)) in self.conditions.iter().enumerate() {
             match quietly(|| condition(&results)) {
-                Ok(true) => judged.goals.push(goal),
-                Ok(false) => {}
+                Ok(value) => judged.goals.extend((value == *sought).then_some(goal)),
                 Err(message) => {
+                    judged.goals.extend((!sought).then_some(goal));
                     judged.goals.push(panic);
                     judged.words += &format!(", and a condition panics {message}");
                 }
@@ -130,8 +130,9 @@ struct Replay<'a> {
 impl Replay<'_> {
     fn ask(&mut self, request: Request) -> Result<Vec<String>, Failed> {
         // A guard may use the store while it is dropped, and a second unwinding would abort the process.
+        // A failure could make the guard retry for ever, or panic.
         if std::thread::panicking() {
-            return Err(Failed::NotApplied);
+            return Ok(Vec::new());
         }
         if let (None, Some((asked, reply))) = (&self.unanswered, self.replies.get(self.done))
             && *asked == request

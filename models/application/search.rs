@@ -16,8 +16,9 @@ use crate::search::{Exploration, Limits, Progress, Stopped};
 use crate::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Each query first gets this many states, so that a hard one does not hide an easy counterexample.
-const FIRST_STATES: u64 = 200_000;
+/// The limits of states with which the queries take turns, so that a hard one does not hide an easy
+/// counterexample. The user's limit comes last.
+const TURNS: [u64; 4] = [400_000, 1_600_000, 6_400_000, 25_600_000];
 /// The most lines of one check. It builds a model for each line in each placement.
 const LINES_A_CHECK: usize = 16;
 /// The most queries, and the most steps of each, that a search for a run without failures tries by hand.
@@ -61,6 +62,7 @@ pub(super) struct Searches<'a> {
 pub(super) fn queries(
     setting: &Setting,
     meeting: &BTreeMap<usize, BTreeSet<Logs>>,
+    deadline: Deadline,
 ) -> Result<Vec<Query>, ApplicationError> {
     let mut by_scripts = BTreeMap::<String, BTreeMap<&Logs, Vec<usize>>>::new();
     for (goal, endings) in meeting {
@@ -77,7 +79,8 @@ pub(super) fn queries(
     for (scripts, endings) in by_scripts {
         let scenario = setting.with_scripts(&scripts)?;
         let mut by_lemma = BTreeMap::<_, Vec<_>>::new();
-        for (logs, goals) in endings {
+        // An ending that is left out here is never cleared.
+        for (logs, goals) in endings.into_iter().take_while(|_| deadline.met().is_none()) {
             let candidate = Candidate { logs: logs.clone(), line: line(logs, &scenario), goals };
             by_lemma.entry(ruling_out(&scenario, &candidate.line)).or_default().push(candidate);
         }
@@ -96,16 +99,17 @@ pub(super) fn queries(
 impl Searches<'_> {
     /// Searches until each goal has a run, or has no ending left.
     pub(super) fn decide(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
-        if queries.len() > 1 && self.deadline.limits.states.is_none_or(|most| most > FIRST_STATES) {
-            self.look_briefly(queries)?;
+        let most = self.deadline.limits.states;
+        let turns = TURNS.into_iter().filter(|states| most.is_none_or(|most| *states < most));
+        for states in turns.map(Some).chain([most]) {
+            queries.iter_mut().try_for_each(|query| self.ask(query, states))?;
         }
-        let states = self.deadline.limits.states;
-        queries.iter_mut().try_for_each(|query| self.ask(query, states))
+        Ok(())
     }
 
+    /// Gives each query only its first turn.
     pub(super) fn look_briefly(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
-        let states =
-            self.deadline.limits.states.map_or(FIRST_STATES, |most| most.min(FIRST_STATES));
+        let states = self.deadline.limits.states.map_or(TURNS[0], |most| most.min(TURNS[0]));
         queries.iter_mut().try_for_each(|query| self.ask(query, Some(states)))
     }
 
@@ -137,7 +141,7 @@ impl Searches<'_> {
         Ok(())
     }
 
-    fn ask(&mut self, query: &mut Query, states: Option<u64>) -> Result<(), ApplicationError> {
+    fn ask(&mut self, query: &mut Query, mut states: Option<u64>) -> Result<(), ApplicationError> {
         query.open.retain(|candidate| self.matters(candidate));
         if let (Some(lemma), false) = (query.lemma, query.open.is_empty()) {
             let scenario = Scenario { expect: vec![(lemma, None)], ..query.scenario.clone() };
@@ -145,7 +149,10 @@ impl Searches<'_> {
             match report.finding(lemma.name()).map(|finding| finding.status) {
                 Some(Status::Holds) => self.clear(&std::mem::take(&mut query.open), &report),
                 Some(Status::Refuted) => query.lemma = None,
-                _ if states != self.deadline.limits.states => return Ok(()),
+                // The lines share as many states as their lemma has had.
+                _ if states != self.deadline.limits.states => {
+                    states = states.map(|all| all.div_ceil(query.open.len() as u64));
+                }
                 _ => {}
             }
         }

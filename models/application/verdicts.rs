@@ -13,8 +13,8 @@ use crate::check::{CheckError, Deadline, Report};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::internal::refuting;
 use crate::cluster_model::numbers::counted;
-use crate::scenario::internal::Down;
-use crate::scenario::{Fault, FaultCounts, MAX_STEPS, Versioning};
+use crate::scenario::internal::{Down, is_calm};
+use crate::scenario::{Fault, FaultCounts, MAX_STEPS, Scenario, Versioning};
 use crate::search::{Exploration, Stopped};
 use crate::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +28,8 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
     let extent = Extent::of(&listing, bounds, plan.max_failures);
     let (evidence, counts) = (BTreeMap::new(), Exploration::empty());
     let mut searches = Searches { deadline, progress: &mut plan.progress, evidence, counts };
-    searches.decide(&mut queries(&plan.setting, &listing.meeting)?)?;
-    let limit = searches.counts.stopped.unwrap_or(Stopped::States);
+    searches.decide(&mut queries(&plan.setting, &listing.meeting, deadline)?)?;
+    let limit = deadline.met().or(searches.counts.stopped).unwrap_or(Stopped::States);
 
     let mut goals = Vec::from_iter(plan.conditions.iter().copied().enumerate());
     if goals.is_empty() || listing.meeting.contains_key(&goals.len()) {
@@ -52,19 +52,9 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
             ));
             is_limited = true;
         }
-        let rests_on_no_refusal = plan.setting.scenario.faults[Fault::FullDisk] == 0
-            && endings.iter().any(Logs::needs_true_refusal);
+        let gaps = gaps(&plan.setting.scenario, &endings);
         let (scope, empty) = (extent.scope(), None);
-        conditions.push(Condition {
-            name,
-            is_wanted,
-            run,
-            bases,
-            open,
-            scope,
-            empty,
-            rests_on_no_refusal,
-        });
+        conditions.push(Condition { name, is_wanted, run, bases, open, scope, empty, gaps });
     }
 
     let mut start =
@@ -103,6 +93,21 @@ fn list(plan: &Plan<'_>, program: &dyn Program) -> Result<(Listing, Bounds), App
     }
 }
 
+/// The failures that only real clients have, if they could lead to one of `endings`. Each has a setting
+/// with which the model has such a failure.
+fn gaps(scenario: &Scenario, endings: &BTreeSet<Logs>) -> Vec<(&'static str, Fault)> {
+    let mut gaps = Vec::new();
+    if endings.iter().any(Logs::needs_true_refusal) {
+        gaps.push(("a put that a busy or cut-off node refuses", Fault::FullDisk));
+    }
+    let has_fallbacks = scenario.asks_sloppily() && scenario.cluster.nodes > scenario.cluster.n;
+    if has_fallbacks && !is_calm(&scenario.faults) && endings.iter().any(Logs::has_failed_get) {
+        gaps.push(("a get that fails because only fallbacks have answered", Fault::LostAnswer));
+    }
+    gaps.retain(|(_, fault)| scenario.faults[*fault] == 0);
+    gaps
+}
+
 /// A run without a failed request, or else the reason for which a "holds" is empty.
 fn witness(
     searches: &mut Searches<'_>,
@@ -110,7 +115,7 @@ fn witness(
     successes: BTreeSet<Logs>,
 ) -> Result<Result<(Trace, Logs), &'static str>, ApplicationError> {
     let all = successes.len();
-    let mut queries = queries(setting, &BTreeMap::from([(SUCCESS, successes)]))?;
+    let mut queries = queries(setting, &BTreeMap::from([(SUCCESS, successes)]), searches.deadline)?;
     searches.try_calm_runs(&queries)?;
     searches.look_briefly(&mut queries)?;
     let evidence = searches.evidence.remove(&SUCCESS).unwrap_or_default();

@@ -171,8 +171,8 @@ impl<'a> Check<'a> {
         self
     }
 
-    /// Adds a condition that must become true in every fair run, and need not stay true. The fairness is
-    /// that of `converges`: faults end, clients finish, messages arrive, and timers fire. A counterexample
+    /// Adds a condition that must become true in every fair run, and need not stay true. In a fair run,
+    /// faults end, clients finish, messages arrive, and timers fire. A counterexample
     /// ends in a [cycle](crate::trace::Trace::lasso). Otherwise it is checked like [`Check::always`].
     #[cfg(feature = "stateright")]
     pub fn eventually(
@@ -338,8 +338,9 @@ impl<'a> Check<'a> {
         question.ask(lines.iter().chain([&placed]), &focus.properties);
         // A test, a saved search and another engine keep to the model of each line.
         let is_usual = question.takes_shortcuts && matches!(question.storage, Storage::Memory(_));
-        if is_usual && !lines.is_empty() && focus.past.is_none() && !self.is_test && !self.is_part {
-            question.ask_lemmas(&placed)?;
+        if is_usual && focus.has_outcomes && focus.past.is_none() && !self.is_test && !self.is_part
+        {
+            question.lemma_placements = Some(placed.clone());
         }
         for wanted in &self.examples {
             question.ask_example(*wanted, &placed);

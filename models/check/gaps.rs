@@ -152,12 +152,11 @@ impl Report {
             };
             Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
         };
-        let is_refusal_open = self.summed.as_ref().is_some_and(|summed| summed.rests_on_no_refusal);
-        let refusal = is_refusal_open.then(|| {
-            let setting = format!("{} = 1 in [faults]", Fault::FullDisk.budget());
-            ("a put that a busy or cut-off node refuses".into(), setting)
-        });
-        self.open_gaps().filter_map(named).chain(refusal)
+        let of_clients =
+            self.summed.iter().flat_map(|summed| &summed.gaps).map(|(what, fault)| {
+                (what.to_string(), format!("{} = 1 in [faults]", fault.budget()))
+            });
+        self.open_gaps().filter_map(named).chain(of_clients)
     }
 
     /// The gaps that limit some `holds`.

@@ -3,7 +3,7 @@
 use super::{Check, Gap, Report};
 
 pub use super::ahead::Ahead;
-pub use super::choose::lemmas::needs_stale_read;
+pub use super::choose::lemmas::{needs_stale_read, ruling_out};
 pub use super::choose::schedule::schedule;
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;

@@ -46,6 +46,17 @@ fn a_lost_message_is_made_up_for_only_with_anti_entropy() {
 }
 
 #[test]
+fn the_final_read_repairs_nothing_for_it() {
+    let text = "format = 1\ncluster = { nodes = 2, n = 2, r = 2, w = 1, anti-entropy = 'off' }\n\
+        client = [{ steps = ['put k@0'] }]\nfaults = { drops = 1 }\nexpect = { converges = 'holds' }";
+    let scenario = Scenario::parse(text, "it").unwrap();
+    let report = Check::new(&scenario).eventually("it", has_two_copies).run().unwrap();
+    let statuses = Vec::from_iter(report.findings().map(|finding| finding.status));
+    assert_eq!(statuses, [Status::Holds, Status::Refuted]);
+    assert!(report.finding("it").unwrap().trace.unwrap().lasso().is_some());
+}
+
+#[test]
 fn the_condition_need_not_stay_true_and_may_be_missed() {
     let scenario = lossy("on", "");
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Tests the "never" that follows from a property.
 
-use dynamo_models::check::internal::{lemma_of, method_line, needs_stale_read};
+use dynamo_models::check::internal::{lemma_of, method_line, needs_stale_read, ruling_out};
 use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::{ClientOutcome, Property, Scenario};
 
@@ -66,10 +66,19 @@ fn a_never_follows_from_regular_only_if_that_holds() {
 
 #[test]
 fn a_lemma_within_a_bound_gives_a_bounded_never() {
-    let rest = format!("search = {{ delays = 1 }}\n{READ_BACK}");
-    let scenario =
-        scenario("nodes = 2, n = 2, r = 1, w = 2", &["put k, get k", "put k, get k"], &rest);
-    let report = Check::new(&scenario).run().unwrap();
-    assert_eq!(lemma_of(&report.outcomes()[0]), Some(Property::Regular));
-    assert!(report.to_string().contains(": never with up to 1 delay"), "{report}");
+    let rest = format!("faults = {{ crashes = 1 }}\nsearch = {{ delays = 2 }}\n{READ_BACK}");
+    let cluster = "nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict'";
+    let report =
+        Check::new(&scenario(cluster, &["put k, get k", "put k, get k"], &rest)).run().unwrap();
+    assert!(report.to_string().contains(": never with up to 2 delays"), "{report}");
+}
+
+#[test]
+fn a_write_of_the_past_fails_without_a_fault() {
+    let rest = "past = { writes = ['v1 unanswered on 0'] }";
+    let scenario = scenario("n = 3, r = 2, w = 2", &["put j, get k"], rest);
+    let line = ClientOutcome::parse("c0.1 = failed", &scenario).unwrap();
+    assert_eq!(ruling_out(&scenario, &line), None);
+    let without_past = Scenario { past: Vec::new(), ..scenario };
+    assert_eq!(ruling_out(&without_past, &line), Some(Property::NoFalseFailure));
 }

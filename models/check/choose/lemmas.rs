@@ -20,18 +20,21 @@ const FAILURES: [Ending; 4] =
     [Ending::Failed, Ending::Refused, Ending::TimedOut, Ending::Unanswered];
 
 /// A property that is false in every run with the answers of `line`.
-pub(crate) fn ruling_out(scenario: &Scenario, line: &ClientOutcome) -> Option<Property> {
+pub fn ruling_out(scenario: &Scenario, line: &ClientOutcome) -> Option<Property> {
+    // A write of the past can be unanswered without a fault, and the ideal store begins empty.
+    if !scenario.past.is_empty() {
+        return None;
+    }
     // A node that is not a member may refuse a request without a fault.
     let cannot_fail =
         is_calm(&scenario.faults) && scenario.membership.is_none() && scenario.setup.is_empty();
     if cannot_fail && line.endings.values().any(|ending| FAILURES.contains(ending)) {
         return Some(Property::NoFalseFailure);
     }
-    // The ideal store begins empty, and in it a put goes only when a client has read and replaced it.
+    // In the ideal store, a put goes only when a client has read and replaced it.
     let is_like_ideal = scenario.cluster.versioning != Versioning::LastWriterWins
         && !scenario.cluster.reap
-        && scenario.expiry.keys().next().is_none()
-        && scenario.past.is_empty();
+        && scenario.expiry.keys().next().is_none();
     (is_like_ideal && needs_stale_read(scenario, line)).then_some(Property::Regular)
 }
 

@@ -2,13 +2,12 @@
 
 use super::budgets::{THOROUGH_STATES, first_states};
 use super::goal::Goal;
-use super::lemmas::ruling_out;
 use super::placed::Placed;
 use super::record::Record;
 use super::storage::Storage;
 use crate::check::deadline::Deadline;
 use crate::check::monitor::OwnProperties;
-use crate::cluster_model::{Action, ClusterModel, ModelError, internal::dropping_hopeless};
+use crate::cluster_model::{Action, ClusterModel, internal::dropping_hopeless};
 use crate::scenario::{Property, Scenario, Sought};
 use crate::search::Marks;
 
@@ -61,6 +60,8 @@ pub(crate) enum Aim {
 pub(crate) struct Question<'a> {
     pub(crate) scenario: &'a Scenario,
     pub(crate) tasks: Vec<Task>,
+    /// The placements for lemmas, if the check may use any.
+    pub(crate) lemma_placements: Option<Placed>,
     /// Lines of `[outcomes]`, each with a property that rules it out.
     pub(crate) lemmas: Vec<(Sought, Property)>,
     pub(crate) aim: Aim,
@@ -106,6 +107,7 @@ impl<'a> Question<'a> {
         Question {
             scenario,
             tasks: Vec::new(),
+            lemma_placements: None,
             lemmas: Vec::new(),
             aim: Aim::Verdicts,
             deadline,
@@ -143,23 +145,6 @@ impl<'a> Question<'a> {
                 self.tasks.push(task);
             }
         }
-    }
-
-    /// Adds a task in each placement for each property that rules out a line of `[outcomes]`.
-    pub(crate) fn ask_lemmas(&mut self, placed: &Placed) -> Result<(), ModelError> {
-        for (line, claim) in self.scenario.outcomes().iter().enumerate() {
-            let Some(property) = ruling_out(self.scenario, &claim.outcome) else { continue };
-            self.lemmas.push((Sought::Line(line), property));
-            let (pass, goal) = (Pass::Lemma(property), Goal::Lemma(property));
-            if self.tasks_in(pass).next().is_some() {
-                continue;
-            }
-            for (place, model) in placed.asking(property)?.in_order().into_iter().enumerate() {
-                let task = Task::with_goals(pass, model.clone(), vec![goal]);
-                self.tasks.push(Task { is_further_placement: place > 0, ..task });
-            }
-        }
-        Ok(())
     }
 
     /// Lets all runs begin with `past`.

@@ -4,7 +4,7 @@
 
 use super::budgets::{FIRST_BUDGET, GROWTH, QUICK_BUDGET, QUICK_EFFORT, UNLIMITED, cost, effort};
 use super::goal::Goal;
-use super::question::{Aim, Question, Task};
+use super::question::{Aim, Pass, Question, Task};
 use super::record::Plan;
 use super::storage::Storage;
 use super::turn::Mode::{self, Bounded, OtherEngine, Saved, Suite, Unreduced, Usual};
@@ -110,6 +110,10 @@ impl Question<'_> {
     /// The next search of `task` in this round, and the goals that want it.
     pub(crate) fn next(&self, task: &Task, (phase, budget): Round) -> Option<(Plan, Vec<Goal>)> {
         if phase == Opening && !self.has_opening(task) {
+            return None;
+        }
+        // A lemma without a budget could take all the time of its lines.
+        if phase == Last && matches!(task.pass, Pass::Lemma(_)) {
             return None;
         }
         let mode = self.mode(task);

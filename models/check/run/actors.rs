@@ -9,6 +9,7 @@ use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
 use crate::check::choose::question::{Pass, Question, Task};
 use crate::check::choose::record::{Run, Search};
+use crate::cluster_model::internal::without_owed_read;
 use crate::cluster_model::{Action, ClusterModel, ModelError};
 use crate::properties::UserProperty;
 use crate::search::Progress;
@@ -36,7 +37,11 @@ impl Question<'_> {
             }
             for own in liveness {
                 let pass = Pass::Eventually(own.name);
-                self.tasks.push(Task::with_goals(pass, model.clone(), vec![goal_of(own)]));
+                self.tasks.push(Task::with_goals(
+                    pass,
+                    without_owed_read(model.clone()),
+                    vec![goal_of(own)],
+                ));
             }
         }
         Ok(placed)

@@ -5,6 +5,7 @@ use super::searches::Searcher;
 use crate::check::CheckError;
 use crate::check::choose::budgets::UNLIMITED;
 use crate::check::choose::goal::Goal;
+use crate::check::choose::lemmas::ruling_out;
 use crate::check::choose::question::{Aim, Pass, Question, Task};
 use crate::check::choose::record::{End, Plan, Record, Search};
 use crate::check::choose::schedule::Round;
@@ -12,7 +13,9 @@ use crate::check::choose::storage::{OtherEngine, Storage};
 use crate::check::choose::turn::Phase;
 use crate::check::deadline::Deadline;
 use crate::clock::Instant;
+use crate::cluster_model::ModelError;
 use crate::cluster_model::internal::from_the_start;
+use crate::scenario::Sought;
 use crate::search::{Limits, Progress, Stopped};
 use std::collections::VecDeque;
 
@@ -29,12 +32,6 @@ pub(crate) struct Callbacks<'a> {
     pub(crate) observe: &'a mut dyn FnMut(&Question<'_>, Event<'_>),
 }
 
-type Lap = (Round, fn(Pass) -> bool);
-
-fn is_lemma(pass: Pass) -> bool {
-    matches!(pass, Pass::Lemma(_))
-}
-
 impl Question<'_> {
     /// Runs the loop for a question that uses no file.
     pub(crate) fn answer(&mut self, progress: &mut dyn FnMut(&Progress) -> bool) {
@@ -44,10 +41,11 @@ impl Question<'_> {
 
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
         let mut caches = Caches::default();
-        for (round, takers) in self.laps() {
-            let mut turns = VecDeque::from_iter(0..self.tasks.len());
-            turns.retain(|index| takers(self.tasks[*index].pass));
-            turns.make_contiguous().sort_by_key(|index| !is_lemma(self.tasks[*index].pass));
+        let rounds = self.rounds();
+        // Each round, with the index of the first task that takes part.
+        let mut laps = VecDeque::from_iter(rounds.iter().map(|round| (*round, 0)));
+        while let Some((round, first)) = laps.pop_front() {
+            let mut turns = VecDeque::from_iter(first..self.tasks.len());
             let is_last = round.0 == Phase::Last || self.storage == Storage::OtherEngine;
             if is_last && self.aim != Aim::FirstRun {
                 // The other passes usually end early, and leave their share of the time to the main one.
@@ -68,23 +66,41 @@ impl Question<'_> {
                     (calls.observe)(self, Event::Searched(&self.tasks[index]));
                 }
             }
+            // The search for a line drops most runs early, so it has a round before any lemma begins.
+            if (round, first) == (rounds[1], 0) {
+                laps.push_front((round, self.tasks.len()));
+                laps.push_front((rounds[0], self.tasks.len()));
+                self.ask_lemmas()?;
+            }
         }
         Ok(())
     }
 
-    /// Each round, with the passes that take part. A lemma begins only if the opening has left a line open.
-    fn laps(&self) -> Vec<Lap> {
-        let rounds = self.rounds();
-        let mut laps: Vec<Lap> = vec![(rounds[0], |pass| !is_lemma(pass)), (rounds[0], is_lemma)];
-        for round in &rounds[1..] {
-            laps.push((*round, |_| true));
+    /// Adds a task in each placement for each property that rules out an open line of `[outcomes]`.
+    fn ask_lemmas(&mut self) -> Result<(), ModelError> {
+        let Some(placed) = self.lemma_placements.take() else { return Ok(()) };
+        for (line, claim) in self.scenario.outcomes().iter().enumerate() {
+            let is_open = self.verdict(Goal::Outcome(Sought::Line(line))).1.is_none();
+            if !is_open || self.deadline.met().is_some() {
+                continue;
+            }
+            let Some(property) = ruling_out(self.scenario, &claim.outcome) else { continue };
+            self.lemmas.push((Sought::Line(line), property));
+            let (pass, goal) = (Pass::Lemma(property), Goal::Lemma(property));
+            if self.tasks_in(pass).next().is_some() {
+                continue;
+            }
+            for (place, model) in placed.asking(property)?.in_order().into_iter().enumerate() {
+                let task = Task::with_goals(pass, model.clone(), vec![goal]);
+                self.tasks.push(Task { is_further_placement: place > 0, ..task });
+            }
         }
-        laps
+        Ok(())
     }
 
     /// Whether `task` has a run, and no search for a shorter one is due.
     fn has_final_run(&self, task: &Task, round: Round) -> bool {
-        !is_lemma(task.pass)
+        !matches!(task.pass, Pass::Lemma(_))
             && task.records.iter().any(|it| !it.runs.is_empty())
             && !self.next(task, round).is_some_and(|(_, goals)| self.is_found(goals[0]))
     }

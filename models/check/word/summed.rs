@@ -4,8 +4,10 @@ use super::conclusion::Conclusion;
 use crate::check::choose::goal::Goal;
 use crate::check::{Finding, Report, Status};
 use crate::cluster_model::{Action, ClusterModel};
+use crate::scenario::Fault;
 use crate::search::Exploration;
 use crate::trace::Trace;
+use std::collections::BTreeSet;
 use std::fmt;
 
 const OFF_THE_RUN: &str = "The values are those of the run that is shown. In other runs, the clients here \
@@ -24,8 +26,8 @@ pub(crate) struct Condition {
     /// The user's own bound, such as ` with up to 1 failed request`.
     pub(crate) scope: String,
     pub(crate) empty: Option<String>,
-    /// Whether a refused put would meet the goal, but the scenario has no cause for one.
-    pub(crate) rests_on_no_refusal: bool,
+    /// Failures of real clients that could meet the goal, each with a fault that the scenario could add.
+    pub(crate) gaps: Vec<(&'static str, Fault)>,
 }
 
 #[derive(Clone, Default)]
@@ -34,7 +36,7 @@ pub(crate) struct Summed {
     pub(crate) conclusions: Vec<Conclusion>,
     /// The checks on which the verdicts without a run rest.
     pub(crate) bases: Vec<Report>,
-    pub(crate) rests_on_no_refusal: bool,
+    pub(crate) gaps: BTreeSet<(&'static str, Fault)>,
     /// The clients' part of the bounds.
     pub(crate) clients: String,
 }
@@ -82,7 +84,7 @@ impl Report {
         let mut summed = Summed { clients, ..Summed::default() };
         for condition in conditions.iter().filter(|condition| condition.run.is_none()) {
             summed.bases.extend_from_slice(&condition.bases);
-            summed.rests_on_no_refusal |= condition.rests_on_no_refusal;
+            summed.gaps.extend(&condition.gaps);
         }
         summed.findings = conditions.iter().map(Condition::finding).collect();
         let mut report = Report::of(model, [None, None], Vec::new(), Vec::new());
@@ -100,7 +102,8 @@ impl Report {
             conclusion.remarks.push(OFF_THE_RUN.into());
             return conclusion;
         }
-        conclusion.empty = condition.empty;
+        let is_idle = || condition.bases.iter().find_map(|base| base.why_own_is_empty(goal));
+        conclusion.empty = condition.empty.or_else(is_idle);
         if let Some((limit, searched)) = condition.open {
             (conclusion.limit, conclusion.searched) = (Some(limit), Some(searched));
             return conclusion;

@@ -109,6 +109,7 @@ fn a_panic_is_a_counterexample_only_if_it_can_happen() {
     demand_text(&report, "own_code/mod.rs:");
 
     let report = tiny("").client(put_and_get).always("long", |all| all[1].is_ok()).run().unwrap();
+    assert_eq!(status(&report, "long"), Status::Refuted);
     demand_text(&report, "and a condition panics");
 }
 
@@ -117,7 +118,7 @@ fn a_guard_may_use_the_store_when_it_is_dropped() {
     struct Lock<'a>(&'a mut dyn Store);
     impl Drop for Lock<'_> {
         fn drop(&mut self) {
-            let _ = self.0.delete("lock");
+            while self.0.delete("lock").is_err() {}
         }
     }
     let report = tiny("")
@@ -127,6 +128,7 @@ fn a_guard_may_use_the_store_when_it_is_dropped() {
         })
         .then(|store| store.get("lock"))
         .always("it is free", |all| all[1] == Ok(Vec::new()))
+        .max_failures(0)
         .run()
         .unwrap();
     assert_eq!(status(&report, "it is free"), Status::Holds, "{report}");
@@ -195,6 +197,14 @@ fn not_applied_and_maybe_applied_are_told_apart() {
     let report = check(lost, Failed::NotApplied);
     assert_eq!(status(&report, "other"), Status::Holds);
     demand_text(&report, "not covered: a put that a busy or cut-off node refuses");
+}
+
+#[test]
+fn a_get_in_doubt_is_named_as_a_gap() {
+    let cluster = "cluster = { nodes = 2, n = 1, r = 1, w = 1 }\nfaults = { down = [0] }";
+    let application = Application::on(cluster).unwrap().client(|store| store.get("k"));
+    let report = application.always("it succeeds", |all| all[0].is_ok()).run().unwrap();
+    demand_text(&report, "not covered: a get that fails because only fallbacks have answered");
 }
 
 #[test]
