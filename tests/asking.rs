@@ -208,7 +208,12 @@ fn an_impossible_setup_is_a_verdict_only_in_a_built_in_scenario() {
     let output = check("check models/scenarios/topic --json");
     assert_eq!((output.status.code(), out(&output).lines().count()), (Some(1), 2));
     assert!(out(&output).contains("\"impossible-setup\""));
+    let output = check("check models/scenarios/topic --spill states");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(out(&output).contains("NOT AS EXPECTED in a:"), "{output:?}");
+    assert!(out(&output).contains("no-lost-write holds"), "{output:?}");
     assert_eq!(check("check mine").status.code(), Some(64));
+    assert_eq!(check("check mine --spill states").status.code(), Some(64));
 }
 
 #[test]

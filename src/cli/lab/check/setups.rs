@@ -71,6 +71,9 @@ pub(super) fn print(
     stuck: &BTreeMap<usize, StuckSetup>,
     parts: &[Option<Part>],
 ) -> anyhow::Result<()> {
+    if args.large.is_silent() {
+        return Ok(());
+    }
     for (place, one) in stuck {
         if args.json {
             let mut line = one.json();

@@ -5,6 +5,7 @@
 mod team;
 
 use super::progress::Meters;
+use super::setups::StuckSetup;
 use super::{CheckArgs, Interim, OnReport, status};
 use crate::lab::INCONCLUSIVE;
 use crate::{BAD_USAGE, say_error, tell};
@@ -117,7 +118,7 @@ impl Large {
             let meters =
                 if self.is_silent() { Meters::none() } else { Meters::new(scenarios.len()) };
             let mut reports = Vec::new();
-            for named in scenarios {
+            for (place, named) in scenarios.iter().enumerate() {
                 let meter = meters.start(&named.name);
                 let mut check =
                     Check::new(&named.scenario).options(&args.options()).on_disk(folder);
@@ -128,8 +129,17 @@ impl Large {
                 let check = check.progress(|progress| meter.show(progress));
                 let which = (named, scenarios.len());
                 let report = status::during(check, Check::run, args, which, &meters, interim);
-                let report: Report = report.with_context(|| named.name.clone())?;
                 meter.finish();
+                if let Err(error) = &report
+                    && let Some(stuck) = StuckSetup::behind(error, args, named)
+                {
+                    interim.stuck.lock().expect("no thread panics here").insert(place, stuck);
+                    if args.fail_fast {
+                        break;
+                    }
+                    continue;
+                }
+                let report: Report = report.with_context(|| named.name.clone())?;
                 meters.hidden(|| tell(named, &report))?;
                 // Decide from the report whether Ctrl-C stopped the search. All workers have the
                 // same report, but the signal may not have reached all of them yet.
