@@ -187,6 +187,13 @@ fn a_cause_names_the_fallback_that_refused() {
 }
 
 #[test]
+fn without_fallbacks_a_get_of_all_replicas_is_unavailable_while_a_dead_owner_leaves() {
+    let output = dynamo("check leave-dead-sloppy-get --with quorum=strict");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(out(&output).contains("available-reads is refuted"), "{output:?}");
+}
+
+#[test]
 fn an_impossible_setup_is_a_verdict_only_in_a_built_in_scenario() {
     let folder = tempfile::tempdir().unwrap();
     let plain = "format = 1\ncluster = { nodes = 1, n = 1, r = 1, w = 1 }\nclient = [{ steps = ['put k@0'] }]\nexpect.no-lost-write = 'holds'\n";
