@@ -55,14 +55,14 @@ fn their_runs_find_bugs_of_the_museum() {
 }
 
 #[test]
-fn the_small_scenarios_of_a_change_refute_nothing() {
+fn the_small_scenarios_refute_nothing() {
     let mut small = dynamo_models::analyses::families::internal::draws(1);
-    small.retain(|it| {
-        ["between-changes", "removed-contact", "dead-member", "cut-off-member", "open-put"]
-            .iter()
-            .any(|kind| it.name().starts_with(kind))
+    small.retain(|draw| {
+        let name = draw.name();
+        let (kind, _) = name.rsplit_once('-').unwrap();
+        kind != "pairs" && FAMILIES.iter().all(|family| family.name != kind)
     });
-    assert_eq!(small.len(), 86);
+    assert_eq!(small.len(), 146);
     for draw in small.iter().step_by(if crate::is_thorough() { 1 } else { 9 }) {
         let sample = draw.sample();
         assert!(sample.refuted.is_none() && sample.steps > 5 * sample.runs, "{}", draw.name());

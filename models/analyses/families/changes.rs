@@ -1,7 +1,7 @@
-//! Generates small scenarios in which a request meets a layout change at a bad moment.
+//! Generates small scenarios in which a request meets a layout change or a recovery at a bad moment.
 //!
 //! The large scenarios almost never get there, because a request must stay open while several stages
-//! pass. These begin in the middle of a change, and have few requests. Their runs are
+//! pass. These begin in the middle of the change or the recovery, and have few requests. Their runs are
 //! short and share most steps, so each scenario gets hundreds of them.
 
 use super::{Rng, Sample, guarantees};
@@ -26,9 +26,9 @@ pub(super) struct Kind {
     /// Choices of the first N, R and W.
     quorums: &'static [[u8; 3]],
     /// Choices of the commands. `A` to `D` are the founders, from a random one on. `J` is a node that joins.
-    /// `Q` stands for a new N, R and W, with which a put needs each founder.
+    /// `Q` stands for a new N, R and W, with which a put needs each founder. An empty choice has no operator.
     orders: &'static [&'static str],
-    /// Choices of the setup's steps.
+    /// Choices of the setup's steps, with the same names for nodes.
     setups: &'static [&'static str],
     /// For each client, choices of its requests. They go to one node, unless they name another. `K` and `L` are two keys.
     scripts: &'static [&'static [&'static str]],
@@ -50,7 +50,7 @@ const USUAL: Kind = Kind {
     founders: 3,
     quorum: "strict",
     quorums: &[],
-    orders: &[],
+    orders: &[""],
     setups: &[],
     scripts: &[],
     contacts: &["A"],
@@ -133,6 +133,64 @@ pub(super) const KINDS: &[Kind] = &[
         may_fail: true,
         ..USUAL
     },
+    // A change must end without its dead member, wherever the hints for that member are.
+    Kind {
+        name: "dead-member-at-the-end",
+        runs: 2,
+        founders: 4,
+        quorum: "sloppy",
+        quorums: &[[2, 1, 2], [3, 2, 2]],
+        orders: &[
+            "leave B@A,down C@A",
+            "leave D@A,down C@A",
+            "leave C@A,down C@A",
+            "join J@A,down C@A",
+        ],
+        setups: &["call 0,call 0,order 0,order 0,settled"],
+        scripts: &[&["put K,put L,get K"]],
+        extras: &["faults.down = [C]", "faults.down = [C]\nbatches = 'small'"],
+        may_fail: true,
+        ..USUAL
+    },
+    // A blocking read repair writes to both layouts, and must ask again the nodes that catch up.
+    Kind {
+        name: "blocking-get",
+        scenarios: 12,
+        quorums: &[[2, 1, 2], [1, 1, 1]],
+        orders: &["join J@A", "leave C@A", "Q@A"],
+        setups: &["call 0,order 0"],
+        scripts: &[&["put K,get K,get K,get K,get K"]],
+        contacts: &["A", "B"],
+        extras: &["cluster.read-repair = 'blocking'"],
+        ..USUAL
+    },
+    // A put meets the sweep of the counters after a crash has lost a buffered put.
+    Kind {
+        name: "half-swept",
+        scenarios: 8,
+        runs: 10,
+        founders: 2,
+        quorums: &[[2, 1, 2]],
+        setups: &["call 0,call 0,flush A,call 0,crash A,recover A"],
+        scripts: &[&[
+            "put K,put L,put L,put-blind L,put-blind L",
+            "put K,put L,put K,put-blind K,put-blind K",
+        ]],
+        extras: &["batches = 'small'\ncluster.durability = 'buffered'\nfaults.crashes = 1"],
+        may_fail: true,
+        ..USUAL
+    },
+    // A node has restarted beside a dead neighbour, and is in doubt about its disk. A quorum is up.
+    Kind {
+        name: "in-doubt",
+        scenarios: 16,
+        runs: 10,
+        quorums: &[[3, 2, 2]],
+        setups: &["call 0,crash B,crash A,recover A,verify A"],
+        scripts: &[&["put K,put K"]],
+        extras: &["batches = 'small'\nfaults.crashes = 2\nfaults.disk-check = 'on'"],
+        ..USUAL
+    },
 ];
 
 impl Kind {
@@ -153,7 +211,7 @@ impl Kind {
             let new_r = 1 + (usize::from(r) + place) % founders;
             orders.push(order.replace('Q', &format!("replication {founders} {new_r} {founders}")));
         }
-        let setup = Vec::from_iter(rng.one_of(self.setups).split(','));
+        let setup = Vec::from_iter(rng.one_of(self.setups).split(',').map(with_nodes));
         let mut clients = String::new();
         for choices in self.scripts {
             let (script, key) = (rng.one_of(choices), rng.one_of(&["a", "b", "c", "d"]));
@@ -168,11 +226,15 @@ impl Kind {
             }
             clients += &format!("[[client]]\nsteps = {steps:?}\n");
         }
-        let extra = with_nodes(rng.one_of(self.extras));
+        let mut extra = with_nodes(rng.one_of(self.extras));
+        if !chosen.is_empty() {
+            extra +=
+                &format!("\nmembership = {{ founders = {founders}, operators = [{orders:?}] }}");
+        }
         let text = format!(
             "format = 1\ntitle = 'Generated: {name} {seed}'\nsetup = {setup:?}\n\
-             cluster = {{ nodes = {nodes}, n = {n}, r = {r}, w = {w}, quorum = '{quorum}', anti-entropy = 'off', partitions = 5 }}\n\
-             membership = {{ founders = {founders}, operators = [{orders:?}] }}\n{extra}\n{clients}"
+             cluster.nodes = {nodes}\ncluster.n = {n}\ncluster.r = {r}\ncluster.w = {w}\ncluster.quorum = '{quorum}'\n\
+             cluster.anti-entropy = 'off'\ncluster.partitions = 5\n{extra}\n{clients}"
         );
         let scenario = Scenario::parse(&text, name).expect("a kind writes valid scenarios");
         let mut scenario = guarantees::expecting(scenario);

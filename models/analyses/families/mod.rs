@@ -6,8 +6,8 @@
 //! guarantee (`guarantees.rs`).
 //!
 //! The families are designed to run the branches of the protocol code that hand-written scenarios
-//! miss (`reports/mutation.md`). `changes.rs` adds small scenarios for the races of a layout change,
-//! and `pairs.rs` for one procedure after another. `internal.rs` lists all generated scenarios for the command.
+//! miss (`reports/mutation.md`). `changes.rs` adds small scenarios for the races of a layout change
+//! or a recovery, and `pairs.rs` for one procedure after another. `internal.rs` lists all generated scenarios for the command.
 
 mod changes;
 mod guarantees;

@@ -41,6 +41,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "refill-progress-is-durable-before-its-pages",
             "counters-go-on-after-a-lost-buffer",
             "sessions-go-on-after-a-lost-buffer",
+            "only-the-counter-under-the-sweep-is-distrusted",
         ],
     ),
     (
@@ -62,6 +63,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "a-neighbour-answers-with-its-own-mark",
             "timers-are-not-set-again-after-the-last-answer",
             "a-late-neighbour-is-taken-for-an-old-version",
+            "a-node-in-doubt-asks-only-when-it-sends",
+            "a-put-in-doubt-goes-to-the-unheard",
         ],
     ),
     (
@@ -112,6 +115,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "a request fails or waits although it could succeed",
         &[
             "the-next-node-on-the-ring-stands-in",
+            "a-confirmation-is-repeated-only-to-who-was-read",
+            "a-fallback-that-gains-the-key-mislays-its-put",
+            "an-heir-stands-in-within-both-quorums",
             "a-new-disk-refuses-every-session",
             "a-put-that-comes-home-is-refused",
             "who-has-caught-up-is-not-asked-again",
@@ -259,6 +265,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         "a change is refused, never ends, or leads to another layout than was asked for",
         &[
             "a-change-waits-for-the-hint-of-a-dead-owner",
+            "a-leaver-waits-until-it-has-no-hint",
             "the-last-declaration-heard-wins",
             "r-limits-every-declaration",
             "a-join-forgets-r-and-w",
