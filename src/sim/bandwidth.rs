@@ -30,14 +30,15 @@ impl Bandwidth {
     }
 
     /// Queues a datagram on both the sender's and the receiver's link. Returns the time at which it
-    /// has passed both links, or `None` if a queue is full.
+    /// has passed both links, or `None` if a queue is full. The links have `rate_share` of their rate.
     pub(super) fn pass(
         &mut self,
         (from, to): (Place, Place),
         bytes: usize,
+        rate_share: f64,
         now: Time,
     ) -> Option<Time> {
-        let takes_ms = (bytes + HEADER_BYTES) as f64 / self.bytes_per_ms;
+        let takes_ms = (bytes + HEADER_BYTES) as f64 / (self.bytes_per_ms * rate_share);
         let full = now.after_ms(QUEUE_MS.max(MIN_QUEUE_BYTES / self.bytes_per_ms));
         let mut passed = now;
         for (place, queues) in [(from, &mut self.outgoing), (to, &mut self.incoming)] {
@@ -59,7 +60,7 @@ mod tests {
         // At 8 Mbit/s, each datagram of this test occupies a link for 1 ms.
         let (mut links, now) = (Bandwidth::new(8.0, 3), Time::default());
         let mut pass = |from, to| {
-            let passed = links.pass((Place::Node(from), Place::Node(to)), 958, now);
+            let passed = links.pass((Place::Node(from), Place::Node(to)), 958, 1.0, now);
             passed.map(|passed| passed.ms().round() as u32)
         };
         assert!((1..=51).all(|number| pass(number % 2, 2) == Some(number)));

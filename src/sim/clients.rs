@@ -108,14 +108,11 @@ impl World {
         let is_blind = matches!(task, Task::Blind | Task::Probe(_));
         let known = if is_blind { None } else { memory.context.take() };
         let (context, read) = known.map_or((None, vec![]), |(context, read)| (Some(context), read));
+        let large = self.writers.as_ref().and_then(|writers| writers.large_bytes(self.asked));
         let value = (task != Task::Delete).then(|| {
-            let name = format!("{}", self.asked);
-            Value(
-                name.bytes()
-                    .chain(std::iter::repeat(b'.'))
-                    .take(self.setup.load.value_bytes as usize)
-                    .collect(),
-            )
+            let mut bytes = self.asked.to_string().into_bytes();
+            bytes.resize(large.unwrap_or(self.setup.load.value_bytes) as usize, b'.');
+            Value(bytes)
         });
         let operation = Operation::Put { context, value: value.clone() };
         self.ask(client, key, task, operation, |world, id| {

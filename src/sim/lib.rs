@@ -11,7 +11,7 @@
 //! | `setup`, `simulation`, `check` | the file that describes what to simulate, and its checks |
 //! | `world`, `queue` | the state of a run, and its event loop |
 //! | `host`, `driver`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
-//! | `network`, `bandwidth`, `places` | links, addresses, and the datagrams on their way |
+//! | `network`, `bandwidth`, `unsteady`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
 //! | `operator` | joins, leaves, replacements, and changes of N, R and W |
@@ -63,6 +63,7 @@ mod steady;
 pub mod stepped;
 mod sum;
 mod sweep;
+mod unsteady;
 mod world;
 
 pub use judge::{Judgement, judgement};

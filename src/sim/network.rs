@@ -3,6 +3,7 @@
 
 use super::queue::Time;
 use super::setup::{Link, Setup};
+use super::unsteady::{LinkBounds, LinkConditions};
 use anyhow::Result;
 use dynamo_latency::{Draws, Latency};
 use dynamo_shell::leg::Leg;
@@ -20,6 +21,10 @@ pub(super) struct Network {
     /// The links that are blocked for a while (clogged), as ((sender, receiver), end time).
     /// Messages on such a link are delayed until the end time.
     clogs: Vec<((u32, u32), Time)>,
+    /// `None` if the links do not change, or the faults have ended.
+    bounds: Option<LinkBounds>,
+    /// The drawn conditions, which replace `usual` and `others`.
+    conditions: Option<LinkConditions>,
 }
 
 #[derive(Clone, Debug)]
@@ -41,7 +46,7 @@ struct Cut {
 }
 
 impl Network {
-    pub(super) fn new(setup: &Setup) -> Result<Network> {
+    pub(super) fn new(setup: &Setup, bounds: Option<LinkBounds>) -> Result<Network> {
         let network = &setup.network;
         let class = |latency: &Latency, loss| -> Result<Class> {
             let legs = latency.legs(&setup.folder)?.map(Draws::new);
@@ -58,7 +63,21 @@ impl Network {
             longest: setup.timers.reap_ms as f64,
             cuts: Vec::new(),
             clogs: Vec::new(),
+            bounds,
+            conditions: None,
         })
+    }
+
+    /// Draws new conditions for changing links, if the present ones have ended.
+    pub(super) fn change_links(&mut self, now: Time, random: &mut Xoshiro256PlusPlus) {
+        if self.conditions.is_none_or(|conditions| conditions.until <= now) {
+            self.conditions = self.bounds.map(|bounds| bounds.draw(now, random));
+        }
+    }
+
+    /// The share of `network.mbit` that a link carries now.
+    pub(super) fn rate_share(&self) -> f64 {
+        self.conditions.map_or(1.0, |conditions| conditions.rate_share)
     }
 
     /// Returns the arrival times of a message that is sent now. There are two if the message is
@@ -82,15 +101,20 @@ impl Network {
         // does not change all later random choices. That helps to shrink a failing run.
         let clogged = self.clogs.iter().filter(|(link, _)| *link == (from, to));
         let free = clogged.map(|(_, until)| *until).max().unwrap_or(now);
+        let loss = self.conditions.map_or(class.loss, |conditions| conditions.loss);
         let mut copy = |chance: f64| {
-            let (comes, ms) = (uniform(random) < chance, class.legs[leg as usize].next(random));
+            let comes = uniform(random) < chance;
+            let ms = match self.conditions {
+                Some(conditions) => conditions.latency_ms(random),
+                None => class.legs[leg as usize].next(random),
+            };
             let arrival = now.max(free).after_ms(ms);
             // Drop a message that would take longer than `reap-ms`. Tombstone removal is safe only
             // if no message is delayed that long.
             let lives = arrival <= now.after_ms(self.longest);
             (comes && lives).then_some(arrival)
         };
-        let first = copy(1.0 - class.loss);
+        let first = copy(1.0 - loss);
         let second = if self.duplicate > 0.0 { copy(self.duplicate) } else { None };
         // A message that was lost does not arrive as a duplicate either.
         [first, second.filter(|_| first.is_some())]
@@ -120,6 +144,7 @@ impl Network {
     pub(super) fn mend(&mut self) {
         self.cuts.clear();
         self.clogs.clear();
+        (self.bounds, self.conditions) = (None, None);
     }
 
     pub(super) fn become_reliable(&mut self) {

@@ -136,7 +136,7 @@ impl World {
     /// passed both, or `None` if a full queue drops it.
     fn pass_links(&mut self, ends: (Place, Place), bytes: usize) -> Option<Time> {
         let Some(bandwidth) = &mut self.bandwidth else { return Some(self.now) };
-        let passed = bandwidth.pass(ends, bytes, self.now);
+        let passed = bandwidth.pass(ends, bytes, self.network.rate_share(), self.now);
         match passed {
             Some(_) if self.has_ended => self.counters.add("link-bytes-after-the-load", bytes),
             Some(_) => self.counters.add("link-bytes", bytes),
@@ -148,6 +148,7 @@ impl World {
     /// Sends a datagram through the network, which delivers it once, twice or never.
     pub(super) fn carry(&mut self, from: Place, datagram: Datagram) {
         let Datagram { to, leg, bytes } = datagram;
+        self.network.change_links(self.now, &mut self.random.network);
         let Some(passed) = self.pass_links((from, Place::of(to)), bytes.len()) else { return };
         let (sent, random) = (self.now, &mut self.random.network);
         let arrivals = match (from, Place::of(to)) {

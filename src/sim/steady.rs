@@ -1,11 +1,14 @@
 //! The table `[steady]`: clients that go on writing after the last fault. `backlog.rs` checks that
 //! the background work ends meanwhile.
 
+use super::check::within;
 use super::judge::name_of;
 use super::load::Task;
 use super::network::pick;
 use super::setup::Setup;
+use super::unsteady::LinkBounds;
 use anyhow::{Context as _, Result, ensure};
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -17,6 +20,18 @@ use std::sync::Arc;
 pub struct Steady {
     /// The keys that the clients write.
     pub writes: WritePattern,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    large: Option<LargeValues>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) links: Option<LinkBounds>,
+}
+
+/// A second size of values, beside `load.value-bytes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+struct LargeValues {
+    bytes: u32,
+    one_in: u32,
 }
 
 /// The keys of a steady load.
@@ -45,7 +60,11 @@ impl Steady {
             f64::from(load.keys) >= needed,
             "[steady] would run out of new keys; raise load.keys to {needed}, or lower settle-ms"
         );
-        Ok(())
+        if let Some(large) = self.large {
+            within("steady.large.bytes", large.bytes, 0, MAX_VALUE_BYTES as u32)?;
+            within("steady.large.one-in", large.one_in, 1, u32::MAX)?;
+        }
+        self.links.map_or(Ok(()), |links| links.check(setup))
     }
 }
 
@@ -62,6 +81,7 @@ pub(super) enum Period {
 #[derive(Clone, Debug)]
 pub(super) struct Writers {
     pattern: WritePattern,
+    large: Option<LargeValues>,
     pub(super) period: Period,
     /// The numbers of all keys, in the order of their names.
     ascending: Arc<[u32]>,
@@ -75,10 +95,16 @@ impl Writers {
         ascending.sort_by_cached_key(|key| name_of(*key));
         Ok(Writers {
             pattern: steady.writes,
+            large: steady.large,
             period: Period::Faults,
             ascending: ascending.into(),
             per_second: setup.load.rate.unwrap_or(1.0).ceil() as usize,
         })
+    }
+
+    /// Returns the size of the value with this number, if it is a large one.
+    pub(super) fn large_bytes(&self, number: u64) -> Option<u32> {
+        self.large.filter(|large| number.is_multiple_of(large.one_in.into())).map(|large| large.bytes)
     }
 
     /// Returns the task with this number, and its key.

@@ -210,7 +210,7 @@ impl Prepared {
             config: Arc::new(simulation.config()?),
             changes: simulation.changes.clone().unwrap_or_default(),
             levels: simulation.levels()?,
-            network: Network::new(setup)?,
+            network: Network::new(setup, simulation.steady.and_then(|steady| steady.links))?,
             load: Load::new(setup)?,
             writers: simulation.steady.map(|steady| Writers::new(steady, setup)).transpose()?,
             client_link: Draws::new(setup.network.client.delay(&setup.folder)?),

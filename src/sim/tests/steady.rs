@@ -17,6 +17,9 @@ const JOBS: [(&str, u32, &str); 5] = [
     ("rebuild", 3, "faults.events = [{ crash = 1, at-ms = 2900, for-ms = 100 }]"),
 ];
 
+/// Seeds that every sample includes. Seed 14 fails if writes do not pay for their share of an index rebuild.
+const PINNED: [u64; 1] = [14];
+
 /// Any 20 seeds in a row have each job under each load.
 fn draw(seed: u64) -> String {
     let random = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
@@ -32,9 +35,15 @@ fn draw(seed: u64) -> String {
     };
     // With a long pause between their batches, scans are slower than these few clients.
     let pause_ms = [5, 1_000][random.random_range(0..2)];
+    let commit_ms = [0, 2, 5][random.random_range(0..3)];
+    // Siblings of this size would exceed the link.
+    let large = if writes == "hot" { bytes } else { [bytes, 40_000][random.random_range(0..2)] };
+    let max_latency_ms = [one_way_ms, 40][random.random_range(0..2)];
     format!(
         "title = '{job}'\nnodes = {nodes}\nsettle-ms = 90000\ncluster = {{ n = 3, r = 2, w = 2 }}\n\
          network.latency.constant = {one_way_ms}\ntimers.settle-ms = {pause_ms}\nsteady.writes = '{writes}'\n{last}\n\
+         machines.commit.constant = {commit_ms}\nsteady.large = {{ bytes = {large}, one-in = 41 }}\n\
+         steady.links = {{ every-ms = 700, max-latency-ms = {max_latency_ms}, max-loss-percent = 1, max-late-percent = 5 }}\n\
          load = {{ clients = 500, rate = {rate}, value-bytes = {bytes}, keys = {}, duration-ms = 3000, contact = 'owner' }}",
         100 * rate
     )
@@ -67,7 +76,7 @@ fn failure(text: &str, seed: u64) -> Option<String> {
 #[test]
 fn background_work_ends_while_clients_write() {
     let seeds = if dynamo_sample::is_whole() { 1_000 } else { crate::sample(12, 200) };
-    for seed in 0..seeds {
+    for seed in (0..seeds).chain(PINNED.into_iter().filter(|seed| *seed >= seeds)) {
         assert_eq!(failure(&draw(seed), seed), None, "seed {seed}:\n{}", draw(seed));
     }
 }
@@ -117,6 +126,9 @@ fn a_steady_load_must_be_able_to_go_on() {
         ("rate = 30,", "", "set load.rate"),
         ("keys = 3000", "keys = 2789", "raise load.keys to 2790"),
         ("clients = 500", "requests = 500", "remove load.requests"),
+        ("one-in = 41", "one-in = 0", "steady.large.one-in is 0"),
+        ("every-ms = 700", "every-ms = 0", "steady.links.every-ms is 0"),
+        ("max-late-", "max-slowdown-", "set network.mbit"),
         ("'hot'", "'warm'", ":7: unknown variant `warm`"),
     ] {
         let said = read(&draw(3).replace(old, new)).unwrap_err();
