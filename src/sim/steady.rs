@@ -104,7 +104,9 @@ impl Writers {
 
     /// Returns the size of the value with this number, if it is a large one.
     pub(super) fn large_bytes(&self, number: u64) -> Option<u32> {
-        self.large.filter(|large| number.is_multiple_of(large.one_in.into())).map(|large| large.bytes)
+        self.large
+            .filter(|large| number.is_multiple_of(large.one_in.into()))
+            .map(|large| large.bytes)
     }
 
     /// Returns the task with this number, and its key.

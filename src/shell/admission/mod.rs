@@ -11,7 +11,7 @@
 //!   that the work finishes under any load. The bound is higher during a layout change, because no
 //!   copy is missing then.
 //!
-//! The time that a request needs to travel between the members is no sign of load, and does not count.
+//! The time that a request needs to travel to its own replicas is no sign of load, and does not count.
 //!
 //! Both mechanisms only refuse, delay or drop work, which the checked model allows at any time.
 //! `large.rs` also limits the bytes in progress.
@@ -45,6 +45,9 @@ const LATENCIES_A_PAUSE: u32 = 4;
 /// total must stay below 3 s, the export's default timeout.
 const MAX_PAUSE_IN_CHANGE: Duration = Duration::from_millis(200);
 
+/// Beside background work, the usual latency follows the mean over this many windows: about a minute.
+const AGING_WINDOWS: u32 = 512;
+
 /// The node limits concurrent requests per group of keys, and this is the number of groups. A key's
 /// hash selects its group. When a hot key is throttled, so are the other keys in its group.
 const KEY_GROUPS: u32 = 1024;
@@ -71,25 +74,25 @@ struct Window {
     /// the target latency, because the latency of a request that timed out does not measure the
     /// load.
     latencies: Duration,
+    /// The sum of the latencies that distance explains.
+    travel: Duration,
     has_bulk: bool,
 }
 
 #[derive(Debug)]
 pub(crate) struct Admission {
     target: Duration,
-    /// The round trip to the farthest member, without queues.
-    pub(crate) distance: Duration,
     waiting: BTreeMap<RequestId, Waiting>,
     of_address: BTreeMap<SocketAddr, usize>,
     of_group: Vec<u16>,
     pub(crate) large: LargeRequests,
     window: Window,
-    /// A moving average of the request latency while no background work runs.
+    /// A moving average of the request latency that background work does not explain.
     usual: Option<Duration>,
     /// Whether the node answered at least `MIN_ANSWERS` requests in the last window.
     pub(crate) has_clients: bool,
     /// Whether a layout change or its cleanup is in progress, and no member is declared down. Puts
-    /// are slower then, so their latency must not be included in the average `usual`.
+    /// are slower then, so the change counts as background work.
     pub(crate) is_changing: bool,
     pub(crate) allowance: usize,
     pub(crate) pause: Duration,
@@ -103,7 +106,6 @@ impl Admission {
     pub(crate) fn new(request_timeout: Duration) -> Admission {
         Admission {
             target: request_timeout / 20,
-            distance: Duration::ZERO,
             waiting: BTreeMap::new(),
             of_address: BTreeMap::new(),
             of_group: vec![0; KEY_GROUPS as usize],
@@ -151,19 +153,19 @@ impl Admission {
         Vec::from_iter(self.waiting.keys().copied()).into_iter().for_each(|id| _ = self.end(id));
     }
 
-    /// Whether the allowance is at its lower end. A window with few answers raises it by one step.
-    pub(crate) fn is_throttled(&self) -> bool {
-        self.allowance <= 4 * MIN_ALLOWANCE
+    /// Whether a lower allowance could hardly shorten the queues: few requests are in progress, or the
+    /// allowance is at its lower end. A window with few answers raises it by one step.
+    pub(crate) fn is_calm(&self) -> bool {
+        self.waiting.len() <= MIN_ALLOWANCE || self.allowance <= 4 * MIN_ALLOWANCE
     }
 
-    /// The latency that distance explains. A forwarded put needs two round trips. A request that
-    /// takes four fifths of its timeout is slow at any distance.
-    fn travel_time(&self) -> Duration {
-        (2 * self.distance).min(15 * self.target)
-    }
-
-    pub(crate) fn answered(&mut self, latency: Duration) {
-        let target = self.target + self.travel_time();
+    /// Records an answer. `distance` is the round trip to its farthest replica, without queues.
+    pub(crate) fn answered(&mut self, latency: Duration, distance: Duration) {
+        // A forwarded put needs two round trips. A request that takes four fifths of its timeout is
+        // slow at any distance.
+        let travel = (2 * distance).min(15 * self.target);
+        let target = self.target + travel;
+        self.window.travel += travel;
         self.window.answers += 1;
         self.window.slow += u32::from(latency > target);
         self.window.latencies += latency.min(target);
@@ -203,11 +205,19 @@ impl Admission {
             true => MIN_PAUSE.max(self.pause * 2),
             false => self.pause.saturating_sub(MIN_PAUSE.max(self.pause / 16)),
         };
-        let work_time = mean.unwrap_or_default().saturating_sub(self.travel_time());
+        let work_time =
+            mean.unwrap_or_default().saturating_sub(window.travel / window.answers.max(1));
         let bound = if self.is_changing { work_time * LATENCIES_A_PAUSE } else { MAX_PAUSE };
-        self.pause = pause.min(bound.clamp(MAX_PAUSE, MAX_PAUSE_IN_CHANGE));
-        if let Some(mean) = mean.filter(|_| !has_bulk) {
+        let bound = bound.clamp(MAX_PAUSE, MAX_PAUSE_IN_CHANGE);
+        self.pause = pause.min(bound);
+        let Some(mean) = mean else { return };
+        if !has_bulk {
             self.usual = Some((self.usual.unwrap_or(mean) * 7 + mean) / 8);
+        } else if self.pause == bound || Some(mean) < self.usual {
+            // Routes and loads change during long work. A latency that the longest pause does not
+            // lower has another cause, and must not hold the work back for good.
+            self.usual =
+                Some((self.usual.unwrap_or_default() * (AGING_WINDOWS - 1) + mean) / AGING_WINDOWS);
         }
     }
 }
@@ -225,8 +235,18 @@ mod tests {
         latency_ms: u64,
         has_bulk: bool,
     ) -> (usize, Duration) {
+        serve_at(Duration::ZERO, node, answers, latency_ms, has_bulk)
+    }
+
+    fn serve_at(
+        distance: Duration,
+        node: &mut Admission,
+        answers: u32,
+        latency_ms: u64,
+        has_bulk: bool,
+    ) -> (usize, Duration) {
         for _ in 0..40 {
-            (0..answers).for_each(|_| node.answered(Duration::from_millis(latency_ms)));
+            (0..answers).for_each(|_| node.answered(Duration::from_millis(latency_ms), distance));
             node.window.has_bulk = has_bulk;
             node.adjust(node.window.began + WINDOW);
         }
@@ -258,13 +278,23 @@ mod tests {
     }
 
     #[test]
+    fn the_usual_latency_follows_a_lasting_change_during_bulk_work() {
+        let node = &mut Admission::new(Duration::from_secs(1));
+        serve(node, 100, 4, false);
+        let mut pauses = |latency_ms| [(); 40].map(|()| serve(node, 100, latency_ms, true).1);
+        assert!(matches!(pauses(40), [MAX_PAUSE, .., Duration::ZERO]));
+        pauses(4);
+        assert_eq!(pauses(20)[0], MAX_PAUSE);
+    }
+
+    #[test]
     fn distance_is_no_congestion() {
         let node = &mut Admission::new(Duration::from_secs(1));
-        node.distance = Duration::from_millis(150);
-        assert_eq!(serve(node, 100, 150, false), (MAX_ALLOWANCE, Duration::ZERO));
+        let far = Duration::from_millis(150);
+        assert_eq!(serve_at(far, node, 100, 150, false), (MAX_ALLOWANCE, Duration::ZERO));
         node.is_changing = true;
-        assert_eq!(serve(node, 100, 300, true), (MAX_ALLOWANCE, MAX_PAUSE));
-        assert_eq!(serve(node, 100, 351, true), (MIN_ALLOWANCE, MAX_PAUSE_IN_CHANGE));
+        assert_eq!(serve_at(far, node, 100, 300, true), (MAX_ALLOWANCE, MAX_PAUSE));
+        assert_eq!(serve_at(far, node, 100, 351, true), (MIN_ALLOWANCE, MAX_PAUSE_IN_CHANGE));
     }
 
     #[test]

@@ -131,7 +131,7 @@ impl Shell {
         self.requests[usize::from(is_put)].count(&answer);
         self.admission.large.answered(id, waiting.key_hash, &answer, self.now.at);
         if !matches!(answer, Answer::Refused(_)) {
-            self.answered.push(waiting);
+            self.answered.push((waiting, self.detector.distances.of_answer(&answer)));
         }
         let is_read = matches!(answer, Answer::Found { .. } | Answer::NotFound { .. });
         let view = self.node.view();
@@ -149,9 +149,9 @@ impl Shell {
 
     /// Records the latencies of the answers that this event-loop iteration is about to send.
     pub(super) fn measure_answers(&mut self) {
-        for Waiting { is_put, since, .. } in self.answered.drain(..) {
+        for (Waiting { is_put, since, .. }, distance) in self.answered.drain(..) {
             let latency = self.now.at.saturating_sub(since);
-            self.admission.answered(latency);
+            self.admission.answered(latency, distance);
             self.requests[usize::from(is_put)].took(latency);
         }
     }

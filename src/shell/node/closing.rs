@@ -95,7 +95,9 @@ impl Shell {
             return self.closing.unaware.clear();
         }
         self.closing.attempts += 1;
-        self.closing.next_attempt = self.now.at + PATIENCE + self.admission.distance;
+        let answering = self.closing.unaware.iter().filter(|member| !self.is_silent(**member));
+        let distance = self.detector.distances.farthest(answering);
+        self.closing.next_attempt = self.now.at + PATIENCE + distance;
         for member in self.closing.unaware.clone() {
             self.send(member, &Frame::Ping { nonce: FAREWELL });
         }

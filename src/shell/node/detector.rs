@@ -125,11 +125,7 @@ impl Shell {
         let others: BTreeMap<NodeId, String> = others.map(|it| (it.id, it.name.clone())).collect();
         let suspects: BTreeSet<NodeId> = self.node.suspects().collect();
         self.detector.silent.retain(|node, _| others.contains_key(node));
-        self.admission.distance = self
-            .detector
-            .distances
-            .farthest(others.keys().filter(|member| !self.is_silent(**member)));
-        let measures = self.detector.distances.begin_round(self.admission.is_throttled());
+        let measures = self.detector.distances.begin_round(self.admission.is_calm());
         let ping = self.detector.ping(self.now.at);
         let stride =
             if others.len() > MAX_WATCHED { others.len().div_ceil(FIRST_PINGS_A_ROUND) } else { 1 };

@@ -1,42 +1,62 @@
 //! The round trips to the other members, so that admission control can tell distance from load.
 //!
-//! Queues lengthen a round trip, so only the shortest one counts. A route can become longer too.
-//! Admission control then throttles the clients, which empties the queues. If that has not helped
-//! for some time, the node measures again.
+//! Queues lengthen a round trip, so only the shortest one counts. A route can become longer too. So the
+//! shortest round trip of each calm period replaces the older ones. A node is *calm* if it has few
+//! requests in progress, or already throttles its clients. Under other load the estimate must not
+//! rise: a longer queue would then raise the latency target, and so allow a still longer queue.
 
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::Answer;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A node with clients measures once in this many heartbeat rounds. An idle node pings anyway.
 const MEASURE_EVERY: u64 = 4;
 
-/// After this many heartbeat rounds of throttling, the node forgets its measurements.
-const FORGET_AFTER: u64 = 8;
+/// The length of a calm period, in heartbeat rounds.
+const CALM_ROUNDS: u64 = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Distances {
     shortest: BTreeMap<NodeId, Duration>,
+    /// The shortest round trips of the present calm period.
+    recent: BTreeMap<NodeId, Duration>,
     rounds: u64,
-    throttled_rounds: u64,
+    calm_rounds: u64,
 }
 
 impl Distances {
     pub(super) fn measured(&mut self, member: NodeId, round_trip: Duration) {
-        let shortest = self.shortest.entry(member).or_insert(round_trip);
-        *shortest = round_trip.min(*shortest);
+        for minima in [&mut self.shortest, &mut self.recent] {
+            let shortest = minima.entry(member).or_insert(round_trip);
+            *shortest = round_trip.min(*shortest);
+        }
     }
 
     pub(super) fn farthest<'a>(&self, members: impl Iterator<Item = &'a NodeId>) -> Duration {
         members.filter_map(|member| self.shortest.get(member)).copied().max().unwrap_or_default()
     }
 
+    /// The round trip to the farthest replica that `answer` has waited for. A failure names no replica.
+    pub(super) fn of_answer(&self, answer: &Answer) -> Duration {
+        match answer {
+            Answer::Stored { replicas }
+            | Answer::Found { replicas, .. }
+            | Answer::NotFound { replicas, .. } => {
+                self.farthest(replicas.primaries.iter().chain(&replicas.fallbacks))
+            }
+            _ => Duration::ZERO,
+        }
+    }
+
     /// Begins a heartbeat round. Returns whether a measurement is due.
-    pub(super) fn begin_round(&mut self, is_throttled: bool) -> bool {
+    pub(super) fn begin_round(&mut self, is_calm: bool) -> bool {
         self.rounds += 1;
-        self.throttled_rounds = if is_throttled { self.throttled_rounds + 1 } else { 0 };
-        if self.throttled_rounds == FORGET_AFTER {
-            *self = Distances::default();
+        self.calm_rounds = if is_calm { self.calm_rounds + 1 } else { 0 };
+        if !is_calm {
+            self.recent.clear();
+        } else if self.calm_rounds.is_multiple_of(CALM_ROUNDS) {
+            self.shortest.append(&mut self.recent);
         }
         self.rounds.is_multiple_of(MEASURE_EVERY)
     }
@@ -45,13 +65,14 @@ impl Distances {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use dynamo_protocol::message::Replicas;
 
     #[test]
-    fn a_longer_round_trip_counts_only_after_throttling_has_not_helped() {
+    fn a_longer_round_trip_counts_only_after_a_calm_period() {
         let mut distances = Distances::default();
-        let mut after = |rounds, is_throttled, round_trip_ms| {
+        let mut after = |rounds, is_calm, round_trip_ms| {
             for _ in 0..rounds {
-                if distances.begin_round(is_throttled) {
+                if distances.begin_round(is_calm) {
                     distances.measured(NodeId(1), Duration::from_millis(round_trip_ms));
                 }
             }
@@ -59,8 +80,21 @@ mod tests {
         };
         assert_eq!(after(MEASURE_EVERY, false, 1), 1);
         assert_eq!(after(100, false, 200), 1);
-        assert_eq!(after(FORGET_AFTER - 1, true, 200), 1);
+        assert_eq!(after(CALM_ROUNDS - 1, true, 200), 1);
         assert_eq!(after(1, true, 200), 200);
         assert_eq!(after(MEASURE_EVERY, false, 30), 30);
+        assert_eq!(after(2 * CALM_ROUNDS, true, 60), 60);
+    }
+
+    #[test]
+    fn a_far_member_counts_only_for_the_answers_that_waited_for_it() {
+        let mut distances = Distances::default();
+        distances.measured(NodeId(1), Duration::from_millis(1));
+        distances.measured(NodeId(2), Duration::from_millis(150));
+        for (other, ms) in [(1, 1), (2, 150)] {
+            let replicas =
+                Replicas { primaries: vec![NodeId(0), NodeId(other)], fallbacks: vec![] };
+            assert_eq!(distances.of_answer(&Answer::Stored { replicas }).as_millis(), ms);
+        }
     }
 }

@@ -11,7 +11,7 @@
 //! | `window` | congestion control |
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
-//! | `notice` | what a node tells a client beside a pong or a reply |
+//! | `notice` | a node's warnings to a client, beside a pong or a reply |
 //! | `inquiry` | requests inside a scan: pages without new keys, and parts of a comparison |
 
 pub(crate) mod cluster;

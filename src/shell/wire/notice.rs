@@ -1,4 +1,4 @@
-//! What a node tells a client before the client sends it a put.
+//! A notice warns a client of a node's state, before the client sends that node a put.
 //!
 //! A notice precedes a pong or a reply, and shares its datagram. It has the form of a reply to an
 //! id that no request has, so clients of earlier releases ignore it.

@@ -135,3 +135,44 @@ fn a_steady_load_must_be_able_to_go_on() {
         assert!(said.contains(error), "{said}");
     }
 }
+
+/// Puts of two sizes on links that change. Also returns the share of a link that one copy of the puts takes.
+fn draw_two_sizes(seed: u64) -> (String, f64) {
+    let random = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
+    let mut pick = |all: &[u32]| all[random.random_range(0..all.len())];
+    let (one_way_ms, mbit, commit_ms) = (pick(&[10, 20]), pick(&[45, 50]), pick(&[1, 2, 5]));
+    let (small, large) = (pick(&[3_000, 6_000]), pick(&[60_000, 150_000]));
+    let text = format!(
+        "nodes = 3\nsettle-ms = 30000\ncluster = {{ n = 3, r = 2, w = 2 }}\nmachines.commit.constant = {commit_ms}\n\
+         network = {{ latency.constant = {one_way_ms}, mbit = {mbit} }}\n\
+         load = {{ clients = 400, rate = 120, value-bytes = {small}, keys = 5000, duration-ms = 6000, contact.node = 0 }}\n\
+         steady.writes = 'rising'\nsteady.large = {{ bytes = {large}, one-in = 40 }}\n\
+         steady.links = {{ every-ms = 500, max-latency-ms = 20, max-slowdown-percent = 40, max-loss-percent = 1, max-late-percent = 5 }}\n"
+    );
+    (text, f64::from(117 * small + 3 * large) / f64::from(mbit * 125_000))
+}
+
+#[test]
+fn a_load_below_capacity_fills_no_queue() {
+    for seed in 0..crate::sample(8, 40) {
+        let (text, _) = draw_two_sizes(seed);
+        let outcome = read(&text).unwrap().run(seed).unwrap();
+        let counts = ["queue-full", "puts-stored"].map(|name| count(&outcome, name));
+        assert_eq!(counts, [0, outcome.requests], "seed {seed}:\n{text}");
+    }
+}
+
+/// A refill keeps the queue of background work full, so `queue-full` may count a repair here.
+#[test]
+fn a_refill_beside_puts_uses_a_quarter_of_its_link() {
+    for seed in 0..crate::sample(4, 40) {
+        let (mut text, share_of_puts) = draw_two_sizes(seed);
+        text += "faults.events = [{ erase = 2, at-ms = 5900, for-ms = 100 }]";
+        let outcome = read(&text).unwrap().run(seed).unwrap();
+        assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}:\n{text}");
+        // The load ends with the refill. By then, the node has received all puts since the start.
+        let seconds = outcome.load_ns as f64 / 1e9;
+        let share = share_of_puts * seconds / (seconds - 6.0);
+        assert!(share >= 0.25, "a share of {share:.2} with seed {seed}:\n{text}");
+    }
+}
