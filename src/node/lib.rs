@@ -12,7 +12,7 @@
 //! | [`disk`], `files`, `format`, `room` | the store: its log on a disk, its format, free space |
 //! | `watermark` | notices a store that is older than what the node has acknowledged |
 //! | `migrate`, `replace` | replace the store of an earlier version, or a damaged one |
-//! | `socket`, `sources`, `wire` | sockets of nodes and clients |
+//! | `socket`, `wire` | sockets of nodes and clients |
 //! | `config_file`, `host_names`, `hosts` | resolve the host names of the configuration file, at the start and again |
 //! | `recording` | the journal of the node's inputs, for `dynamo audit` |
 //! | [`client`] | the client library (the crate `dynamo-client`) |
@@ -45,7 +45,6 @@ mod replace;
 mod room;
 mod server;
 mod socket;
-mod sources;
 #[doc(hidden)]
 pub mod start;
 #[doc(hidden)]

@@ -150,7 +150,7 @@ impl Server {
         let about =
             About { me: me.member(started.0.id()), ..config.about(protocol, started.0.id())? };
         self.shell =
-            shell_of(config, about, self.socket.plain.udp.local_addr()?, started, self.clock.now());
+            shell_of(config, about, self.socket.udp().local_addr()?, started, self.clock.now());
         if let Some(secrets) = secrets {
             self.shell.seal(secrets.clone(), rand::random());
         }
@@ -169,9 +169,9 @@ impl Server {
         started: (Node<RecordedDisk>, Effects),
     ) -> Result<Server, NodeError> {
         let poll = Poll::new()?;
-        poll.registry().register(&mut socket.plain.udp, SOCKET, Interest::READABLE)?;
+        poll.registry().register(socket.udp_mut(), SOCKET, Interest::READABLE)?;
         let waker = Arc::new(Waker::new(poll.registry(), STOP)?);
-        let (listen, data) = (socket.plain.udp.local_addr()?, config.data.display());
+        let (listen, data) = (socket.udp().local_addr()?, config.data.display());
         tracing::info!("{} listens on {listen}, data in {data}", config.name());
         if let Some(why) = config.hides_from_others() {
             tracing::warn!("{why}");
@@ -279,7 +279,7 @@ impl Server {
         for _ in 0..MAX_BATCH_DATAGRAMS {
             match self.socket.receive(self.shell.counters_mut())? {
                 Received::From(address, length) => {
-                    self.shell.receive(address, &self.socket.plain.buffer[..length]);
+                    self.shell.receive(address, self.socket.datagram(length));
                 }
                 Received::Nothing => {}
                 Received::Drained => {
@@ -353,9 +353,14 @@ impl Driver for Server {
         self.clock.now()
     }
 
-    fn send(&mut self, datagram: Datagram) {
-        let is_to_member = self.shell.trusts(datagram.to);
-        self.socket.send(datagram, is_to_member, self.shell.counters_mut());
+    /// Also sends the other datagrams that are ready, so that they share system calls.
+    fn send(&mut self, first: Datagram) {
+        let mut next = Some(first);
+        while let Some(datagram) = next {
+            self.socket.queue(datagram, &mut self.shell);
+            next = self.shell.next_datagram();
+        }
+        self.socket.flush(self.shell.counters_mut());
     }
 
     fn commit(&mut self) -> Result<Commit, NodeError> {

@@ -1,40 +1,69 @@
-//! The UDP socket of a node: the client's [`plain::Socket`], with source addresses and injected
+//! The UDP socket of a node: the client's [`BatchSocket`], with source addresses and injected
 //! faults.
 
 use super::NodeError;
 use super::carrier::Carrier;
 use super::config::NodeConfig;
 use super::faults::{FaultConfig, Faults};
-use super::sources::Sources;
-use crate::wire::socket::{self as plain, Received};
+use crate::wire::socket::Received;
+use dynamo_client::internal::BatchSocket;
 use dynamo_protocol::ids::NodeId;
+use dynamo_shell::Shell;
 use dynamo_shell::counters::Counters;
+use dynamo_shell::internal::Sources;
 use dynamo_shell::wire::codec::Datagram;
+use mio::net::UdpSocket;
 use std::io::Result;
+use std::net::IpAddr;
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
 #[derive(Debug)]
 pub(super) struct Socket {
-    pub(super) plain: plain::Socket,
+    batches: BatchSocket,
     faults: Option<Faults>,
     carrier: Option<Carrier>,
-    /// Chooses the source address of outgoing datagrams. Set only if the node listens on all
-    /// addresses.
-    sources: Option<Sources>,
+    /// Set only if the node listens on all addresses.
+    wildcard: Option<Wildcard>,
+}
+
+/// The source addresses of a socket. An IPv6 socket has IPv4 addresses in mapped form.
+#[derive(Debug)]
+struct Wildcard {
+    /// This node's address as the other members know it.
+    own: IpAddr,
+    sources: Sources<IpAddr>,
 }
 
 impl Socket {
     /// Opens the socket of a node, as `config` describes it.
     pub(super) fn listen(config: &NodeConfig) -> std::result::Result<Socket, NodeError> {
         let listen = config.listen()?;
-        let plain =
-            plain::Socket::bind(listen).map_err(|error| NodeError::Listen(listen, error))?;
-        let sources = match listen.ip().is_unspecified() {
-            true => Some(Sources::new(&plain.udp, config.me()?.address.ip())?),
-            false => None,
-        };
-        Ok(Socket { plain, faults: None, carrier: None, sources })
+        let batches =
+            BatchSocket::bind(listen).map_err(|error| NodeError::Listen(listen, error))?;
+        let mut wildcard = None;
+        if listen.ip().is_unspecified() {
+            batches.report_called_addresses()?;
+            let own = match config.me()?.address.ip() {
+                IpAddr::V4(own) if listen.is_ipv6() => own.to_ipv6_mapped().into(),
+                own => own,
+            };
+            wildcard = Some(Wildcard { own, sources: Sources::default() });
+        }
+        Ok(Socket { batches, faults: None, carrier: None, wildcard })
+    }
+
+    pub(super) fn udp(&self) -> &UdpSocket {
+        &self.batches.plain.udp
+    }
+
+    pub(super) fn udp_mut(&mut self) -> &mut UdpSocket {
+        &mut self.batches.plain.udp
+    }
+
+    /// The datagram that [`Socket::receive`] has last returned, given its length.
+    pub(super) fn datagram(&self, length: usize) -> &[u8] {
+        &self.batches.plain.buffer[..length]
     }
 
     /// Injects these faults from now on.
@@ -46,10 +75,10 @@ impl Socket {
         let faults = Faults::new(config.clone(), node, Instant::now())?;
         if let Some(bytes) = config.receive_buffer {
             // The kernel doubles this value to account for its own overhead.
-            socket2::SockRef::from(&self.plain.udp).set_recv_buffer_size(bytes / 2)?;
+            socket2::SockRef::from(self.udp()).set_recv_buffer_size(bytes / 2)?;
         }
         if faults.legs.is_some() {
-            let shared = self.plain.udp.as_fd().try_clone_to_owned()?;
+            let shared = self.udp().as_fd().try_clone_to_owned()?;
             self.carrier = Some(Carrier::new(shared.into()));
         }
         self.faults = Some(faults);
@@ -69,37 +98,45 @@ impl Socket {
         if let Some(faults) = &mut self.faults
             && let Some((from, datagram)) = faults.held.pop_due(Instant::now())
         {
-            self.plain.buffer[..datagram.len()].copy_from_slice(&datagram);
+            self.batches.plain.buffer[..datagram.len()].copy_from_slice(&datagram);
             return Ok(Received::From(from, datagram.len()));
         }
-        let received = match &mut self.sources {
-            Some(sources) => self.plain.receive_with(|udp, buffer| sources.receive(udp, buffer))?,
-            None => self.plain.receive()?,
-        };
+        let received = self.batches.receive()?;
         let Received::From(from, length) = received else { return Ok(received) };
-        let datagram = &self.plain.buffer[..length];
+        if let (Some(wildcard), Some(called)) = (&mut self.wildcard, self.batches.called_address())
+        {
+            wildcard.sources.received(from, called);
+        }
+        let datagram = &self.batches.plain.buffer[..length];
         let let_in = |faults: &mut Faults| faults.let_in(from, datagram, Instant::now(), counters);
         let is_let_in = self.faults.as_mut().is_none_or(let_in);
         Ok(if is_let_in { Received::From(from, length) } else { Received::Nothing })
     }
 
-    /// Sends a datagram. If the kernel refuses it, it counts as lost in the network.
-    pub(super) fn send(&mut self, datagram: Datagram, is_to_member: bool, counters: &mut Counters) {
+    /// Queues a datagram. It leaves with the next [`Socket::flush`] at the latest.
+    pub(super) fn queue(&mut self, datagram: Datagram, shell: &mut Shell) {
         let Datagram { to, leg, bytes } = datagram;
-        let to = self.plain.destination(to);
-        let latency = match self.faults.as_mut().filter(|_| is_to_member) {
+        let latency = match self.faults.as_mut().filter(|_| shell.trusts(to)) {
             Some(faults) => faults.latency(leg, Instant::now()),
             None => Some(Duration::ZERO),
         };
-        let Some(latency) = latency else { return counters.count("faults-lost") };
+        let Some(latency) = latency else { return shell.counters_mut().count("faults-lost") };
         if let Some(carrier) = self.carrier.as_ref().filter(|_| !latency.is_zero()) {
-            counters.count("faults-delayed");
-            return carrier.take(Instant::now() + latency, to, bytes);
+            shell.counters_mut().count("faults-delayed");
+            return carrier.take(
+                Instant::now() + latency,
+                self.batches.plain.destination(to),
+                bytes,
+            );
         }
-        let sent = match &self.sources {
-            Some(sources) => sources.send(&self.plain.udp, &bytes, to),
-            None => self.plain.udp.send_to(&bytes, to),
-        };
-        plain::count_failure(sent, to, counters);
+        let source = self
+            .wildcard
+            .as_ref()
+            .map(|Wildcard { own, sources }| sources.choose(to).unwrap_or(*own));
+        self.batches.queue(to, source, &bytes, shell.counters_mut());
+    }
+
+    pub(super) fn flush(&mut self, counters: &mut Counters) {
+        self.batches.flush(counters);
     }
 }

@@ -66,7 +66,7 @@ impl Stepped {
     }
 
     pub fn address(&mut self) -> Result<SocketAddr> {
-        Ok(self.0.socket.plain.udp.local_addr()?)
+        Ok(self.0.socket.udp().local_addr()?)
     }
 
     /// Runs one step. The node commits and sends exactly as in an iteration of its normal event
@@ -120,7 +120,7 @@ impl Stepped {
         let datagram = self.wait()?;
         Ok(self.0.iterate_without_timers(|server| {
             if let Some((from, length)) = datagram {
-                server.shell.receive(from, &server.socket.plain.buffer[..length]);
+                server.shell.receive(from, server.socket.datagram(length));
                 while server.shell.handle_next() {}
             }
             Ok(())

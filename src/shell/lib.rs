@@ -9,6 +9,7 @@
 //! | `driver` | the order of an iteration: inputs, timers, commit, send |
 //! | `wire` | frames, datagrams, and what waits to be sent |
 //! | `addresses`, `names` | which address belongs to which member; names for ids |
+//! | `sources` | which of a machine's addresses a datagram is sent from |
 //! | `delays`, `timers` | how long the core's delays are, and which timers run |
 //! | `round_trip` | when an answer is late |
 //! | `gossip` | when to gossip, and with which peer |
@@ -56,6 +57,7 @@ mod names;
 pub mod node;
 mod recent;
 mod round_trip;
+mod sources;
 #[doc(hidden)]
 pub mod timers;
 #[doc(hidden)]

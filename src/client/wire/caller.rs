@@ -1,8 +1,9 @@
 //! The sockets of a client: sends requests to nodes, and waits for the answers.
 
+use super::batches::BatchSocket;
 use super::codec::{Frame, Refused};
 use super::seal::{Seal, Secrets};
-use super::socket::{Received, Socket};
+use super::socket::Received;
 use super::status::{Digests, Status};
 use crate::system;
 use dynamo_protocol::ids::NodeId;
@@ -30,7 +31,7 @@ const MAX_NOTICES: usize = 32;
 pub struct Caller {
     endpoint: Endpoint,
     /// The sockets with their local addresses. Empty only in a simulation.
-    sockets: Vec<(IpAddr, Socket)>,
+    sockets: Vec<(IpAddr, BatchSocket)>,
     /// The address of the socket in a simulation.
     simulated: Option<SocketAddr>,
     /// Whether to open another socket when no existing socket can reach a node.
@@ -76,7 +77,7 @@ impl Caller {
 
     /// Opens a further socket, and returns its index.
     fn open(&mut self, address: SocketAddr) -> Result<usize> {
-        self.sockets.push((address.ip(), Socket::bind(address)?));
+        self.sockets.push((address.ip(), BatchSocket::bind(address)?));
         Ok(self.sockets.len() - 1)
     }
 
@@ -102,7 +103,7 @@ impl Caller {
     }
 
     pub fn address(&self) -> Result<SocketAddr> {
-        self.simulated.map_or_else(|| self.sockets[0].1.udp.local_addr(), Ok)
+        self.simulated.map_or_else(|| self.sockets[0].1.plain.udp.local_addr(), Ok)
     }
 
     /// Sends a request. Returns the answer and the layouts that the node uses, or `None` on
@@ -286,8 +287,11 @@ impl Caller {
             system::simulated(|system| system.sleep(socket, work.min(deadline)));
             return Ok(());
         }
+        if self.sockets.iter().any(|(_, socket)| socket.has_unread()) {
+            return Ok(());
+        }
         let left = work.min(deadline).saturating_duration_since(system::now());
-        let sockets = self.sockets.iter().map(|(_, it)| PollFd::new(&it.udp, PollFlags::IN));
+        let sockets = self.sockets.iter().map(|(_, it)| PollFd::new(&it.plain.udp, PollFlags::IN));
         match poll(&mut Vec::from_iter(sockets), left.try_into().ok().as_ref()) {
             Ok(_) | Err(Errno::INTR) => Ok(()),
             Err(error) => Err(error.into()),
@@ -315,7 +319,9 @@ impl Caller {
             match socket.receive()? {
                 Received::Drained => {}
                 Received::Nothing => return Ok(Received::Nothing),
-                Received::From(from, length) => return Ok(unpack(from, &socket.buffer[..length])),
+                Received::From(from, length) => {
+                    return Ok(unpack(from, &socket.plain.buffer[..length]));
+                }
             }
         }
         Ok(Received::Drained)
@@ -331,10 +337,15 @@ impl Caller {
                 system::simulated(|system| system.send(socket, datagram));
                 continue;
             }
-            match self.socket_for(datagram.to) {
-                Ok(place) => self.sockets[place].1.send(&datagram, &mut self.endpoint.counters),
-                Err(_) => self.endpoint.counters.count("send-failed"),
-            }
+            let Ok(place) = self.socket_for(datagram.to) else {
+                self.endpoint.counters.count("send-failed");
+                continue;
+            };
+            let (_, socket) = &mut self.sockets[place];
+            socket.queue(datagram.to, None, &datagram.bytes, &mut self.endpoint.counters);
+        }
+        for (_, socket) in &mut self.sockets {
+            socket.flush(&mut self.endpoint.counters);
         }
     }
 }

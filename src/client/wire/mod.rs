@@ -1,6 +1,7 @@
 //! The wire format ([`dynamo_shell::wire`]), the client's socket, and the helpers that need the
 //! system clock or name resolution.
 
+pub(crate) mod batches;
 pub mod caller;
 pub mod socket;
 

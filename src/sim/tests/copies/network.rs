@@ -72,8 +72,8 @@ pub(super) struct Machine {
     pub(super) address: SocketAddr,
     /// Another address of the machine. The node listens on both.
     pub(super) second: Option<SocketAddr>,
-    /// The address that each peer has last called. Like the real socket, the node sends from there.
-    pub(super) reached: BTreeMap<SocketAddr, SocketAddr>,
+    /// Chooses among the machine's addresses, as in the real socket.
+    pub(super) sources: internal::Sources<SocketAddr>,
     /// Whether only immediate answers come from the called address, as behind some NATs.
     pub(super) forgets_callers: bool,
     pub(super) file: File,
@@ -186,9 +186,9 @@ impl Network {
     /// Starts or restarts a node.
     pub(super) fn start(&mut self, machine: usize, flag: Flag) {
         self.stop(machine);
-        let Machine { side, id, address, reached, file, disk, shell, .. } =
+        let Machine { side, id, address, sources, file, disk, shell, .. } =
             &mut self.machines[machine];
-        reached.clear();
+        *sources = Default::default();
         let founders = file.founders.iter().map(|(id, at)| member(*id, *at)).collect();
         let strategy = Strategy::EqualPartitions { partitions: 16 };
         let layout = Layout::new(strategy, 3, founders).unwrap();
@@ -268,11 +268,11 @@ impl Network {
         arriving.retain(|_| self.draw(100) > 0);
         for machine in &mut self.machines {
             for datagram in machine.work(&arriving, self.now) {
-                let from = *machine.reached.get(&datagram.to).unwrap_or(&machine.address);
+                let from = machine.sources.choose(datagram.to).unwrap_or(machine.address);
                 self.in_flight.push(Flight { side: Some(machine.side), from, datagram });
             }
             if machine.forgets_callers {
-                machine.reached.clear();
+                machine.sources = Default::default();
             }
         }
         let mut answers = Vec::new();
@@ -311,7 +311,9 @@ impl Machine {
         let mut sent = Vec::new();
         let mine = Vec::from_iter(arriving.iter().filter(|it| self.is_at(it.datagram.to)));
         let Some(shell) = &mut self.shell else { return sent };
-        self.reached.extend(mine.iter().map(|it| (it.from, it.datagram.to)));
+        for flight in &mine {
+            self.sources.received(flight.from, flight.datagram.to);
+        }
         if mine.is_empty() && shell.next_deadline().is_none_or(|due| now.at < due) {
             return sent;
         }

@@ -10,7 +10,7 @@ use dynamo_protocol::ring::Layout;
 use dynamo_shell::admin::survey::{Round, Survey};
 use dynamo_shell::wire::codec::Frame;
 use dynamo_shell::wire::status::{Digests, Members, Status};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 pub(super) const FOUNDERS: usize = 3;
@@ -35,7 +35,7 @@ impl Network {
             id,
             address,
             second: None,
-            reached: BTreeMap::new(),
+            sources: Default::default(),
             forgets_callers: false,
             file,
             disk: Disk::default(),

@@ -1,0 +1,308 @@
+//! A socket that sends and receives many datagrams with one system call.
+//!
+//! Linux cuts one buffer into datagrams of equal length (`UDP_SEGMENT`), and joins such datagrams
+//! for the receiver (`UDP_GRO`). The datagrams on the wire are the same as without batches. Other
+//! systems get one call for each datagram, and so does a batch that a device or a route refuses.
+//!
+//! The socket does not forbid IP fragmentation, as QUIC libraries do: a sealed datagram exceeds the
+//! MTU of 1,280 bytes that many tunnels have.
+
+use super::seal::MAX_SEALED_BYTES;
+use super::socket::{Received, Socket, count_failure};
+use dynamo_shell::counters::Counters;
+use mio::net::UdpSocket;
+use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
+use nix::sys::socket::{
+    ControlMessage, ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, sendmsg, setsockopt,
+    sockopt,
+};
+use std::io::{ErrorKind, IoSlice, IoSliceMut, Result};
+use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
+use std::os::fd::AsRawFd as _;
+
+/// The most datagrams of one outgoing batch. Linux takes 64, and 65,507 bytes.
+const MAX_DATAGRAMS: usize = 48;
+
+const _: () = assert!(MAX_DATAGRAMS * MAX_SEALED_BYTES <= 65_507);
+
+/// The kernel joins at most this many bytes.
+const INBOX_BYTES: usize = 1 << 16;
+
+/// A [`Socket`] with a batch in each direction. Do not read from `plain`: it would cut batches off.
+#[derive(Debug)]
+pub struct BatchSocket {
+    pub plain: Socket,
+    inbox: Inbox,
+    outbox: Outbox,
+    max_datagrams: usize,
+}
+
+/// The datagrams that the last call has read. They have one sender.
+#[derive(Debug)]
+struct Inbox {
+    bytes: Vec<u8>,
+    control: Vec<u8>,
+    unread: Range<usize>,
+    /// The length of each datagram but the last.
+    stride: usize,
+    from: SocketAddr,
+    local: Option<IpAddr>,
+}
+
+/// Datagrams with the same addresses that wait to be sent.
+#[derive(Debug)]
+struct Outbox {
+    bytes: Vec<u8>,
+    count: usize,
+    /// The length of each datagram but the last.
+    stride: usize,
+    to: SocketAddr,
+    source: Option<IpAddr>,
+}
+
+impl BatchSocket {
+    pub fn bind(address: SocketAddr) -> Result<BatchSocket> {
+        let plain = Socket::bind(address)?;
+        let max_datagrams = if enable_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
+        let (bytes, control) = (vec![0; INBOX_BYTES], nix::cmsg_space!(in6_pktinfo, i32));
+        let inbox = Inbox { bytes, control, unread: 0..0, stride: 0, from: address, local: None };
+        let outbox = Outbox { bytes: Vec::new(), count: 0, stride: 0, to: address, source: None };
+        Ok(BatchSocket { plain, inbox, outbox, max_datagrams })
+    }
+
+    /// Makes the kernel report the address for [`BatchSocket::called_address`].
+    pub fn report_called_addresses(&self) -> Result<()> {
+        let udp = &self.plain.udp;
+        if udp.local_addr()?.is_ipv6() {
+            Ok(setsockopt(udp, sockopt::Ipv6RecvPacketInfo, &true)?)
+        } else {
+            Ok(setsockopt(udp, sockopt::Ipv4PacketInfo, &true)?)
+        }
+    }
+
+    /// The local address at which the last datagram arrived, in the socket's address family.
+    pub fn called_address(&self) -> Option<IpAddr> {
+        self.inbox.local
+    }
+
+    /// Whether datagrams wait that `poll` does not report.
+    pub(crate) fn has_unread(&self) -> bool {
+        !self.inbox.unread.is_empty()
+    }
+
+    /// Puts the next datagram into the buffer of `plain`.
+    pub fn receive(&mut self) -> Result<Received> {
+        self.plain.receive_with(|udp, buffer| {
+            let inbox = &mut self.inbox;
+            if inbox.unread.is_empty() {
+                inbox.read(udp)?;
+            }
+            let (start, length) = (inbox.unread.start, inbox.stride.min(inbox.unread.len()));
+            inbox.unread.start += length;
+            let kept = length.min(buffer.len());
+            buffer[..kept].copy_from_slice(&inbox.bytes[start..start + kept]);
+            Ok((kept, inbox.from))
+        })
+    }
+
+    /// Adds a datagram, which must not be empty, to the outgoing batch. Call [`BatchSocket::flush`]
+    /// after the last one. Without a `source`, the kernel chooses the source address.
+    pub fn queue(
+        &mut self,
+        to: SocketAddr,
+        source: Option<IpAddr>,
+        datagram: &[u8],
+        counters: &mut Counters,
+    ) {
+        let (to, outbox) = (self.plain.destination(to), &self.outbox);
+        let fits = (outbox.to, outbox.source) == (to, source)
+            && outbox.count < self.max_datagrams
+            && outbox.bytes.len() == outbox.count * outbox.stride
+            && datagram.len() <= outbox.stride;
+        if !fits {
+            self.flush(counters);
+        }
+        let outbox = &mut self.outbox;
+        if outbox.count == 0 {
+            (outbox.to, outbox.source, outbox.stride) = (to, source, datagram.len());
+        }
+        outbox.bytes.extend_from_slice(datagram);
+        outbox.count += 1;
+    }
+
+    /// Sends the outgoing batch. A datagram that the kernel refuses counts as lost in the network.
+    pub fn flush(&mut self, counters: &mut Counters) {
+        let (udp, outbox) = (&self.plain.udp, &mut self.outbox);
+        if outbox.count == 0 {
+            return;
+        }
+        if outbox.count == 1 || outbox.send(udp, &outbox.bytes).is_err() {
+            for datagram in outbox.bytes.chunks(outbox.stride) {
+                count_failure(outbox.send(udp, datagram), outbox.to, counters);
+            }
+        }
+        outbox.bytes.clear();
+        outbox.count = 0;
+    }
+}
+
+impl Inbox {
+    fn read(&mut self, udp: &UdpSocket) -> Result<()> {
+        let (mut parts, control) =
+            ([IoSliceMut::new(&mut self.bytes)], Some(&mut self.control[..]));
+        let got =
+            recvmsg::<SockaddrStorage>(udp.as_raw_fd(), &mut parts, control, MsgFlags::empty())?;
+        let v4 = got.address.and_then(|from| Some(SocketAddr::from(*from.as_sockaddr_in()?)));
+        let v6 = || got.address.and_then(|from| Some(SocketAddr::from(*from.as_sockaddr_in6()?)));
+        self.from = v4.or_else(v6).ok_or(ErrorKind::Interrupted)?;
+        (self.unread, self.stride, self.local) = (0..got.bytes, got.bytes, None);
+        for message in got.cmsgs().into_iter().flatten() {
+            match message {
+                ControlMessageOwned::Ipv4PacketInfo(info) => {
+                    self.local = Some(info.ipi_spec_dst.s_addr.to_ne_bytes().into());
+                }
+                ControlMessageOwned::Ipv6PacketInfo(info) => {
+                    self.local = Some(info.ipi6_addr.s6_addr.into());
+                }
+                #[cfg(target_os = "linux")]
+                ControlMessageOwned::UdpGroSegments(stride @ 1..) => self.stride = stride as usize,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Outbox {
+    /// Sends the whole batch, or one of its datagrams.
+    fn send(&self, udp: &UdpSocket, bytes: &[u8]) -> Result<usize> {
+        let Some(source) = self.source else { return self.send_with(udp, bytes, None) };
+        let sent = match source {
+            IpAddr::V4(ip) => {
+                let ipi_spec_dst = in_addr { s_addr: u32::from_ne_bytes(ip.octets()) };
+                let info =
+                    in_pktinfo { ipi_ifindex: 0, ipi_spec_dst, ipi_addr: in_addr { s_addr: 0 } };
+                self.send_with(udp, bytes, Some(ControlMessage::Ipv4PacketInfo(&info)))
+            }
+            IpAddr::V6(ip) => {
+                let info =
+                    in6_pktinfo { ipi6_ifindex: 0, ipi6_addr: in6_addr { s6_addr: ip.octets() } };
+                self.send_with(udp, bytes, Some(ControlMessage::Ipv6PacketInfo(&info)))
+            }
+        };
+        // Behind a NAT, the node's configured address does not belong to this machine, and sending
+        // from it fails. Then let the kernel choose the source address.
+        sent.or_else(|_| self.send_with(udp, bytes, None))
+    }
+
+    fn send_with(
+        &self,
+        udp: &UdpSocket,
+        bytes: &[u8],
+        source: Option<ControlMessage<'_>>,
+    ) -> Result<usize> {
+        let stride = self.stride as u16;
+        let cut = if bytes.len() > self.stride { cut_into(&stride) } else { None };
+        let control = Vec::from_iter(source.into_iter().chain(cut));
+        if control.is_empty() {
+            return udp.send_to(bytes, self.to);
+        }
+        let (parts, to) = ([IoSlice::new(bytes)], SockaddrStorage::from(self.to));
+        Ok(sendmsg(udp.as_raw_fd(), &parts, &control, MsgFlags::empty(), Some(&to))?)
+    }
+}
+
+/// Returns whether the kernel cuts batches. An old kernel would send a batch as one long datagram.
+#[cfg(target_os = "linux")]
+fn enable_batches(udp: &UdpSocket) -> bool {
+    if let Err(error) = setsockopt(udp, sockopt::UdpGroSegment, &true) {
+        tracing::debug!("the socket reads one datagram at a time: {error}");
+    }
+    nix::sys::socket::getsockopt(udp, sockopt::UdpGsoSegment).is_ok()
+}
+
+#[cfg(target_os = "linux")]
+fn cut_into(stride: &u16) -> Option<ControlMessage<'_>> {
+    Some(ControlMessage::UdpGsoSegments(stride))
+}
+
+#[cfg(not(target_os = "linux"))]
+fn enable_batches(_: &UdpSocket) -> bool {
+    false
+}
+
+#[cfg(not(target_os = "linux"))]
+fn cut_into(_: &u16) -> Option<ControlMessage<'_>> {
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
+
+    fn bind(address: &str) -> BatchSocket {
+        BatchSocket::bind(address.parse().unwrap()).unwrap()
+    }
+
+    /// Sends datagrams of these lengths, and checks that they arrive unchanged. Returns their sender,
+    /// and whether any came in a batch.
+    fn carry(
+        mut sender: BatchSocket,
+        mut receiver: BatchSocket,
+        source: Option<IpAddr>,
+        lengths: &[usize],
+    ) -> (SocketAddr, bool) {
+        let (to, counters) = (receiver.plain.udp.local_addr().unwrap(), &mut Counters::default());
+        let all = Vec::from_iter(lengths.iter().zip(0..).map(|(length, byte)| vec![byte; *length]));
+        for datagram in &all {
+            sender.queue(to, source, datagram, counters);
+        }
+        sender.flush(counters);
+        assert_eq!(counters.get("send-failed"), 0);
+        let (mut last, mut has_batches) = (to, false);
+        for datagram in &all {
+            if !receiver.has_unread() {
+                let socket = PollFd::new(&receiver.plain.udp, PollFlags::IN);
+                poll(&mut [socket], Some(&Timespec { tv_sec: 20, tv_nsec: 0 })).unwrap();
+            }
+            let Ok(Received::From(from, length)) = receiver.receive() else {
+                panic!("one is lost")
+            };
+            assert_eq!(&receiver.plain.buffer[..length], datagram);
+            (last, has_batches) = (from, has_batches || receiver.has_unread());
+        }
+        (last, has_batches)
+    }
+
+    #[test]
+    fn datagrams_keep_their_bounds_in_batches() {
+        let mut lengths = vec![20, 1200, 1200, 700, 700, 1, 1200];
+        lengths.extend([MAX_SEALED_BYTES; MAX_DATAGRAMS + 1]);
+        let has_ipv6 = std::net::UdpSocket::bind("[::1]:0").is_ok();
+        for address in ["127.0.0.1:0", if has_ipv6 { "[::1]:0" } else { "127.0.0.1:0" }] {
+            let sender = bind(address);
+            let can_batch = sender.max_datagrams > 1;
+            assert_eq!(carry(sender, bind(address), None, &lengths).1, can_batch);
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_refused_batch_leaves_datagram_by_datagram() {
+        // No kernel takes this many datagrams in one call.
+        let sender = BatchSocket { max_datagrams: 200, ..bind("127.0.0.1:0") };
+        assert!(!carry(sender, bind("127.0.0.1:0"), None, &[20; 200]).1);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_batch_has_the_chosen_source_if_the_machine_has_that_address() {
+        for (source, seen) in [([127, 0, 0, 2], [127, 0, 0, 2]), ([192, 0, 2, 1], [127, 0, 0, 1])] {
+            let (sender, receiver) = (bind("0.0.0.0:0"), bind("127.0.0.1:0"));
+            let (from, _) = carry(sender, receiver, Some(source.into()), &[1200; 3]);
+            assert_eq!(from.ip(), IpAddr::from(seen));
+        }
+    }
+}
