@@ -1,5 +1,6 @@
 //! Decides which nodes a client asks for a key, and keeps the client's layout up to date.
 
+use super::outgoing::Outgoing;
 use super::watch::Event;
 use super::{Client, Key, Level, distinct};
 use crate::system;
@@ -72,7 +73,7 @@ impl Client {
         let (before, deadline) = (self.refreshes(), system::now() + PING_TIMEOUT);
         for node in nodes {
             self.caller.queue(node, examine)?;
-            let mut watch = [self.send_and_watch(node, vec![examine.clone()])];
+            let mut watch = [self.send_and_watch(node, vec![Outgoing::Frame(examine.clone())])];
             while !watch[0].is_suspected {
                 let event = self.listen(&mut watch, deadline, |_, _| false)?;
                 if matches!(event, Event::Deadline) || self.refreshes() > before {

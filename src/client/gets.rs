@@ -4,6 +4,7 @@
 //! A fallback has only the hints of recent puts. So a quorum of fallbacks alone finds nothing for an
 //! old key. The client then asks again, and demands the copy of one owner.
 
+use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
 use super::{Client, ClientError, Count, Key, Quorum, Read, outcome};
 use crate::wire::codec::Frame;
@@ -184,7 +185,7 @@ impl Client {
                 gets.open.insert(request.id, (node, place));
                 let frame = Frame::Request(request);
                 self.caller.queue(node, &frame)?;
-                sent.push(frame);
+                sent.push(Outgoing::Frame(frame));
             }
         }
         Ok(self.send_and_watch(node, sent))

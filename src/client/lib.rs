@@ -29,6 +29,7 @@ mod levels;
 #[doc(hidden)]
 mod names;
 mod outcome;
+mod outgoing;
 mod puts;
 mod recorder;
 mod routing;

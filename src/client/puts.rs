@@ -4,12 +4,14 @@
 //! Each put in flight has its own session, because a node ignores a put that arrives after a later
 //! put of the same session.
 
+use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
 use super::{Client, Context, Doubt, Key, PutError, Value};
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Replicas, Request};
+use dynamo_shell::internal::PutBody;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -114,7 +116,11 @@ impl Client {
         }
         let mut outcomes =
             Vec::from_iter(puts.iter().map(|_| (self.last, Err(PutError::NobodyThere))));
-        if let Err(error) = self.offer(puts, &mut outcomes, is_wanted) {
+        let encode = |put: &&Put| {
+            PutBody::of(&put.key, put.context.as_ref(), put.value.as_ref()?, self.quorum(true))
+        };
+        let bodies = Vec::from_iter(puts.iter().map(encode));
+        if let Err(error) = self.offer(puts, &bodies, &mut outcomes, is_wanted) {
             for outcome in outcomes.iter_mut().filter(|outcome| can_move(outcome)) {
                 outcome.1 = Err(PutError::NotSent(copy(&error)));
             }
@@ -124,9 +130,11 @@ impl Client {
 
     /// Sends each put to a live node. If that node refuses it, sends it to the next live node, and so
     /// on. Stops when no node is left, or when no remaining put could succeed on another node.
+    /// `bodies` has the encoding of each large put.
     fn offer(
         &mut self,
         puts: &[&Put],
+        bodies: &[Option<PutBody>],
         outcomes: &mut [Outcome],
         is_wanted: &dyn Fn() -> bool,
     ) -> io::Result<()> {
@@ -141,7 +149,7 @@ impl Client {
                 break;
             }
             let mut open = BTreeMap::new();
-            let watches = shares.iter().map(|share| self.send_puts(share, puts, &mut open));
+            let watches = shares.iter().map(|share| self.send_puts(share, puts, bodies, &mut open));
             let watches = watches.collect::<io::Result<Vec<Watch>>>();
             let has_choice = shares.iter().all(|share| share.has_choice);
             let failure =
@@ -155,7 +163,7 @@ impl Client {
             failure.map_or(Ok(()), Err)?;
         }
         if outcomes.iter().any(can_move) && self.follows_new_cluster() {
-            return self.offer(puts, outcomes, is_wanted);
+            return self.offer(puts, bodies, outcomes, is_wanted);
         }
         Ok(())
     }
@@ -204,7 +212,13 @@ impl Client {
     }
 
     /// Sends the puts of `share`, and records them in `open`.
-    fn send_puts(&mut self, share: &Share, puts: &[&Put], open: &mut Open) -> io::Result<Watch> {
+    fn send_puts(
+        &mut self,
+        share: &Share,
+        puts: &[&Put],
+        bodies: &[Option<PutBody>],
+        open: &mut Open,
+    ) -> io::Result<Watch> {
         self.current = share.node;
         self.poll_members(share.node)?;
         self.caller.address_puts(share.node, share.addressee);
@@ -215,14 +229,19 @@ impl Client {
         for &place in &share.places {
             let Put { key, value, context, after } = puts[place];
             self.last = self.sessions[place].id_of_put(after);
-            let operation = Operation::Put { context: context.clone(), value: value.clone() };
-            let request =
-                Request { id: self.last, key: key.clone(), operation, quorum: self.quorum(true) };
-            self.recorded = self.recorder.as_ref().map(|it| it.call(&request)).transpose()?;
-            open.insert(self.last, (share.node, place));
-            let frame = Frame::Request(request);
-            self.caller.queue(share.node, &frame)?;
-            sent.push(frame);
+            let (id, quorum) = (self.last, self.quorum(true));
+            let request = || {
+                let operation = Operation::Put { context: context.clone(), value: value.clone() };
+                Request { id, key: key.clone(), operation, quorum }
+            };
+            self.recorded = self.recorder.as_ref().map(|it| it.call(&request())).transpose()?;
+            open.insert(id, (share.node, place));
+            let outgoing = match &bodies[place] {
+                Some(body) => Outgoing::LargePut(id, body.clone()),
+                None => Outgoing::Frame(Frame::Request(request())),
+            };
+            outgoing.queue(&mut self.caller, share.node)?;
+            sent.push(outgoing);
         }
         Ok(self.send_and_watch(share.node, sent))
     }

@@ -8,6 +8,7 @@ pub use crate::sources::Sources;
 pub use crate::wire::cluster::Cluster;
 pub use crate::wire::inquiry::Horizons;
 pub use crate::wire::notice::Notice;
+pub use crate::wire::uploads::PutBody;
 
 use crate::admin::survey::Survey;
 use crate::file::BadFile;
@@ -15,7 +16,7 @@ use crate::log::{Log, files::Files};
 use crate::wire::codec::{self, Frame, Header, Refused};
 use crate::wire::endpoint::Endpoint;
 use crate::wire::status::Status;
-use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::settings::BadSetting;
 use dynamo_protocol::store::RecordKey;
@@ -23,6 +24,7 @@ use serde::de::DeserializeOwned;
 use std::net::SocketAddr;
 use std::ops::Bound;
 use std::path::Path;
+use std::time::Duration;
 
 /// Makes the endpoint talk only to `cluster`. `None` means the first that answers.
 pub fn bind(endpoint: &mut Endpoint, cluster: Option<LayoutHash>) {
@@ -36,6 +38,17 @@ pub fn cluster(endpoint: &Endpoint) -> Option<LayoutHash> {
 /// Whether another cluster was the last to answer at `address`.
 pub fn is_foreign(endpoint: &Endpoint, address: SocketAddr) -> bool {
     endpoint.is_foreign(address)
+}
+
+/// Like [`Endpoint::queue`], for a put that is already encoded.
+pub fn queue_put(
+    endpoint: &mut Endpoint,
+    to: SocketAddr,
+    id: RequestId,
+    body: &PutBody,
+    now: Duration,
+) -> Option<Refused> {
+    endpoint.queue_put(to, id, body, now)
 }
 
 /// The whole frames in a datagram, with or without a stamp.

@@ -6,10 +6,10 @@ use super::seal::{Seal, Secrets};
 use super::socket::Received;
 use super::status::{Digests, Status};
 use crate::system;
-use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
-use dynamo_shell::internal::{self, Notice};
+use dynamo_shell::internal::{self, Notice, PutBody};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
@@ -189,11 +189,19 @@ impl Caller {
     /// wait. One `Caller` can thus send the requests of many sessions at the same time.
     pub fn queue(&mut self, node: SocketAddr, frame: &Frame) -> Result<()> {
         self.has_just_sent = false;
-        match self.endpoint.queue(node, frame, self.uptime()) {
-            None => Ok(()),
-            Some(Refused::QueueFull) => Err(Error::other("earlier requests still wait to be sent")),
-            Some(_) => Err(Error::other("the request is too large")),
-        }
+        queued(self.endpoint.queue(node, frame, self.uptime()))
+    }
+
+    /// Like [`Caller::queue`], for a put that is already encoded.
+    pub(crate) fn queue_put(
+        &mut self,
+        node: SocketAddr,
+        id: RequestId,
+        body: &PutBody,
+    ) -> Result<()> {
+        self.has_just_sent = false;
+        let now = self.uptime();
+        queued(internal::queue_put(&mut self.endpoint, node, id, body, now))
     }
 
     /// Lets only `node` coordinate the puts that are queued for `address` from now on.
@@ -347,6 +355,14 @@ impl Caller {
         for (_, socket) in &mut self.sockets {
             socket.flush(&mut self.endpoint.counters);
         }
+    }
+}
+
+fn queued(refusal: Option<Refused>) -> Result<()> {
+    match refusal {
+        None => Ok(()),
+        Some(Refused::QueueFull) => Err(Error::other("earlier requests still wait to be sent")),
+        Some(_) => Err(Error::other("the request is too large")),
     }
 }
 

@@ -38,6 +38,7 @@ use dynamo_protocol::named;
 use dynamo_protocol::versions::{Incarnation, Object};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// The version of the wire format without stamps. A change inside [`Frame`] needs a new version. A
 /// new variant at the end of an enum does not, because nodes of earlier releases drop frames that
@@ -245,6 +246,8 @@ named! {
 #[derive(Clone, Debug)]
 pub struct Packed {
     bytes: Vec<u8>,
+    /// The rest of a large frame, which several transfers may share.
+    tail: Option<Arc<Vec<u8>>>,
     leg: Leg,
     /// The number of frames in `bytes`. Small frames can share one datagram.
     frames: usize,
@@ -256,6 +259,16 @@ pub fn pack(frame: &Frame) -> Result<Packed, Refused> {
 }
 
 pub(crate) fn pack_stamped(stamp: Option<LayoutHash>, frame: &Frame) -> Result<Packed, Refused> {
+    pack_parts(stamp, frame, None, frame.leg())
+}
+
+/// Packs the frame whose encoding is that of `head`, followed by `tail`. A tail must exceed one datagram.
+pub(super) fn pack_parts(
+    stamp: Option<LayoutHash>,
+    head: &impl Serialize,
+    tail: Option<Arc<Vec<u8>>>,
+    leg: Leg,
+) -> Result<Packed, Refused> {
     let mut bytes = Vec::with_capacity(USUAL_BYTES);
     bytes.extend_from_slice(&[0; HEADER_BYTES]);
     let mut format = Format::Unstamped;
@@ -263,11 +276,11 @@ pub(crate) fn pack_stamped(stamp: Option<LayoutHash>, frame: &Frame) -> Result<P
         bytes.extend_from_slice(&cluster.0);
         format = Format::Stamped;
     }
-    encoding::append(frame, &mut bytes);
+    encoding::append(head, &mut bytes);
     if bytes.len() > MAX_DATAGRAM_BYTES {
         bytes.shrink_to_fit();
     }
-    let packed = Packed { bytes, leg: frame.leg(), frames: 1, format };
+    let packed = Packed { bytes, tail, leg, frames: 1, format };
     if packed.bytes() > MAX_PEER_FRAME_BYTES { Err(Refused::Oversized) } else { Ok(packed) }
 }
 
@@ -293,7 +306,11 @@ impl Packed {
 
     /// The length of the frame, in bytes.
     pub fn bytes(&self) -> usize {
-        self.bytes.len() - HEADER_BYTES
+        self.bytes.len() - HEADER_BYTES + self.tail().len()
+    }
+
+    fn tail(&self) -> &[u8] {
+        self.tail.as_ref().map_or(&[], |tail| tail)
     }
 
     /// The number of datagrams that the frame takes.
@@ -303,9 +320,14 @@ impl Packed {
 
     /// Builds the datagram that carries piece `index` of the frame. `message` is the frame's id.
     pub fn datagram(&self, message: u64, index: u16) -> Vec<u8> {
-        let start = usize::from(index) * MAX_PIECE_BYTES;
-        let end = (start + MAX_DATAGRAM_BYTES).min(self.bytes.len());
-        let mut datagram = self.bytes[start.min(end)..end].to_vec();
+        let mut start = usize::from(index) * MAX_PIECE_BYTES;
+        let mut datagram = Vec::with_capacity(MAX_DATAGRAM_BYTES);
+        for part in [&self.bytes[..], self.tail()] {
+            let rest = part.get(start..).unwrap_or_default();
+            datagram
+                .extend_from_slice(&rest[..rest.len().min(MAX_DATAGRAM_BYTES - datagram.len())]);
+            start = start.saturating_sub(part.len());
+        }
         Header { message, index, count: self.count() }.write(self.format, &mut datagram);
         datagram
     }

@@ -7,7 +7,7 @@
 //! | [`transfers`], `receiver` | sends frames that are larger than a datagram, and repeats lost pieces |
 //! | [`fragments`] | receives such frames |
 //! | `traffic` | the classes of such frames: requests, batches, repairs |
-//! | `uploads` | long puts, which wait for admission after their first pieces |
+//! | `uploads` | long puts: encoded once, and paused for admission after their first pieces |
 //! | `window` | congestion control |
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |

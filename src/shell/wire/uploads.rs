@@ -1,15 +1,50 @@
-//! Recognises a client's large put from its first datagram, so that a node can pause or refuse the
-//! put before the whole value is sent.
+//! A client's large put. The client encodes it once. A node recognises it from its first datagram, and
+//! so can pause or refuse the put before the whole value is sent.
 
-use super::codec::{Header, MAX_PIECE_BYTES};
+use super::codec::{self, Header, MAX_PIECE_BYTES, Packed, Refused};
 use super::traffic::SHORT_PIECES;
-use dynamo_protocol::ids::{Key, RequestId};
+use crate::leg::Leg;
+use dynamo_protocol::encoding::{self, USUAL_BYTES};
+use dynamo_protocol::ids::{Key, RequestId, Value};
+use dynamo_protocol::level::Quorum;
+use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::{Operation, Request};
+use dynamo_protocol::versions::Context;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 /// The variant numbers of `Frame::Request` and `Operation::Put` in the wire encoding.
 const REQUEST: u32 = 0;
 const PUT: u32 = 1;
+
+/// The encoding of a large put after its id. Only the id changes when a client tries another node.
+#[derive(Clone, Debug)]
+pub struct PutBody(Arc<Vec<u8>>);
+
+impl PutBody {
+    /// Returns `None` if the put may fit one datagram.
+    pub fn of(
+        key: &Key,
+        context: Option<&Context>,
+        value: &Value,
+        quorum: Option<Quorum>,
+    ) -> Option<PutBody> {
+        if value.0.len() <= MAX_PIECE_BYTES {
+            return None;
+        }
+        let mut bytes = Vec::with_capacity(USUAL_BYTES + key.0.len() + value.0.len());
+        encoding::append(&(key, PUT, context, Some(value), quorum), &mut bytes);
+        Some(PutBody(Arc::new(bytes)))
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(super) fn pack(&self, stamp: Option<LayoutHash>, id: RequestId) -> Result<Packed, Refused> {
+        codec::pack_parts(stamp, &(REQUEST, id), Some(self.0.clone()), Leg::Acknowledgement)
+    }
+}
 
 /// A large put whose first datagram has arrived.
 #[derive(Debug)]
@@ -45,8 +80,33 @@ impl Upload {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::codec::{self, Frame};
-    use dynamo_protocol::ids::{ClientId, Value};
+    use crate::wire::codec::Frame;
+    use dynamo_protocol::ids::ClientId;
+    use dynamo_protocol::versions::Versioning;
+
+    #[test]
+    fn a_put_that_is_encoded_once_has_the_datagrams_of_its_frame() {
+        let (id, key) = (RequestId { client: ClientId(7), sequence: 300 }, Key::from("k"));
+        let datagrams = |packed: Packed| {
+            Vec::from_iter((0..packed.count()).map(|index| packed.datagram(1, index)))
+        };
+        let full = (
+            Some(LayoutHash([9; 16])),
+            Some(Versioning::Dotted.empty_context()),
+            Some(Quorum::Strict),
+        );
+        assert!(PutBody::of(&key, None, &Value(vec![0; MAX_PIECE_BYTES]), None).is_none());
+        for (stamp, context, quorum) in [(None, None, None), full] {
+            for bytes in MAX_PIECE_BYTES + 1..=2 * MAX_PIECE_BYTES {
+                let value = Value((0..bytes).map(|place| place as u8).collect());
+                let body = PutBody::of(&key, context.as_ref(), &value, quorum).unwrap();
+                let operation = Operation::Put { context: context.clone(), value: Some(value) };
+                let frame = Frame::Request(Request { id, key: key.clone(), operation, quorum });
+                let whole = codec::pack_stamped(stamp, &frame).unwrap();
+                assert_eq!(datagrams(body.pack(stamp, id).unwrap()), datagrams(whole));
+            }
+        }
+    }
 
     #[test]
     fn the_first_piece_of_a_long_put_names_its_request() {

@@ -19,7 +19,9 @@
 
 use super::Endpoint;
 use crate::wire::codec::{Frame, OUTLINES, Refused, SHARES};
-use dynamo_protocol::ids::NodeId;
+use crate::wire::traffic::Traffic;
+use crate::wire::uploads::PutBody;
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::View;
 use dynamo_protocol::message::{Answer, AnyLayout, Message, Operation};
 use std::net::SocketAddr;
@@ -51,6 +53,21 @@ impl Endpoint {
     /// the reason.
     pub fn queue(&mut self, to: SocketAddr, frame: &Frame, now: Duration) -> Option<Refused> {
         self.queue_for((to, self.addressees.get(&to).copied()), frame, now)
+    }
+
+    /// Like [`Endpoint::queue`], for a put that is already encoded.
+    pub(crate) fn queue_put(
+        &mut self,
+        to: SocketAddr,
+        id: RequestId,
+        body: &PutBody,
+        now: Duration,
+    ) -> Option<Refused> {
+        let destination = (to, self.addressees.get(&to).copied());
+        match body.pack(self.stamp_of_large_request(to, now), id) {
+            Ok(packed) => self.queue_large(destination, packed, Traffic::Request, now),
+            Err(why) => Some(why),
+        }
     }
 
     pub(super) fn is_for_other_node(&self, id: u64) -> bool {

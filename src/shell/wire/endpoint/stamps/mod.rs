@@ -201,6 +201,24 @@ impl Endpoint {
         Ok((packed, shares))
     }
 
+    /// Returns the stamp that [`Endpoint::pack`] would give to a request of several datagrams, and
+    /// probes as it would.
+    pub(super) fn stamp_of_large_request(
+        &mut self,
+        to: SocketAddr,
+        now: Duration,
+    ) -> Option<LayoutHash> {
+        if self.stamps.binding == Binding::Any {
+            return None;
+        }
+        let identity = &mut self.contact(to).identity;
+        let reads_stamps = identity.kind != Kind::Unstamped;
+        if identity.starts_probe(now) {
+            self.probe(to);
+        }
+        if reads_stamps { self.cluster() } else { None }
+    }
+
     fn probe(&mut self, to: SocketAddr) {
         self.queue_alone(to, None, &Frame::Examine { nonce: PROBE, digests: Digests::Layout });
     }

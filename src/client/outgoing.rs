@@ -1,0 +1,53 @@
+//! The requests that a client keeps in order to repeat them.
+
+use crate::wire::caller::Caller;
+use crate::wire::codec::Frame;
+use dynamo_protocol::ids::RequestId;
+use dynamo_protocol::message::{Operation, Request};
+use dynamo_shell::internal::PutBody;
+use std::io::Result;
+use std::net::SocketAddr;
+
+pub(super) enum Outgoing {
+    Frame(Frame),
+    /// A put of several datagrams. All its attempts share one encoding.
+    LargePut(RequestId, PutBody),
+}
+
+impl Outgoing {
+    pub(super) fn id(&self) -> Option<RequestId> {
+        match self {
+            Outgoing::Frame(Frame::Request(Request { id, .. })) | Outgoing::LargePut(id, _) => {
+                Some(*id)
+            }
+            Outgoing::Frame(_) => None,
+        }
+    }
+
+    pub(super) fn is_put(&self) -> bool {
+        match self {
+            Outgoing::Frame(Frame::Request(request)) => request.operation != Operation::Get,
+            Outgoing::Frame(_) => false,
+            Outgoing::LargePut(..) => true,
+        }
+    }
+
+    /// About the size of the value that a node must replicate.
+    pub(super) fn value_bytes(&self) -> usize {
+        match self {
+            Outgoing::Frame(Frame::Request(Request {
+                operation: Operation::Put { value: Some(value), .. },
+                ..
+            })) => value.0.len(),
+            Outgoing::Frame(_) => 0,
+            Outgoing::LargePut(_, body) => body.bytes(),
+        }
+    }
+
+    pub(super) fn queue(&self, caller: &mut Caller, node: SocketAddr) -> Result<()> {
+        match self {
+            Outgoing::Frame(frame) => caller.queue(node, frame),
+            Outgoing::LargePut(id, body) => caller.queue_put(node, *id, body),
+        }
+    }
+}
