@@ -22,6 +22,9 @@ use std::time::Duration;
 /// The maximum number of completed frames whose ids are remembered.
 const MAX_COMPLETE: usize = 4096;
 
+/// A frame's buffer grows by this factor. It must not take the announced size at once: that may be forged.
+const GROWTH: usize = 4;
+
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     pub max_frame_bytes: usize,
@@ -61,6 +64,9 @@ struct Incomplete<T> {
     /// Whether the transfer is paused. During a pause the receiver acknowledges nothing, which
     /// makes the sender wait. The receiver then stores only the first `SHORT_PIECES` pieces.
     is_paused: bool,
+    /// The pieces before `missing`, joined.
+    joined: Vec<u8>,
+    /// The pieces that have arrived after a gap.
     pieces: BTreeMap<u16, Vec<u8>>,
     /// The first missing piece.
     missing: u16,
@@ -115,6 +121,7 @@ impl<T: Moment> Fragments<T> {
                 progressed: now,
                 count,
                 is_paused: false,
+                joined: Vec::new(),
                 pieces,
                 missing: 0,
                 bytes: 0,
@@ -130,8 +137,7 @@ impl<T: Moment> Fragments<T> {
             self.answer(name, piece);
         }
         self.remember(name, header.count, now);
-        let whole = self.remove(name);
-        Ok(whole.map(|frame| frame.pieces.into_values().collect::<Vec<_>>().concat()))
+        Ok(self.remove(name).map(|frame| frame.joined))
     }
 
     /// Makes the sender of an incomplete frame wait. Returns false if there is no such frame.
@@ -254,15 +260,31 @@ impl<T> Incomplete<T> {
         if header.count != self.count {
             return Err(Refused::BadFragment);
         }
-        if self.pieces.contains_key(&header.index) {
+        if header.index < self.missing || self.pieces.contains_key(&header.index) {
             return Err(Refused::DuplicateFragment);
         }
-        self.pieces.insert(header.index, piece.to_vec());
-        while self.pieces.contains_key(&self.missing) {
-            self.missing += 1;
-        }
         self.bytes += piece.len();
+        if header.index > self.missing {
+            self.pieces.insert(header.index, piece.to_vec());
+            return Ok(());
+        }
+        self.join(piece);
+        while let Some(next) = self.pieces.remove(&self.missing) {
+            self.join(&next);
+        }
         Ok(())
+    }
+
+    /// Appends the first missing piece.
+    fn join(&mut self, piece: &[u8]) {
+        let needed = self.joined.len() + piece.len();
+        if needed > self.joined.capacity() {
+            let whole = usize::from(self.count) * MAX_PIECE_BYTES;
+            self.joined
+                .reserve_exact((GROWTH * needed).min(whole).saturating_sub(self.joined.len()));
+        }
+        self.joined.extend_from_slice(piece);
+        self.missing += 1;
     }
 
     /// Returns a bitmap of the pieces received after the first missing one. See
