@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Measures the puts of three nodes and three Redis servers in turns, with `dynamo bench` as the client of both.
-# For reports/performance.md. Needs jq, redis-server and redis-cli.
+# For reports/performance.md. Needs Linux, jq, redis-server and redis-cli.
 #
 #   benches/redis.sh target/release/dynamo [OTHER-PROGRAM...]
 #
 # CLIENTS: the numbers of clients. ROUNDS: the pairs for each number. TURN: seconds of one measurement, on new servers.
-# CONTACTS: how many of the nodes the clients are given.
+# CONTACTS: how many of the nodes the clients are given. VALUE_BYTES: the size of the values.
 set -euo pipefail
 mapfile -t programs < <(realpath "$@")
 : "${CLIENTS:=50 200}" "${ROUNDS:=5}" "${TURN:=5}" "${CONTACTS:=3}" "${PORT:=14300}"
@@ -38,6 +38,7 @@ await_servers() {
 start_nodes() {
   : >log
   "$program" cluster --nodes 3 --port "$PORT" --data data </dev/null >>log 2>&1 &
+  servers=$(jobs -p)
   await_servers 1 'nodes are up'
   "$program" status --wait 60 >status.txt 2>&1 || { cat log status.txt >&2; false; }
 }
@@ -52,6 +53,7 @@ start_redis() {
       --repl-diskless-sync-delay 0 "${role[@]}" >>log &
     role=(--replicaof 127.0.0.1 "$PORT")
   done
+  servers=$(jobs -p)
   await_servers 3 'Ready to accept connections'
   # A replica can be "online" a second before it gets writes, so wait for one write.
   for _ in $(seq 100); do
@@ -62,12 +64,22 @@ start_redis() {
   false
 }
 
-# Prints the rate, and the command's own CPU time for one put in microseconds, its start included.
+# Prints the CPU seconds that the servers and their children have used.
+server_seconds() {
+  local pid
+  for pid in $servers $(pgrep -P "${servers//$'\n'/,}"); do cat "/proc/$pid/stat" 2>/dev/null || true; done |
+    awk -v hz="$(getconf CLK_TCK)" '{ ticks += $14 + $15 + $16 + $17 } END { print ticks / hz }'
+}
+
+# Prints the rate, and the CPU microseconds of one put: in the command, its start included, and in the servers.
 measure() {
-  local TIMEFORMAT='[%U, %S]' LC_ALL=C
+  local TIMEFORMAT='[%U, %S]' LC_ALL=C before
+  before=$(server_seconds)
+  [ -z "${VALUE_BYTES:-}" ] || set -- "$@" --keys 1 --value-bytes "$VALUE_BYTES"
   { time "$program" bench --json --workload insert --clients "$clients" --seconds "$TURN" "$@" >result 2>&1; } 2>cpu ||
     { cat result >&2; return 1; }
-  jq --slurpfile cpu cpu '{rate, us: (($cpu[0] | add) * 1e6 / .rate / .seconds | round)}' result
+  jq --slurpfile cpu cpu --argjson spent "[$before, $(server_seconds)]" '(1e6 / .rate / .seconds) as $each
+    | {rate, us: (($cpu[0] | add) * $each | round), servers: (($spent[1] - $spent[0]) * $each | round)}' result
 }
 
 for clients in $CLIENTS; do
@@ -91,4 +103,5 @@ done
 jq -sr 'def median(f): map(f) | sort | .[length / 2 | floor];
   group_by([.clients, .program])[] | map(.ours.rate / .redis.rate * 100 | round / 100) as $ratios
   | "\(.[0].program), \(.[0].clients) clients: \(median(.ours.rate))/s, Redis \(median(.redis.rate))/s,"
-  + " ratio \($ratios | median(.)) of \($ratios); the client takes \(median(.ours.us)) and \(median(.redis.us)) us"' pairs
+  + " ratio \($ratios | median(.)) of \($ratios); the client takes \(median(.ours.us)) and \(median(.redis.us)) us,"
+  + " the servers \(median(.ours.servers)) and \(median(.redis.servers)) us, ratio \(median(.ours.servers / .redis.servers * 100 | round / 100))"' pairs
