@@ -128,7 +128,8 @@ impl Files for LogFiles {
         let end = at + bytes.len() as u64;
         let file = self.file(number)?;
         file.write_all_at(bytes, at)?;
-        if end > self.reserved {
+        // After a long write, the next one would probably pass the zeros.
+        if end > self.reserved && (bytes.len() as u64) < STEP_BYTES / 2 {
             let length = file.metadata()?.len().max(end);
             let reserved = length.next_multiple_of(STEP_BYTES);
             // Ignore a failure: without room to preallocate, the file grows with each write.

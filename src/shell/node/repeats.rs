@@ -13,6 +13,7 @@ use super::Shell;
 use crate::delays::Lengths;
 use crate::round_trip::RoundTrip;
 use crate::wire::codec::{self, Frame};
+use crate::wire::traffic::value_bytes;
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
@@ -254,8 +255,9 @@ impl Shell {
     /// With reaping, one transfer may use up all the delay that is allowed.
     fn may_repeat(&self, peer: NodeId, sent: &mut Sent) -> bool {
         let is_small = *sent.is_small.get_or_insert_with(|| {
-            codec::pack_stamped(self.endpoint.cluster(), &sent.frame)
-                .is_ok_and(|packed| packed.count() == 1)
+            value_bytes(&sent.frame) <= codec::MAX_PIECE_BYTES
+                && codec::pack_stamped(self.endpoint.cluster(), &sent.frame)
+                    .is_ok_and(|packed| packed.count() == 1)
         });
         let asks_for_copy =
             matches!(sent.message(), Some(SameLayout::Read { .. } | SameLayout::Confirm { .. }));

@@ -28,6 +28,7 @@ pub use super::header::Header;
 use super::header::Format;
 use super::scan::{Page, Scan};
 use super::status::{Digests, Status};
+use super::traffic::value_bytes;
 use crate::leg::Leg;
 use dynamo_protocol::encoding::{self, USUAL_BYTES};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -259,17 +260,18 @@ pub fn pack(frame: &Frame) -> Result<Packed, Refused> {
 }
 
 pub(crate) fn pack_stamped(stamp: Option<LayoutHash>, frame: &Frame) -> Result<Packed, Refused> {
-    pack_parts(stamp, frame, None, frame.leg())
+    // A buffer that has to grow would copy the values again.
+    pack_parts(stamp, (frame, USUAL_BYTES + value_bytes(frame)), None, frame.leg())
 }
 
 /// Packs the frame whose encoding is that of `head`, followed by `tail`. A tail must exceed one datagram.
 pub(super) fn pack_parts(
     stamp: Option<LayoutHash>,
-    head: &impl Serialize,
+    (head, capacity): (&impl Serialize, usize),
     tail: Option<Arc<Vec<u8>>>,
     leg: Leg,
 ) -> Result<Packed, Refused> {
-    let mut bytes = Vec::with_capacity(USUAL_BYTES);
+    let mut bytes = Vec::with_capacity(capacity);
     bytes.extend_from_slice(&[0; HEADER_BYTES]);
     let mut format = Format::Unstamped;
     if let Some(cluster) = stamp {
@@ -277,7 +279,7 @@ pub(super) fn pack_parts(
         format = Format::Stamped;
     }
     encoding::append(head, &mut bytes);
-    if bytes.len() > MAX_DATAGRAM_BYTES {
+    if bytes.len() > capacity.max(MAX_DATAGRAM_BYTES) {
         bytes.shrink_to_fit();
     }
     let packed = Packed { bytes, tail, leg, frames: 1, format };

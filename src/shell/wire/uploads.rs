@@ -42,7 +42,12 @@ impl PutBody {
     }
 
     pub(super) fn pack(&self, stamp: Option<LayoutHash>, id: RequestId) -> Result<Packed, Refused> {
-        codec::pack_parts(stamp, &(REQUEST, id), Some(self.0.clone()), Leg::Acknowledgement)
+        codec::pack_parts(
+            stamp,
+            (&(REQUEST, id), USUAL_BYTES),
+            Some(self.0.clone()),
+            Leg::Acknowledgement,
+        )
     }
 }
 
