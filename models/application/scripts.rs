@@ -141,7 +141,7 @@ pub(super) fn labels(logs: &Logs) -> BTreeMap<String, String> {
     for (place @ (client, step), request) in logs.writes() {
         let Some(mut label) = shown(request) else { continue };
         let mut others = logs.writes().filter(|(other, _)| *other != place);
-        if others.any(|(_, other)| other.key() == request.key() && shown(other) == shown(request)) {
+        if others.any(|(_, other)| shown(other) == shown(request)) {
             label += &format!("(c{client}.{})", step + 1);
         }
         labels.insert(names[&place].clone(), label);

@@ -46,10 +46,9 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
         let mut open = extent.open(is_wanted);
         if run.is_none() && cleared < endings.len() {
             let (all, reason) = (counted(endings.len(), "ending"), limit.reason());
-            open = Some((
-                reason,
-                format!("{cleared} of {all} to rule out were searched before {reason}"),
-            ));
+            let far =
+                format!("{cleared} of {all}{} were ruled out before {reason}", extent.scope());
+            open = Some((reason, far));
             is_limited = true;
         }
         let gaps = gaps(&plan.setting.scenario, &endings);
@@ -67,7 +66,9 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
     }
     let start = start.map_or_else(|| ClusterModel::new(&plan.setting.scenario), Ok);
     let counts = Exploration { stopped: is_limited.then_some(limit), ..searches.counts };
-    let clients = clients(&plan.setting.stages, listing.longest);
+    let (clients, requests) =
+        (counted(plan.setting.stages.len(), "client"), counted(listing.longest, "request"));
+    let clients = format!("{clients} with up to {requests} each");
     Ok(Report::summing(&start.map_err(CheckError::from)?, conditions, counts, clients))
 }
 
@@ -165,17 +166,4 @@ impl Extent {
             if self.requests.is_none() { "; set your own bound with `max_failures`" } else { "" };
         Some(("the limit of requests", format!("{absence}{}{advice}", self.scope())))
     }
-}
-
-/// Such as `2 clients and then 1, with up to 3 requests each`.
-fn clients(stages: &[usize], longest: usize) -> String {
-    let mut text = String::new();
-    for stage in stages.chunk_by(|one, other| one == other) {
-        text += &if text.is_empty() {
-            counted(stage.len(), "client")
-        } else {
-            format!(" and then {}", stage.len())
-        };
-    }
-    format!("{text}, with up to {} each", counted(longest, "request"))
 }
