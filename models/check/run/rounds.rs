@@ -6,6 +6,7 @@ use crate::check::CheckError;
 use crate::check::choose::budgets::UNLIMITED;
 use crate::check::choose::goal::Goal;
 use crate::check::choose::lemmas::ruling_out;
+use crate::check::choose::placed::Placed;
 use crate::check::choose::question::{Aim, Pass, Question, Task};
 use crate::check::choose::record::{End, Plan, Record, Search};
 use crate::check::choose::schedule::Round;
@@ -67,18 +68,19 @@ impl Question<'_> {
                 }
             }
             // The search for a line drops most runs early, so it has a round before any lemma begins.
-            if (round, first) == (rounds[1], 0) {
+            if round == rounds[1]
+                && let Some(placed) = self.lemma_placements.take()
+            {
                 laps.push_front((round, self.tasks.len()));
                 laps.push_front((rounds[0], self.tasks.len()));
-                self.ask_lemmas()?;
+                self.ask_lemmas(&placed)?;
             }
         }
         Ok(())
     }
 
     /// Adds a task in each placement for each property that rules out an open line of `[outcomes]`.
-    fn ask_lemmas(&mut self) -> Result<(), ModelError> {
-        let Some(placed) = self.lemma_placements.take() else { return Ok(()) };
+    fn ask_lemmas(&mut self, placed: &Placed) -> Result<(), ModelError> {
         for (line, claim) in self.scenario.outcomes().iter().enumerate() {
             let is_open = self.verdict(Goal::Outcome(Sought::Line(line))).1.is_none();
             if !is_open || self.deadline.met().is_some() {
