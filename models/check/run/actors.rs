@@ -28,7 +28,7 @@ impl Question<'_> {
         }
         let own = placed.telling_zones_apart()?;
         placed.missed = placed.missed.max(own.missed);
-        for model in own.in_order().into_iter().cloned() {
+        for model in own.in_order() {
             let (liveness, safety): (Vec<_>, Vec<_>) =
                 self.own.0.iter().partition(|own| own.is_liveness);
             if !safety.is_empty() {

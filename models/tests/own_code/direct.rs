@@ -62,7 +62,7 @@ impl Drawn {
     /// `None` if the client returns.
     fn next(&self, client: usize, seen: &Seen) -> Option<Call> {
         let pick = |what: &str, count: u64| fingerprint(&(self.seed, client, seen, what)) % count;
-        let key = if self.seed % 4 == 0 && pick("key", 3) == 0 { "b" } else { "a" };
+        let key = if self.seed.is_multiple_of(4) && pick("key", 3) == 0 { "b" } else { "a" };
         let is_last_client = client + 1 == self.lengths.len();
         Some(match pick("call", 8) {
             _ if seen.len() == self.lengths[client] => return None,
