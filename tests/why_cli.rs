@@ -129,3 +129,15 @@ fn real_clusters_of_nine_and_twelve_nodes_agree_with_the_checker() {
         }
     }
 }
+
+#[test]
+fn with_takes_the_switches_of_faults() {
+    let printed = |with: &str| out(&dynamo(&format!("check hint --print --with {with}")));
+    for switch in ["skewed-clocks", "lasting", "disk-check", "restored-disks"] {
+        let line = format!("{switch} = \"on\"");
+        assert!(
+            printed(switch).contains(&line) && printed(&format!("{switch}=on")).contains(&line)
+        );
+        assert_eq!(printed(&format!("{switch},{switch}=off")), printed("crashes=1"), "{switch}");
+    }
+}

@@ -118,9 +118,13 @@ impl Gap {
 
 impl Report {
     /// What real nodes do under this scenario's faults and no `holds` covers, each with the setting
-    /// that adds it. Empty if no property holds.
+    /// that adds it, if any. Empty if no property holds.
     pub fn not_covered(&self) -> Vec<String> {
-        self.named_gaps().map(|(what, setting)| format!("{what}: add {setting}")).collect()
+        let line = |(what, setting)| match setting {
+            Some(setting) => format!("{what}: add {setting}"),
+            None => what,
+        };
+        self.named_gaps().map(line).collect()
     }
 
     /// Like [`Report::not_covered`], without the settings.
@@ -137,7 +141,7 @@ impl Report {
         all.filter(|(report, property)| report.holds(*property))
     }
 
-    fn named_gaps(&self) -> impl Iterator<Item = (String, String)> {
+    fn named_gaps(&self) -> impl Iterator<Item = (String, Option<String>)> {
         let scenario = self.model.scenario();
         let named = move |gap: Gap| {
             let searched = self.holding().filter(|(report, it)| {
@@ -150,13 +154,14 @@ impl Report {
                 Some(0) => " (searched only without delays)".into(),
                 Some(delays) => format!(" (searched {})", with_delays(delays)),
             };
-            Some((format!("{}{bound}", gap.what()), gap.setting(scenario)?))
+            Some((format!("{}{bound}", gap.what()), Some(gap.setting(scenario)?)))
         };
-        let of_clients =
-            self.summed.iter().flat_map(|summed| &summed.gaps).map(|(what, fault)| {
-                (what.to_string(), format!("{} = 1 in [faults]", fault.budget()))
-            });
-        self.open_gaps().filter_map(named).chain(of_clients)
+        let of_clients = self.summed.iter().flat_map(|summed| &summed.gaps).map(|(what, fault)| {
+            (what.to_string(), Some(format!("{} = 1 in [faults]", fault.budget())))
+        });
+        let assumed = self.assumptions().into_iter();
+        let assumed = assumed.map(|one| (one.what.into(), one.setting.map(String::from)));
+        self.open_gaps().filter_map(named).chain(of_clients).chain(assumed)
     }
 
     /// The gaps that limit some `holds`.

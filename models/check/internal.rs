@@ -3,6 +3,7 @@
 use super::{Check, Gap, Report};
 
 pub use super::ahead::Ahead;
+pub use super::assumptions::Assumption;
 pub use super::choose::lemmas::{needs_stale_read, ruling_out};
 pub use super::choose::schedule::schedule;
 pub use super::finder::Finder;
@@ -45,7 +46,7 @@ pub fn with_examples(mut check: Check<'_>) -> Check<'_> {
     check
 }
 
-/// Says whether `check` tries other placements of the key, which a large suite cannot afford.
+/// Says whether `check` tries other placements of the key and skewed clocks, which a large suite cannot afford.
 pub fn with_other_owners(mut check: Check<'_>, is_on: bool) -> Check<'_> {
     check.keeps_placement = !is_on;
     check
@@ -66,9 +67,15 @@ pub fn gaps_of(report: &Report, property: crate::scenario::Property) -> impl Ite
     Gap::of(report.model.scenario()).filter(move |gap| report.leaves_open(*gap, property))
 }
 
+/// The assumptions of a `holds` for `property`.
+pub fn assumptions_of(report: &Report, property: crate::scenario::Property) -> Vec<Assumption> {
+    report.assumptions_of(property)
+}
+
 /// One short sentence on the gaps of `report`, if it has any.
 pub fn brief_gaps(report: &Report) -> Option<String> {
-    let names = Vec::from_iter(report.open_gaps().filter_map(short_name));
+    let mut names = Vec::from_iter(report.open_gaps().filter_map(short_name));
+    names.extend(report.assumptions().iter().map(|one| one.short_name));
     (!names.is_empty()).then(|| format!("Not fully checked: {}.", names.join(", ")))
 }
 

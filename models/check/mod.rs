@@ -6,13 +6,14 @@
 //! | `finder.rs`, [`find`], `ahead.rs`, `monitor.rs` | the questions of front ends that show one run, and the goals in each state of that run |
 //! | `choose/` | the question, the records of its searches, and what follows from them: the verdicts and the next search |
 //! | `run/` | the loop, each search, and the [`Report`] |
-//! | `findings.rs`, `delays.rs`, `gaps.rs` | a report's results by name, its bounds on delays, and what it does not cover |
+//! | `findings.rs`, `delays.rs`, `gaps.rs`, `assumptions.rs` | a report's results by name, its bounds on delays, and what it does not cover |
 //! | `word/` | a verdict with its limits, as every front end shows it |
 //! | `compat.rs`, `internal.rs` | deprecated names; items for our other crates |
 //!
 //! Each folder uses only those above it.
 
 mod ahead;
+mod assumptions;
 mod builder;
 pub(crate) mod choose;
 #[doc(hidden)]

@@ -2,8 +2,9 @@
 
 use super::cluster::check_size;
 use super::down::{self, Down};
+use super::parse::Restored;
 use super::spelling::plain;
-use super::{Expiry, Fault, Faults, Problem, Quorum, Scenario, large};
+use super::{Expiry, Fault, FaultMode, Faults, Problem, Quorum, Scenario, Switch, large};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::SETTINGS;
@@ -11,7 +12,7 @@ use std::fmt;
 use std::str::FromStr;
 
 /// A value for a setting (`r=2`), for a decision of `[policy]` (`store=overwrite`), or for the level or
-/// the kind of quorum of one request (`c0.2=all`). It can also be `nodes=5`, a budget of faults
+/// the kind of quorum of one request (`c0.2=all`). It can also be `nodes=5`, a budget or a switch of `[faults]`
 /// (`crashes=1`) or `expiry=off`. Several values that change together are written `r=2,w=2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -71,12 +72,22 @@ fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
         let is_known = scenario.cluster.policy.choose(key, value);
         return if is_known { Ok(()) } else { Err(unknown(key, value, choices)) };
     }
+    if let Ok(mode) = key.parse::<FaultMode>() {
+        scenario.faults.switch(mode, value.parse::<Switch>()?.is_on());
+        return Ok(());
+    }
     let (faults, given) = (&mut scenario.faults, || format!("{key}={value}").parse::<Faults>());
     match (key, Fault::ALL.iter().find(|fault| fault.is_called(key))) {
         (_, Some(&fault)) => {
             let budget = given()?[fault];
             faults.total = faults.total.map(|total| total + budget.saturating_sub(faults[fault]));
             faults.budgets[fault] = budget;
+        }
+        ("restored-disks", _) => {
+            let restored: Restored = value.parse()?;
+            let checks_disks = faults.modes().any(|mode| mode == FaultMode::DiskCheck);
+            faults.restored_disks = restored != Restored::Off;
+            faults.unnoticed = checks_disks || restored == Restored::Unnoticed;
         }
         ("total", _) => faults.total = given()?.total,
         (down::KEY, _) if Down::of(faults).is_none() => {

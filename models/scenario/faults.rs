@@ -360,7 +360,7 @@ impl FromStr for Faults {
 
 /// Turns `lasting` off.
 pub fn let_faults_end(faults: &mut Faults) {
-    faults.zones.scope.modes &= !(1 << FaultMode::Lasting as u32);
+    faults.switch(FaultMode::Lasting, false);
 }
 
 /// Whether `zone-loss` is set.

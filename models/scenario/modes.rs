@@ -27,7 +27,7 @@ impl FaultMode {
     }
 }
 
-// `has` and `turn_on` find the released fields at these two places. Add a new mode at the end.
+// `has` and `switch` find the released fields at these two places. Add a new mode at the end.
 const _: () = assert!(FaultMode::DiskCheck as u8 == 0 && FaultMode::SkewedClocks as u8 == 1);
 
 impl Faults {
@@ -40,9 +40,14 @@ impl Faults {
 
     /// Turns `mode` on.
     pub fn turn_on(&mut self, mode: FaultMode) {
+        self.switch(mode, true);
+    }
+
+    pub(crate) fn switch(&mut self, mode: FaultMode, is_on: bool) {
         match [&mut self.unnoticed, &mut self.skewed_clocks].get_mut(mode as usize) {
-            Some(released) => **released = true,
-            None => self.zones.scope.modes |= 1 << mode as u32,
+            Some(released) => **released = is_on,
+            None if is_on => self.zones.scope.modes |= 1 << mode as u32,
+            None => self.zones.scope.modes &= !(1 << mode as u32),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::verdicts::scenario;
 use dynamo_models::check::internal::{
-    Finder, conclusions, searches, with_other_owners, with_status,
+    Finder, assumptions_of, conclusions, searches, with_other_owners, with_status,
 };
 use dynamo_models::check::{Check, Gap, Status};
 use dynamo_models::cluster_model::placements::Placements;
@@ -216,4 +216,34 @@ fn an_abstraction_that_a_limit_has_stopped_clears_nothing() {
     let searches = searches(&report);
     assert!(searches.iter().any(|it| it.kind == "coarse"), "{searches:?}");
     assert_eq!(report.outcome(), dynamo_models::check::Outcome::Inconclusive);
+}
+
+#[test]
+fn a_verdict_under_last_writer_wins_says_whether_it_needs_equal_clocks() {
+    let rest = "expect = { regular = '?', converges = '?' }\noutcomes.'c0.3 = v1' = '?'";
+    let cluster = "nodes=2, n=2, r=2, w=1, anti-entropy='off', versioning='last-writer-wins'";
+    let asked = crate::false_holds::scenario(cluster, "put k@0, put k@1, get k@0", rest);
+    let report = Check::new(&asked).run().unwrap();
+    for one in conclusions(&report) {
+        let but = format!("it is {} if clocks disagree", one.opposite());
+        assert_eq!(one.answer().contains(&but), one.name != "converges", "{report}");
+    }
+    assert_eq!(assumptions_of(&report, Property::Converges), []);
+    let untried = with_other_owners(Check::new(&asked), false).run().unwrap();
+    assert_eq!(assumptions_of(&untried, Property::Converges)[0].name, "skewed-clocks");
+}
+
+#[test]
+fn a_verdict_names_late_puts_if_a_put_can_fail() {
+    for (fault, goal, is_named) in [
+        ("lost-answers", "outcomes.'c0.1 = failed, c0.2 = none'", true),
+        ("lost-answers", "outcomes.'c0.1 = stored, c0.2 = none'", false),
+        ("crashes", "expect.regular", true),
+        ("duplicates", "expect.regular", false),
+    ] {
+        let rest = format!("faults.{fault} = 1\n{goal} = '?'");
+        let asked = crate::false_holds::scenario("nodes=1, n=1, r=1, w=1", "put k, get k", &rest);
+        let report = Check::new(&asked).run().unwrap();
+        assert_eq!(report.to_string().contains("has given up"), is_named, "{rest}: {report}");
+    }
 }

@@ -1,18 +1,19 @@
 //! The short searches that follow the verdicts, and change only their words: for witnesses, for other
-//! owners of the key, and for larger answers. Each has a record, and a budget within the caller's limits.
+//! owners of the key, for skewed clocks, and for larger answers. Each has a record, and a budget within the caller's limits.
 //! As in any check, their extra searches count towards no limit, and the record omits those states.
 
 use super::summary::Searched;
+use crate::check::assumptions::assumes_equal_clocks;
 use crate::check::choose::budgets::GROWTH;
 use crate::check::choose::placed::Placed;
 use crate::check::choose::question::Question;
-use crate::check::{Deadline, Gap, Method, Report};
+use crate::check::{Deadline, Gap, Method, Report, Verdict};
 use crate::clock::Instant;
 use crate::cluster_model::internal::{
     Witnesses, begins_alike_anywhere, has_untried_placements, owners_in_words, premises_of,
 };
 use crate::cluster_model::{Demand, Unmet};
-use crate::scenario::internal::{Down, sought_line, try_keys_anywhere, widened};
+use crate::scenario::internal::{Down, revalidate, sought_line, try_keys_anywhere, widened};
 use crate::scenario::{ClientOutcome, Property, Scenario, Sought, Switch, Versioning};
 use crate::search::{Limits, Progress};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,7 @@ use std::time::Duration;
 const CHEAP_STATES: u64 = 50_000;
 /// The budget for all placements together.
 const PLACEMENT_STATES: u64 = 300_000;
+const SKEW_STATES: u64 = 60_000;
 const LARGER_STATES: u64 = 100_000;
 /// The time for witnesses after a check's deadline. Most take milliseconds.
 const GRACE: Duration = Duration::from_millis(300);
@@ -39,6 +41,8 @@ pub(crate) struct Further {
     /// The demands without a witness, each with the choice of `down` that lacks it.
     pub(crate) unmet: Vec<(Down, Unmet)>,
     pub(crate) elsewhere: BTreeMap<Property, Elsewhere>,
+    /// Whether a goal still has no run with skewed clocks, if that is known.
+    pub(crate) with_skew: BTreeMap<Property, bool>,
     /// Answers that differ from those of a "never" only by further siblings, and that do happen.
     pub(crate) larger: Option<ClientOutcome>,
 }
@@ -54,6 +58,7 @@ impl FollowUp<'_> {
         self.witnesses(report);
         if self.question.past.is_none() && !self.question.is_brief {
             self.other_owners(report);
+            self.skewed_clocks(report);
             self.larger_answers(report);
         }
         for line in report.outcomes.iter_mut().filter(|line| line.finding.status.has_no_run()) {
@@ -104,31 +109,44 @@ impl FollowUp<'_> {
     }
 
     fn other_owners(&mut self, report: &mut Report) -> Option<()> {
-        let mut scenario = report.model.scenario().clone();
         let is_cheap = self.tries_other_owners && own_states(report) <= CHEAP_STATES;
         // The reason for an empty verdict is that of one placement.
         let asked = Vec::from_iter(holding(report).filter(|one| report.why_empty(*one).is_none()));
-        if !is_cheap || asked.is_empty() || !has_untried_placements(&scenario) {
+        if !is_cheap || asked.is_empty() || !has_untried_placements(report.model.scenario()) {
             return None;
         }
-        let line = sought_line(&scenario);
-        scenario.set_outcomes(line.map(|line| (line.clone(), true)));
-        scenario.expect = asked.iter().filter(|_| line.is_none()).map(|one| (*one, None)).collect();
-        scenario.reaches.clear();
+        let mut scenario = asking(report, &asked);
         try_keys_anywhere(&mut scenario);
         let (_, whole) = self.ask(report, "other-owners", &scenario, PLACEMENT_STATES)?;
         let has_all = whole.placed.missed == 0 && begins_alike_anywhere(&scenario);
         for property in asked {
-            let gap = Gap::Heartbeats;
-            let extent =
-                |of: &Report| (!of.leaves_open(gap, property), of.delays_in(gap, property));
             if let Some((_, model)) = whole.details.refuting.iter().find(|one| one.0 == property) {
                 report
                     .further
                     .elsewhere
                     .insert(property, Elsewhere::Opposite(owners_in_words(model)));
-            } else if whole.holds(property) && has_all && extent(&whole) >= extent(report) {
+            } else if has_all && holds_as_widely(&whole, report, property) {
                 report.further.elsewhere.insert(property, Elsewhere::Same);
+            }
+        }
+        Some(())
+    }
+
+    fn skewed_clocks(&mut self, report: &mut Report) -> Option<()> {
+        let asked = Vec::from_iter(holding(report));
+        let is_assumed = !asked.is_empty() && assumes_equal_clocks(report.model.scenario());
+        if !self.tries_other_owners || !is_assumed {
+            return None;
+        }
+        let mut scenario = asking(report, &asked);
+        scenario.faults.skewed_clocks = true;
+        revalidate(&mut scenario).ok()?;
+        let (_, skewed) = self.ask(report, "skewed-clocks", &scenario, SKEW_STATES)?;
+        for one in &skewed.judgements {
+            if let Verdict::Refuted(_) = one.verdict {
+                report.further.with_skew.insert(one.property, false);
+            } else if skewed.placed.missed == 0 && holds_as_widely(&skewed, report, one.property) {
+                report.further.with_skew.insert(one.property, true);
             }
         }
         Some(())
@@ -177,6 +195,23 @@ impl FollowUp<'_> {
         note(report, kind, answer.unique(), answer.limited_by().unwrap_or("complete"), began);
         Some((question, answer))
     }
+}
+
+/// The scenario of `report` with only its outcome, or else with only the properties `asked`.
+fn asking(report: &Report, asked: &[Property]) -> Scenario {
+    let mut scenario = report.model.scenario().clone();
+    let line = sought_line(&scenario);
+    scenario.set_outcomes(line.map(|line| (line.clone(), true)));
+    scenario.expect = asked.iter().filter(|_| line.is_none()).map(|one| (*one, None)).collect();
+    scenario.reaches.clear();
+    scenario
+}
+
+/// Whether `property` holds in `other`, with at least the missed heartbeats that `own` covers.
+fn holds_as_widely(other: &Report, own: &Report, property: Property) -> bool {
+    let gap = Gap::Heartbeats;
+    let extent = |of: &Report| (!of.leaves_open(gap, property), of.delays_in(gap, property));
+    other.holds(property) && extent(other) >= extent(own)
 }
 
 fn holding(report: &Report) -> impl Iterator<Item = Property> {

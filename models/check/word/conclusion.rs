@@ -37,7 +37,7 @@ pub struct Conclusion {
     /// Why nothing in the scenario could have met the goal.
     pub empty: Option<String>,
     lacks_witness_for_sure: bool,
-    /// Clauses on the nodes and requests that the checker has left out on the user's behalf.
+    /// Clauses on the nodes, requests and clocks that the checker has left out on the user's behalf.
     untried: Vec<String>,
     /// The owners of the key with which a run does meet the goal.
     elsewhere: Option<String>,
@@ -344,6 +344,9 @@ impl Report {
         (it.empty, it.larger) = (self.why_empty(it.goal.flag()), self.further.larger.clone());
         if let (Some(property), None) = (it.property(), &it.empty) {
             it.untried.extend(super::clients::reservation(self.model.scenario(), property));
+        }
+        if self.further.with_skew.get(&it.goal.flag()) == Some(&false) {
+            it.untried.push(format!("it is {} if clocks disagree", it.opposite()));
         }
         match self.further.elsewhere.get(&it.goal.flag()) {
             None => {}

@@ -26,7 +26,7 @@ const MAX_NEXT: usize = 2;
 #[derive(Args, Clone, Default)]
 pub(in crate::lab) struct WithArg {
     /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; down (one more node is
-    /// down throughout); disk-check
+    /// down throughout); skewed-clocks, lasting, restored-disks; disk-check
     /// (restarted nodes check their disks, and are not told of a backup); confirmation (wiped nodes wait for their layout);
     /// or another setting (r=2), budget (crashes=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
@@ -38,7 +38,7 @@ enum Extra {
     Choice(Choice),
     Fault(Fault),
     Down,
-    DiskCheck,
+    Mode(FaultMode),
     Confirmation,
 }
 
@@ -107,7 +107,7 @@ impl Extra {
             Extra::Choice(choice) => choice.to_string(),
             Extra::Fault(fault) => fault.name().into(),
             Extra::Down => "down".into(),
-            Extra::DiskCheck => "disk-check".into(),
+            Extra::Mode(mode) => mode.name().into(),
             Extra::Confirmation => "confirmation".into(),
         }
     }
@@ -125,7 +125,7 @@ impl Extra {
                 faults.total = faults.total.map(|total| total + 1);
             }
             Extra::Down => Down::add_one(scenario)?,
-            Extra::DiskCheck => faults.turn_on(FaultMode::DiskCheck),
+            Extra::Mode(mode) => faults.turn_on(mode),
             Extra::Confirmation => {
                 let (founders, operators, gossips) =
                     (scenario.cluster.nodes, Vec::new(), Vec::new());
@@ -142,7 +142,7 @@ impl Extra {
             Gap::Heartbeats => first(Fault::Suspicion),
             Gap::LateMessages => first(Fault::Timeout),
             Gap::Repeats => first(Fault::Duplicate),
-            Gap::DiskCheck => Some(Extra::DiskCheck),
+            Gap::DiskCheck => Some(Extra::Mode(FaultMode::DiskCheck)),
             Gap::Confirmation => Some(Extra::Confirmation),
             _ => None,
         }
@@ -159,8 +159,12 @@ impl FromStr for Extra {
         if let Ok(Part::Fault(fault)) = text.parse() {
             return Ok(Extra::Fault(fault));
         }
+        if dynamo_protocol::internal::plain(text) == "restored-disks" {
+            return Ok(Extra::Choice(Choice::new("restored-disks", "on")));
+        }
         let faults = Fault::ALL.iter().copied().map(Extra::Fault);
-        let all = faults.chain([Extra::Down, Extra::DiskCheck, Extra::Confirmation]);
+        let modes = FaultMode::ALL.iter().copied().map(Extra::Mode);
+        let all = faults.chain(modes).chain([Extra::Down, Extra::Confirmation]);
         let known = all.clone().find(|it| it.name() == dynamo_protocol::internal::plain(text));
         let names = Vec::from_iter(all.map(|it| it.name()));
         known

@@ -4,7 +4,7 @@ use super::engine::{EngineArgs, name as name_of};
 use crate::lab::columns::paragraph;
 use dynamo_lab::report::coverage;
 use dynamo_lab::report::tally::Tally;
-use dynamo_models::check::internal::{Conclusion, conclusion_on, gaps_of};
+use dynamo_models::check::internal::{Conclusion, assumptions_of, conclusion_on, gaps_of};
 use dynamo_models::check::{Gap, Judgement, Method, NEVER_COVERED, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::Action;
 use dynamo_models::cluster_model::numbers::grouped;
@@ -43,7 +43,11 @@ pub(super) fn add_conclusion(
         object["reservation"] = one.reservation().into();
         object["all-placements"] = one.placement.is_none().into();
         object["placement-caveat"] = one.placement.clone().into();
-        object["not-covered"] = gaps_of(report, judgement.property).map(gap).collect();
+        let mut gaps = Vec::from_iter(gaps_of(report, judgement.property).map(gap));
+        for one in assumptions_of(report, judgement.property) {
+            gaps.push(json!({ "name": one.name, "what": one.what, "setting": one.setting, "delays": null }));
+        }
+        object["not-covered"] = gaps.into();
     }
     if let Some(theorem) = one.theorem {
         object["theorem"] = json!({ "names": theorem.names, "steps": theorem.steps });

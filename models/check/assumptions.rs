@@ -1,0 +1,79 @@
+//! What a "holds" assumes about clocks and clients. Unlike a [`Gap`](super::Gap), it depends on the goal.
+
+use super::Report;
+use crate::scenario::internal::{Down, sought_line};
+use crate::scenario::{Ending, Fault, Property, Scenario};
+
+/// Runs of real clusters that a verdict leaves out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Assumption {
+    /// The name in JSON.
+    pub name: &'static str,
+    /// The name in a list on the screen.
+    pub(super) short_name: &'static str,
+    /// What is left out, as a noun phrase.
+    pub what: &'static str,
+    /// The setting that adds these runs.
+    pub setting: Option<&'static str>,
+}
+
+const EQUAL_CLOCKS: Assumption = Assumption {
+    name: "skewed-clocks",
+    short_name: "skewed clocks",
+    what: "clocks that disagree",
+    setting: Some("skewed-clocks = \"on\" in [faults]"),
+};
+
+const NO_LATE_PUT: Assumption = Assumption {
+    name: "late-puts",
+    short_name: "late puts",
+    what: "a put that arrives after its client has given up",
+    setting: None,
+};
+
+impl Report {
+    /// The assumptions of a "holds" for `property`.
+    pub(super) fn assumptions_of(&self, property: Property) -> Vec<Assumption> {
+        let (scenario, mut all) = (self.model.scenario(), Vec::new());
+        if assumes_equal_clocks(scenario) && self.further.with_skew.get(&property) != Some(&true) {
+            all.push(EQUAL_CLOCKS);
+        }
+        if may_give_up_a_put(scenario) {
+            all.push(NO_LATE_PUT);
+        }
+        all
+    }
+
+    /// The assumptions of any "holds".
+    pub(super) fn assumptions(&self) -> Vec<Assumption> {
+        let (scenario, has_own) = (self.model.scenario(), self.own.holding().next().is_some());
+        let mut made = Vec::new();
+        for (report, property) in self.holding() {
+            made.extend(report.assumptions_of(property));
+        }
+        made.extend((has_own && assumes_equal_clocks(scenario)).then_some(EQUAL_CLOCKS));
+        made.extend((has_own && may_give_up_a_put(scenario)).then_some(NO_LATE_PUT));
+        [EQUAL_CLOCKS, NO_LATE_PUT].into_iter().filter(|one| made.contains(one)).collect()
+    }
+}
+
+/// Whether the clocks of two nodes can decide between two writes, and the scenario lets them agree.
+pub(super) fn assumes_equal_clocks(scenario: &Scenario) -> bool {
+    let (cluster, puts) = (&scenario.cluster, scenario.puts());
+    let writes = |key| puts.iter().filter(|put| put.step.key == key).count();
+    cluster.versioning.has_stamps()
+        && cluster.nodes > 1
+        && !scenario.faults.skewed_clocks
+        && scenario.keys().into_iter().any(|key| writes(key) > 1)
+}
+
+/// Whether a fault can make a put fail, in a run that the question is about.
+fn may_give_up_a_put(scenario: &Scenario) -> bool {
+    let mut faults = scenario.faults.left(Default::default()).iter();
+    let can_fail = !Down::of(&scenario.faults).is_none()
+        || faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));
+    let ending = |request| sought_line(scenario)?.endings.get(&request).copied();
+    can_fail
+        && scenario.puts().iter().any(|put| ending((put.client, put.index)) != Some(Ending::Stored))
+}
