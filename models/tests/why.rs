@@ -138,6 +138,20 @@ fn a_level_has_the_price_of_the_same_setting() {
 }
 
 #[test]
+fn a_remedy_that_ends_the_overlap_of_quorums_has_a_warning() {
+    let rest = "faults.down = [1]\noutcomes.'c0.1 = failed' = '?'";
+    for (steps, choice, is_warned) in [
+        ("put k, get k", "n=3", true),
+        ("put k, get k", "w=1", true),
+        ("put k w=all, get k", "c0.1=one", true),
+        ("put k, get k r=all", "n=3", false),
+    ] {
+        let all = reasons(&scenario(&format!("{PAIR}, w=2"), steps, rest), None);
+        assert_eq!(found(&all, choice).to_string().contains("ends R + W > N"), is_warned, "{all}");
+    }
+}
+
+#[test]
 fn a_neighbour_that_ends_at_its_budget_is_not_known() {
     let all = reasons(&scenario(&format!("{PAIR}, w=2"), "put k, get k", STALE), Some(2));
     assert!(all.same.is_empty() && all.unknown.contains(&Choice::new("r", 2)), "{all}");

@@ -65,6 +65,29 @@ fn as_asked_by(step: &Step, mut cluster: Cluster) -> Cluster {
     cluster
 }
 
+/// Says that the quorums of a get and a put no longer overlap.
+pub(super) fn lost_overlap(before: &Scenario, after: &Scenario) -> Option<String> {
+    let overlaps = |cluster: Cluster| cluster.r + cluster.w > cluster.n;
+    let (old, new) = (with_smallest_quorums(before)?, with_smallest_quorums(after)?);
+    (overlaps(old) && !overlaps(new))
+        .then(|| "It ends R + W > N, so a get can miss an acknowledged write.".into())
+}
+
+/// The cluster whose R and W are the smallest that a request asks for. `None` if zones count.
+fn with_smallest_quorums(scenario: &Scenario) -> Option<Cluster> {
+    if scenario.levels().any(|level| level.has_zones()) {
+        return None;
+    }
+    let asked = |is_put| {
+        let steps = scenario.clients.iter().flatten().filter(move |step| step.is_put() == is_put);
+        steps.map(|step| as_asked_by(step, scenario.cluster))
+    };
+    let mut cluster = scenario.cluster;
+    cluster.r = asked(false).map(|get| get.r).min().unwrap_or(cluster.r);
+    cluster.w = asked(true).map(|put| put.w).min().unwrap_or(cluster.w);
+    Some(cluster)
+}
+
 /// Says that fewer nodes may be down, unless fallbacks can take their place.
 pub(super) fn failing_requests(before: &Scenario, after: &Scenario) -> Option<String> {
     let (before, after) = &sizes(before, after);

@@ -1,7 +1,7 @@
 //! The sentences and the JSON of the reasons.
 
 use super::neighbours::{fetching_first, majorities, present, protections};
-use super::price::{cost, denial, failing_requests};
+use super::price::{cost, denial, failing_requests, lost_overlap};
 use super::{Reason, Reasons, open_choices};
 use crate::check::Status;
 use crate::check::internal::Conclusion;
@@ -41,6 +41,7 @@ impl Reason {
             it.cost = cost(choice, scenario, neighbour);
             it.warnings.extend(after.reservation().map(|why| format!("But {why}.")));
             it.warnings.extend(failing_requests(scenario, neighbour));
+            it.warnings.extend(lost_overlap(scenario, neighbour));
             it.warnings.extend(denial(before, neighbour));
         } else if let Some(lost) =
             protections().chain([fetching_first()]).find(|lost| lost.choice == *choice)
