@@ -298,28 +298,15 @@ fn a_search_gets_further_on_disk() {
     assert_eq!(line["limited-by"], "the limit of states", "{searches:?}");
 }
 
-/// If a search hits a limit, the output suggests a command for a smaller scenario. That command
-/// must work.
 #[test]
-fn a_smaller_question_is_suggested_after_a_limit() {
+fn a_limit_starts_no_check_of_another_scenario() {
     let large = ["--n", "2", "--r", "1", "--w", "1", "--faults", "crashes=3,drops=3,timeouts=3"];
     let (code, stdout, stderr) = run(&[&large[..], &["--max-states", "800", "--json"]].concat());
     assert_eq!(code, Some(2), "{stderr}");
     let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
-    let smaller = &line["smaller"]["can-be-explored"][0];
-    assert!(smaller["unique"].as_u64().is_some_and(|states| states > 1), "{line}");
-    let command = smaller["command"].as_str().expect("a command");
-    let words: Vec<_> = command.split(' ').skip(2).collect();
-    let (code, stdout, stderr) = run(&words);
-    assert_eq!(code, Some(0), "{command}: {stderr}");
-    let again: Value = serde_json::from_str(&stdout).expect("one JSON object");
-    assert_eq!(again["unique"], smaller["unique"], "{command}");
+    assert_eq!(line["smaller"]["can-be-explored"], Value::Array(Vec::new()));
     let (_, stdout, _) = run(&[&large[..], &["--max-states", "800"]].concat());
-    assert!(stdout.contains("What can be explored completely:\n  without "), "{stdout}");
     assert!(stdout.contains("MAY NEVER HAPPEN"), "{stdout}");
-    let (_, stdout, _) =
-        run(&[&large[..], &["--max-states", "800", "--reductions", "off"]].concat());
-    assert!(stdout.contains("no violation in any run of the model of up to "), "{stdout}");
     let (code, _, stderr) = run(&[&large[..], &["--without", "partition"]].concat());
     assert_eq!(code, Some(64));
     assert!(stderr.contains("the scenario has no `partition` that could be left out"), "{stderr}");

@@ -108,7 +108,8 @@ pub fn shrink<E>(
 }
 
 /// The parts without which the scenario still asks the same question. It keeps one fault of each
-/// kind, reaping and buffering. It also keeps a get, because most properties are about gets.
+/// kind, repair, fallbacks, reaping, buffering and deletes. It also keeps a get, because most properties are
+/// about gets.
 fn removable(scenario: &Scenario) -> Vec<Part> {
     let (mut parts, mut faults, mut has_get) = (scenario.parts(), Vec::new(), false);
     parts.retain(|part| match *part {
@@ -118,10 +119,13 @@ fn removable(scenario: &Scenario) -> Vec<Part> {
         }
         _ if part.is_of_script() && obstacles(scenario).to_removing_steps.is_some() => false,
         Part::Step(client, step) => {
-            scenario.clients[usize::from(client)][usize::from(step)].op != Op::Get
-                || std::mem::replace(&mut has_get, true)
+            let steps = &scenario.clients[usize::from(client)][usize::from(step)..];
+            let is_first_get = steps[0].op == Op::Get && !std::mem::replace(&mut has_get, true);
+            // A delete removes only what its client has read.
+            !is_first_get && steps.iter().all(|later| later.op != Op::Delete)
         }
-        part => !matches!(part, Part::Feature(Feature::Reap | Feature::Buffered)),
+        Part::Feature(feature) => matches!(feature, Feature::AnyContact | Feature::Linearizable),
+        Part::Client(_) => true,
     });
     parts
 }

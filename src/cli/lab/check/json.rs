@@ -108,6 +108,13 @@ pub(super) fn of(name: &str, report: &Report, search: EngineArgs) -> Value {
     })
 }
 
+/// The released object `smaller`. Its lists are empty, because a check searches no smaller scenarios.
+pub(super) fn smaller(report: &Report) -> Value {
+    let searched =
+        report.extent().map(|(depth, steps)| json!({ "depth": depth, "random-steps": steps }));
+    json!({ "searched": searched, "multiplies-states": [], "can-be-explored": [] })
+}
+
 /// Summarises the `--json` results of many scenarios as text: first the overall result, then each
 /// scenario whose verdicts are not as expected.
 pub(in crate::lab) fn merged(objects: &[Value], is_whole: bool) -> String {

@@ -19,7 +19,6 @@ mod refinement;
 mod reservations;
 mod searches;
 mod setups;
-mod shrink;
 mod status;
 mod storage;
 mod summary;
@@ -87,8 +86,7 @@ pub(crate) struct CheckArgs {
     #[command(flatten)]
     question: Question,
     /// Leave out parts of the scenario, such as c1 (a client), c1.2 (that client's second step) or
-    /// crash (a kind of fault). If a limit stops the search, the output lists the parts that make
-    /// the scenario large
+    /// crash (a kind of fault). Without any-contact, each client asks only one node
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     without: Vec<Part>,
     #[command(flatten)]
@@ -139,8 +137,7 @@ pub(crate) struct CheckArgs {
     /// and stops if that is not enough [default: three quarters of the available memory]
     #[arg(long, value_name = "SIZE", value_parser = question::bytes)]
     max_memory: Option<u64>,
-    /// Time limit for each scenario, such as 30s, 5m or 1h. When a single scenario is too large to
-    /// finish, part of this time is used to check smaller variants of it
+    /// Time limit for each scenario, such as 30s, 5m or 1h
     #[arg(long, value_name = "TIME", value_parser = question::duration)]
     timeout: Option<Duration>,
     /// Save checkpoints of an in-memory search in this folder, once a minute and when it stops
@@ -201,13 +198,12 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         }
         return Ok(ExitCode::SUCCESS);
     }
-    let is_alone = args.tries_smaller(scenarios.len());
     let (started, is_silent) = (Instant::now(), args.large.is_silent());
     match args.search.replaced(scenarios.iter().map(|it| &it.scenario), args.verbose) {
         Some(line) if args.json => eprint!("{line}"),
         line => say(line.unwrap_or_default())?,
     }
-    let (mut smaller, mut surprises) = (String::new(), Surprises::default());
+    let mut surprises = Surprises::default();
     let interim = &Interim::default();
     let mut tell = |named: &Named, report: &Report| {
         if scenarios.len() > 1 && !args.json && !is_silent {
@@ -216,16 +212,12 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
         if args.fail_fast && report.outcome() == Outcome::Different {
             crate::interrupt();
         }
-        let answerable = is_alone
-            .then(|| shrink::answerable(args, named, report, started, interim))
-            .transpose()?;
-        smaller.extend(answerable.as_ref().map(shrink::Answerable::text));
         if !args.json || is_silent {
             return Ok(());
         }
         let mut line = json::of(&named.name, report, args.search.of(&named.scenario));
-        if let Some(answerable) = answerable {
-            line["smaller"] = answerable.json();
+        if scenarios.len() == 1 && args.shard.is_none() && !args.large.is_asked() {
+            line["smaller"] = json::smaller(report);
         }
         if args.why {
             line["why"] = why::json(args, named, report);
@@ -254,7 +246,7 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
             say(if stuck.is_empty() { "" } else { "The scenarios whose setup is possible:\n" })?;
             say_findings(&args.text(&reports, asked, elapsed, tried.as_ref()))?;
         }
-        say_findings(&ending.unwrap_or(smaller))?;
+        say_findings(&ending.unwrap_or_default())?;
         reports.iter().filter(|_| args.why).try_for_each(|it| why::print(args, it.0, &it.1))?;
     }
     setups::print(args, &stuck, &parts)?;
@@ -295,13 +287,6 @@ impl CheckArgs {
     pub(super) fn encoded(mut self, encoding: Encoding) -> CheckArgs {
         self.search.encoding = encoding;
         self
-    }
-
-    /// Whether to try smaller variants of a scenario after a limit has stopped its check. True only
-    /// for a single scenario without `--quick`, `--shard`, `--spill` or `--workers`. The extra
-    /// searches would delay other scenarios, shards or workers.
-    fn tries_smaller(&self, scenarios: usize) -> bool {
-        scenarios == 1 && !self.quick && self.shard.is_none() && !self.large.is_asked()
     }
 
     fn with_effort<'a>(&self, check: Check<'a>) -> Check<'a> {

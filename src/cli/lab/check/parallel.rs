@@ -2,7 +2,7 @@
 
 use super::progress::Meters;
 use super::setups::StuckSetup;
-use super::{CheckArgs, Interim, OnReport, shrink, status};
+use super::{CheckArgs, Interim, OnReport, status};
 use crate::lab::{cores, is_interrupted, scenarios};
 use dynamo_lab::report::suite::{Checked, Named};
 use dynamo_models::check::{Check, Options};
@@ -10,7 +10,6 @@ use dynamo_models::search::{Progress, Threads};
 use std::num::NonZero;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
 
 /// Checks several scenarios in parallel, and returns their reports in the order of `scenarios`.
 /// Calls `tell` with each report as soon as it is ready. After Ctrl-C, scenarios that have not
@@ -26,11 +25,7 @@ pub(in crate::lab) fn check_all<'a>(
     let tell = Mutex::new(tell);
     let how = |place: usize| {
         // When fewer scenarios remain than can run in parallel, give each scenario more threads.
-        let mut limits = args.limits(jobs, jobs.min(scenarios.len() - place));
-        if args.tries_smaller(scenarios.len()) && args.checkpoint.is_none() {
-            limits.time =
-                limits.time.map(|it| shrink::time_of_the_check(&scenarios[place].scenario, it));
-        }
+        let limits = args.limits(jobs, jobs.min(scenarios.len() - place));
         Options { limits, ..args.options() }
     };
     let meters = Meters::new(scenarios.len());
@@ -40,13 +35,7 @@ pub(in crate::lab) fn check_all<'a>(
             return None;
         }
         let meter = meters.start(&named.name);
-        let began = Instant::now();
-        let show = |progress: &Progress| {
-            if args.tries_smaller(scenarios.len()) {
-                shrink::prepare_for_interruption(args, &named.scenario, began, interim);
-            }
-            meter.show(progress) && !failed.load(Ordering::Relaxed)
-        };
+        let show = |progress: &Progress| meter.show(progress) && !failed.load(Ordering::Relaxed);
         let check = args.with_effort(args.search.check(&named.scenario, &how(place)));
         let check = args.for_suite(check, named, scenarios.len());
         let which = (named, scenarios.len());
