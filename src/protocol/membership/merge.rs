@@ -77,7 +77,12 @@ impl Membership {
         };
         // Two nodes may have ended the last change with different members declared down.
         let absent = self.known.absent.union(&other.known.absent).copied().collect();
-        Known { absent, change, ..base.known.clone() }.into()
+        let merged = Known { absent, change, ..base.known.clone() };
+        // Most merges give one of the two, whose digest is known.
+        match [self, other].into_iter().find(|side| side.known == merged) {
+            Some(side) => side.clone(),
+            None => merged.into(),
+        }
     }
 
     /// The first change fixes the founders' addresses as its proposer had them. A founder that kept

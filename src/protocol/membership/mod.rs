@@ -129,14 +129,14 @@ pub enum Phase {
 }
 
 impl LayoutHash {
-    fn of<T: Serialize>(value: &T) -> LayoutHash {
+    pub(crate) fn of<T: Serialize>(value: &T) -> LayoutHash {
         let bytes = postcard::to_allocvec(value).expect("encoding to memory");
         LayoutHash(*blake3::hash(&bytes).as_bytes().first_chunk().expect("a hash has 32 bytes"))
     }
 
     /// The hash of one layout.
     pub fn of_layout(layout: &Layout) -> LayoutHash {
-        LayoutHash::of(layout)
+        layout.digest()
     }
 }
 

@@ -174,7 +174,7 @@ impl Node {
     fn adopt(&mut self, membership: Membership) {
         let Node { base, requests, change, .. } = self;
         let membership = Arc::new(membership);
-        let rings = Rings::new(&base.config, base.id, Some(membership.clone()));
+        let rings = base.rings.after(&base.config, base.id, membership.clone());
         if base.rings.view.phase == Phase::Settled && rings.view != base.rings.view {
             change.settle_the_rest(base, |key, role| requests.is_being_put(key, role));
         }

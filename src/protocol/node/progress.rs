@@ -71,7 +71,7 @@ impl Node {
     /// The node's [`Node::layouts`] if it adopted `membership`.
     #[doc(hidden)]
     pub fn layouts_with(&self, membership: Membership) -> Option<Layouts> {
-        let rings = Rings::new(&self.base.config, self.base.id, Some(Arc::new(membership)));
+        let rings = self.base.rings.after(&self.base.config, self.base.id, Arc::new(membership));
         self.snapshot(&rings, BTreeSet::new())
     }
 

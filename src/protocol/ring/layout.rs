@@ -7,16 +7,28 @@ use super::owners;
 use super::strategy::{self, Member, Strategy};
 use crate::encoding::Extended;
 use crate::ids::NodeId;
+use crate::membership::LayoutHash;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
-use serde::{Deserialize, Serialize};
+use core::cmp::Ordering;
+use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize, Serializer};
 
 /// The members and owners that all nodes agree on (paper §4.8). Every node with the same layout
 /// computes the same [`Ring`](super::Ring). Decoding a layout runs the checks of [`Layout::new`],
 /// so a peer cannot send an impossible one.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(try_from = "Unchecked")]
+#[derive(Clone, Debug, Deserialize)]
+#[serde(try_from = "Content")]
 pub struct Layout {
+    content: Arc<Content>,
+    /// The hash of `content`, computed once. Gossip clones and compares layouts in most steps.
+    hash: LayoutHash,
+}
+
+/// The part of a [`Layout`] that is encoded.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct Content {
     strategy: Strategy,
     /// The replication settings. A new layout stores only N. After an operator changes N, R or W,
     /// the layout stores all three, in a longer encoding that earlier releases cannot decode.
@@ -37,23 +49,31 @@ impl Layout {
             (None, Some(partitions)) => owners::found(partitions, &members),
             _ => Vec::new(),
         };
-        Ok(Layout { strategy, n: Extended::Byte(n), members: sorted, owners })
+        Ok(Layout::of(Content { strategy, n: Extended::Byte(n), members: sorted, owners }))
+    }
+
+    fn of(content: Content) -> Layout {
+        Layout { hash: LayoutHash::of(&content), content: Arc::new(content) }
+    }
+
+    pub(crate) fn digest(&self) -> LayoutHash {
+        self.hash
     }
 
     /// The layout after `joiner` has joined (paper §4.9). The first owner of a key stays the same
     /// or becomes `joiner`.
     pub fn join(&self, joiner: Member) -> Result<Layout, LayoutError> {
-        let members = self.members.iter().chain([&joiner]).cloned().collect();
-        self.with(members, |_| owners::join(&self.owners, &self.members, &joiner))
+        let members = self.content.members.iter().chain([&joiner]).cloned().collect();
+        self.with(members, |_| owners::join(&self.content.owners, &self.content.members, &joiner))
     }
 
     /// The layout after `leaver` has left (paper §4.9). The first owner of a key changes only if it
     /// was `leaver`.
     pub fn leave(&self, leaver: NodeId) -> Result<Layout, LayoutError> {
         let (leavers, members): (Vec<Member>, Vec<Member>) =
-            self.members.iter().cloned().partition(|member| member.id == leaver);
+            self.content.members.iter().cloned().partition(|member| member.id == leaver);
         let leaver = leavers.first().ok_or(LayoutError::UnknownMember(leaver))?;
-        self.with(members, |members| owners::leave(&self.owners, members, leaver))
+        self.with(members, |members| owners::leave(&self.content.owners, members, leaver))
     }
 
     /// Returns the layout with `new` in place of `old`. Under partitioning strategy 3, the keys of
@@ -63,34 +83,37 @@ impl Layout {
         let new_id = new.id;
         let members = self.with_member(old, |member| *member = new)?;
         let in_place = |&owner: &NodeId| if owner == old { new_id } else { owner };
-        self.with(members, |_| self.owners.iter().map(in_place).collect())
+        self.with(members, |_| self.content.owners.iter().map(in_place).collect())
     }
 
     /// Returns the layout with a new weight for `node`, which gains or loses partitions or tokens
     /// accordingly.
     pub fn reweigh(&self, node: NodeId, weight: u32) -> Result<Layout, LayoutError> {
         let members = self.with_member(node, |member| member.weight = weight)?;
-        self.with(members, |members| owners::reweigh(&self.owners, members, node))
+        self.with(members, |members| owners::reweigh(&self.content.owners, members, node))
     }
 
     /// Returns the layout with a new zone for `node`.
     pub fn rezone(&self, node: NodeId, zone: Option<String>) -> Result<Layout, LayoutError> {
-        self.with(self.with_member(node, |member| member.zone = zone)?, |_| self.owners.clone())
+        self.with(self.with_member(node, |member| member.zone = zone)?, |_| {
+            self.content.owners.clone()
+        })
     }
 
     /// Returns the layout with a new address for `node`. No key moves.
     pub fn readdress(&self, node: NodeId, address: String) -> Result<Layout, LayoutError> {
         let members = self.with_member(node, |member| member.address = address)?;
-        self.with(members, |_| self.owners.clone())
+        self.with(members, |_| self.content.owners.clone())
     }
 
     /// Returns the layout with a new N, R and W. The first owner of each key stays the same.
     pub fn replicate(&self, replication: Replication) -> Result<Layout, LayoutError> {
-        Layout { n: Extended::More(replication), ..self.clone() }.checked()
+        Layout::of(Content { n: Extended::More(replication), ..Content::clone(&self.content) })
+            .checked()
     }
 
     fn checked(self) -> Result<Layout, LayoutError> {
-        strategy::check(self.strategy, self.n(), &self.members)?;
+        strategy::check(self.content.strategy, self.n(), &self.content.members)?;
         self.replication().map_or(Ok(()), Replication::check)?;
         Ok(self)
     }
@@ -103,8 +126,8 @@ impl Layout {
         owners: impl FnOnce(&[Member]) -> Vec<NodeId>,
     ) -> Result<Layout, LayoutError> {
         members.sort();
-        strategy::check(self.strategy, self.n(), &members)?;
-        Ok(Layout { owners: owners(&members), members, ..*self })
+        strategy::check(self.content.strategy, self.n(), &members)?;
+        Ok(Layout::of(Content { owners: owners(&members), members, ..*self.content }))
     }
 
     fn with_member(
@@ -112,7 +135,7 @@ impl Layout {
         node: NodeId,
         change: impl FnOnce(&mut Member),
     ) -> Result<Vec<Member>, LayoutError> {
-        let mut members = self.members.clone();
+        let mut members = self.content.members.clone();
         let member = members.iter_mut().find(|member| member.id == node);
         change(member.ok_or(LayoutError::UnknownMember(node))?);
         Ok(members)
@@ -120,17 +143,17 @@ impl Layout {
 
     /// Whether `node` is a member.
     pub fn has(&self, node: NodeId) -> bool {
-        self.members.binary_search_by_key(&node, |member| member.id).is_ok()
+        self.content.members.binary_search_by_key(&node, |member| member.id).is_ok()
     }
 
     /// The partitioning strategy.
     pub fn strategy(&self) -> Strategy {
-        self.strategy
+        self.content.strategy
     }
 
     /// N: the number of owners of each key.
     pub fn n(&self) -> u8 {
-        match self.n {
+        match self.content.n {
             Extended::Byte(n) | Extended::More(Replication { n, .. }) => n,
         }
     }
@@ -138,7 +161,7 @@ impl Layout {
     /// The layout's N, R and W. `None` if they have never been changed; the cluster's settings then
     /// apply.
     pub fn replication(&self) -> Option<Replication> {
-        match self.n {
+        match self.content.n {
             Extended::Byte(_) => None,
             Extended::More(replication) => Some(replication),
         }
@@ -146,37 +169,59 @@ impl Layout {
 
     /// The members, by ascending id.
     pub fn members(&self) -> &[Member] {
-        &self.members
+        &self.content.members
     }
 
     /// Returns the first owner of each partition, under partitioning strategy 3. Under strategies 1
     /// and 2 the list is empty, because the tokens determine the owners.
     pub fn owners(&self) -> &[NodeId] {
-        &self.owners
+        &self.content.owners
     }
 }
 
-/// A decoded layout that is not checked yet.
-#[derive(Deserialize)]
-struct Unchecked {
-    strategy: Strategy,
-    n: Extended<Replication>,
-    members: Vec<Member>,
-    owners: Vec<NodeId>,
+impl PartialEq for Layout {
+    fn eq(&self, other: &Layout) -> bool {
+        self.hash == other.hash
+    }
 }
 
-impl TryFrom<Unchecked> for Layout {
+impl Eq for Layout {}
+
+impl PartialOrd for Layout {
+    fn partial_cmp(&self, other: &Layout) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Layout {
+    fn cmp(&self, other: &Layout) -> Ordering {
+        if self == other { Ordering::Equal } else { self.content.cmp(&other.content) }
+    }
+}
+
+impl Hash for Layout {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.hash.hash(hasher);
+    }
+}
+
+impl Serialize for Layout {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        Content::serialize(&self.content, to)
+    }
+}
+
+impl TryFrom<Content> for Layout {
     type Error = LayoutError;
 
-    fn try_from(layout: Unchecked) -> Result<Layout, LayoutError> {
-        let Unchecked { strategy, n, mut members, owners } = layout;
-        members.sort();
-        let layout = Layout { strategy, n, members, owners }.checked()?;
-        let wanted = match strategy.sizes() {
+    fn try_from(mut decoded: Content) -> Result<Layout, LayoutError> {
+        decoded.members.sort();
+        let layout = Layout::of(decoded).checked()?;
+        let wanted = match layout.strategy().sizes() {
             (None, Some(partitions)) => partitions as usize,
             _ => 0,
         };
-        if layout.owners.len() != wanted || !layout.owners.iter().all(|id| layout.has(*id)) {
+        if layout.owners().len() != wanted || !layout.owners().iter().all(|id| layout.has(*id)) {
             return Err(LayoutError::BadOwners);
         }
         Ok(layout)

@@ -41,16 +41,38 @@ impl Rings {
     /// Computes the rings of `node` from `known`, the membership on its disk. If the disk has none,
     /// uses the cluster's initial membership from `config`.
     pub(crate) fn new(config: &Config, node: NodeId, known: Option<Arc<Membership>>) -> Rings {
+        Rings::with(config, node, known, &|layout| Arc::new(Ring::new(layout)))
+    }
+
+    /// Like [`Rings::new`], but keeps the rings that `self` has built.
+    pub(crate) fn after(&self, config: &Config, node: NodeId, known: Arc<Membership>) -> Rings {
+        let old = self.membership.as_deref();
+        let moves_to = old.and_then(Membership::change).map(|change| &change.layout);
+        // The ring of version 0 comes from the configuration.
+        let current = old.filter(|old| old.version() > 0).map(Membership::current);
+        Rings::with(config, node, Some(known), &|layout| match &self.next {
+            Some(next) if moves_to == Some(layout) => next.clone(),
+            _ if current == Some(layout) => self.current.clone(),
+            _ => Arc::new(Ring::new(layout)),
+        })
+    }
+
+    fn with(
+        config: &Config,
+        node: NodeId,
+        known: Option<Arc<Membership>>,
+        ring_of: &dyn Fn(&Layout) -> Arc<Ring>,
+    ) -> Rings {
         let membership = known.or_else(|| config.founding().cloned());
         let known = membership.as_deref();
         let view = known.map(Membership::view).unwrap_or_default();
         let current = match known {
-            Some(known) if known.version() > 0 => Arc::new(Ring::new(known.current())),
+            Some(known) if known.version() > 0 => ring_of(known.current()),
             _ => config.ring().clone(),
         };
         let moves = view.phase != Phase::Settled;
         let next = known.and_then(Membership::change).filter(|_| moves);
-        let next = next.map(|change| Arc::new(Ring::new(&change.layout)));
+        let next = next.map(|change| ring_of(&change.layout));
         let cut_alike = next.as_ref().is_none_or(|next| next.has_ranges_of(&current));
         let resizes = moves && known.is_some_and(|known| resizes(config.settings(), known));
         let down = known.map(|known| effective_down(config, known, &current)).unwrap_or_default();
