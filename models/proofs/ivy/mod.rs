@@ -139,7 +139,11 @@ impl Model {
     }
 
     pub(crate) fn symbol(&self, name: &str) -> Option<SymbolId> {
-        self.symbols.iter().position(|symbol| symbol.name == name)
+        // The refinement check asks for each fact, and most names differ in their first letter.
+        let first = name.as_bytes().first();
+        self.symbols
+            .iter()
+            .position(|symbol| symbol.name.as_bytes().first() == first && symbol.name == name)
     }
 
     #[cfg(test)]

@@ -4,7 +4,7 @@
 
 use super::Step;
 use super::horizons::Horizon;
-use super::state::Fact;
+use super::state::{Fact, USUAL_FACTS};
 use super::universe::Universe;
 use crate::ivy::Element;
 use dynamo_protocol::config::Quorum;
@@ -210,6 +210,7 @@ impl Facts<'_> {
     pub(super) fn disk(&mut self, side: Side, homes: &BTreeSet<NodeId>) {
         let (step, key, id) = (self.step, self.key, self.step.node.id());
         let me = self.node(id);
+        self.facts.reserve(USUAL_FACTS);
         for &home in homes {
             let copy = self.known(step.stored(side, home, key).as_ref());
             let home = self.node(home);

@@ -49,10 +49,14 @@ impl<U: Domain> Tables<U> {
 /// `value`.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fact {
-    pub(super) name: &'static str,
-    pub(super) arguments: Arguments,
     pub(super) value: Element,
+    pub(super) arguments: Arguments,
+    /// The last field, because it is the slowest to compare.
+    pub(super) name: &'static str,
 }
+
+/// Few steps give or claim more facts.
+pub(super) const USUAL_FACTS: usize = 32;
 
 impl Fact {
     /// Creates the fact that the relation `name` is true for the `given` arguments.

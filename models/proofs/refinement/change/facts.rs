@@ -9,7 +9,7 @@ use crate::ivy::Element;
 use crate::refinement::Step;
 use crate::refinement::facts::{Side, key_of};
 use crate::refinement::horizons::Horizons;
-use crate::refinement::state::Fact;
+use crate::refinement::state::{Fact, USUAL_FACTS};
 use crate::refinement::universe::Universe;
 use dynamo_protocol::door::{Effect, Input};
 use dynamo_protocol::ids::{Key, NodeId, RequestId};
@@ -148,6 +148,7 @@ impl<'a> Facts<'a> {
     /// Adds the disk and the memory. `place` is that side's place in the path.
     fn state(&mut self, side: Side, place: usize) {
         let (step, layouts, view) = (self.step, &self.path[place], self.line.views.0[place]);
+        self.facts.reserve(USUAL_FACTS);
         for &home in &self.homes {
             let copy = self.versions.copy(step.stored(side, home, self.key).as_ref());
             let (models, fact) = match self.line.nodes.of(home) {

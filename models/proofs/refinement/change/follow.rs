@@ -64,8 +64,11 @@ pub(in crate::refinement) fn follow(
                 Writes::NotIn(copy) => !sees(copy),
                 Writes::Only(it) => dot == Some(it),
             };
-            let both = [&given, &claims]
-                .map(|it| Vec::from_iter(it.iter().filter(applies).map(|it| it.2)));
+            let both = [&given, &claims].map(|all| {
+                let mut facts = Vec::with_capacity(all.len());
+                facts.extend(all.iter().filter(applies).map(|fact| fact.2));
+                facts
+            });
             let [given, claims] = &both;
             if !is_eventful && claims.iter().all(|it| given.contains(it))
                 || followed.contains(&both)
