@@ -2,7 +2,6 @@
 
 use super::caches::Caches;
 use super::searches::Searcher;
-use crate::check::CheckError;
 use crate::check::choose::budgets::UNLIMITED;
 use crate::check::choose::goal::Goal;
 use crate::check::choose::lemmas::ruling_out;
@@ -13,10 +12,12 @@ use crate::check::choose::schedule::Round;
 use crate::check::choose::storage::{OtherEngine, Storage};
 use crate::check::choose::turn::Phase;
 use crate::check::deadline::Deadline;
+use crate::check::{CheckError, Gap};
 use crate::clock::Instant;
 use crate::cluster_model::ModelError;
-use crate::cluster_model::internal::from_the_start;
-use crate::scenario::Sought;
+use crate::cluster_model::internal::{coarse_form, from_the_start};
+use crate::guarantees::proved::theorems_for;
+use crate::scenario::{Property, Sought};
 use crate::search::{Limits, Progress, Stopped};
 use std::collections::VecDeque;
 
@@ -43,6 +44,7 @@ impl Question<'_> {
     pub(crate) fn run(&mut self, mut calls: Callbacks<'_>) -> Result<(), CheckError> {
         let mut caches = Caches::default();
         let rounds = self.rounds();
+        let before_lemmas = if self.prefers_lemmas() { rounds[0] } else { rounds[1] };
         // Each round, with the index of the first task that takes part.
         let mut laps = VecDeque::from_iter(rounds.iter().map(|round| (*round, 0)));
         while let Some((round, first)) = laps.pop_front() {
@@ -67,16 +69,26 @@ impl Question<'_> {
                     (calls.observe)(self, Event::Searched(&self.tasks[index]));
                 }
             }
-            // The search for a line drops most runs early, so it has a round before any lemma begins.
-            if round == rounds[1]
+            if round == before_lemmas
                 && let Some(placed) = self.lemma_placements.take()
             {
-                laps.push_front((round, self.tasks.len()));
+                laps.push_front((rounds[1], self.tasks.len()));
                 laps.push_front((rounds[0], self.tasks.len()));
                 self.ask_lemmas(&placed)?;
             }
         }
         Ok(())
+    }
+
+    /// The search for a line drops most runs early, so it usually has a round before any lemma begins. But it
+    /// needs extra searches with heartbeats in each placement, which the coarse form of `regular` saves.
+    fn prefers_lemmas(&self) -> bool {
+        let Some(placed) = &self.lemma_placements else { return false };
+        placed.models.len() > 1
+            && Gap::Heartbeats.applies(self.scenario)
+            && theorems_for(self.scenario, Property::Regular).is_some()
+            && self.scenario.delays().is_none()
+            && coarse_form(&placed.models[0], Property::Regular).is_some()
     }
 
     /// Adds a task in each placement for each property that rules out an open line of `[outcomes]`.
