@@ -3,6 +3,7 @@
 
   benches/questions.py --save old.json --program ../old/dynamo
   benches/questions.py --compare old.json
+  benches/questions.py --advice old.json
   benches/questions.py --print 17 > question.toml
 
 The limit counts states, so all but the times repeat exactly. With --compare it exits with 1 if a verdict has changed,
@@ -12,6 +13,7 @@ import argparse
 import json
 import random
 import resource
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -88,6 +90,27 @@ def ask(program: str, text: str, states: int) -> Answer:
     return Answer(verdicts=verdicts, searches=searches, seconds=cpu_seconds() - began)
 
 
+def follow_advice(program: str, text: str) -> bool:
+    """Whether the first command that an open check proposes gives all verdicts within 30 s."""
+    with tempfile.TemporaryDirectory() as folder:
+        file = Path(folder, "question.toml")
+        file.write_text(text)
+        command = [program, "check", str(file), "--threads", "1", "--max-states", "1"]
+        lines = subprocess.run(command, capture_output=True, text=True, check=False).stdout.splitlines()
+        advice = next(shlex.split(line)[1:] for line in lines if line.startswith("  dynamo check "))
+        return subprocess.run([program, *advice, "--timeout", "30s"], capture_output=True, check=False).returncode == 0
+
+
+def measure_advice(program: str, seed: int, answers: list[Answer]) -> None:
+    ended = []
+    for number, answer in enumerate(answers):
+        if OPEN in answer["verdicts"].values():
+            began = cpu_seconds()
+            ended.append(follow_advice(program, question(seed, number)))
+            print(f"{number:3}{cpu_seconds() - began:6.1f} s  {'decided' if ended[-1] else OPEN}", flush=True)
+    print(f"The first advice decides {sum(ended)} of {len(ended)} open questions.")
+
+
 def decided(answers: list[Answer]) -> int:
     return sum(OPEN not in answer["verdicts"].values() for answer in answers)
 
@@ -118,10 +141,14 @@ def main() -> None:
     parser.add_argument("--max-states", type=int, default=60_000)
     parser.add_argument("--save", type=Path, help="write the answers to this file")
     parser.add_argument("--compare", type=Path, help="compare with the saved answers for the same seed")
+    parser.add_argument("--advice", type=Path, help="follow the first advice for each open one of these saved answers")
     parser.add_argument("--print", type=int, metavar="NUMBER", help="print this question as a scenario")
     args = parser.parse_args()
     if args.print is not None:
         print(question(args.seed, args.print), end="")
+        return
+    if args.advice:
+        measure_advice(args.program, args.seed, json.loads(args.advice.read_text()))
         return
     old = json.loads(args.compare.read_text()) if args.compare else None
     answers = []

@@ -2,7 +2,7 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::file;
+use crate::support::{dynamo, file, out};
 use serde_json::Value;
 use std::process::Command;
 
@@ -67,9 +67,24 @@ fn an_impossible_bound_is_refused() {
 }
 
 #[test]
-fn an_inconclusive_check_shows_its_searches_and_advises_quick_first() {
+fn the_first_advice_after_a_limit_gives_a_verdict() {
+    let text = JOIN.replace("k@1", "k") + "faults.drops = 1\nexpect.regular = '?'";
+    let path = file("advised.toml", &text);
+    let open = out(&dynamo(&format!("check --quick {} --delays 3 --max-states 9", path.display())));
+    assert_eq!(open.matches("inconclusive").count(), 1, "{open}");
+    assert!(open.contains("inconclusive: nothing is known"), "{open}");
+    let advice = open.lines().find_map(|line| line.strip_prefix("  dynamo ")).unwrap();
+    assert!(
+        advice.ends_with(".toml --without any-contact --with keys=pinned --delays 1"),
+        "{open}"
+    );
+    let answer = out(&dynamo(advice));
+    assert!(answer.contains("holds with up to 1 delay") && answer.contains("pinned"), "{answer}");
+}
+
+#[test]
+fn an_inconclusive_check_shows_its_searches() {
     let (_, output, _) = ask("check", "--max-states 18000 --verbose");
-    assert!(["--quick", "--delays 1"].map(|it| output.find(it).expect(it)).is_sorted(), "{output}");
     assert!(output.contains("complete; no run for regular"), "{output}");
     let (code, output, _) = ask("check", "--max-states 18000 --quick --json");
     let report: Value = serde_json::from_str(&output).unwrap();
@@ -89,7 +104,10 @@ fn default_join(flags: &str) -> (Option<i32>, Value) {
         client = [{ steps = ["put k", "get k"] }]"#;
     let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
     command.arg("check").arg(file(&format!("default-join{flags}.toml"), join)).arg(flags);
-    let done = command.args("--json --threads 2 --max-memory 600MiB".split(' ')).output().unwrap();
+    let done = command
+        .args("--json --threads 2 --timeout 1h --max-memory 600MiB".split(' '))
+        .output()
+        .unwrap();
     (done.status.code(), serde_json::from_slice(&done.stdout).unwrap())
 }
 

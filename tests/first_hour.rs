@@ -33,6 +33,7 @@ fn only_the_first_unexpected_verdict_has_its_cause_and_commands() {
     assert_eq!(fast.matches("refuted").count(), 1, "{fast}");
     let json = dynamo_in(folder.path(), "check a.toml b.toml --jobs 1 --fail-fast --json");
     assert_eq!(out(&json).lines().count(), 1);
+    assert!(!String::from_utf8_lossy(&json.stderr).contains("interrupt"), "{json:?}");
 }
 
 #[test]

@@ -76,9 +76,17 @@ fn a_long_check_explains_an_unexpected_verdict_while_it_runs() {
 
 #[test]
 fn fail_fast_stops_a_long_check() {
+    let text = failing("status-fast-text.toml")
+        .arg("--fail-fast")
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
     let output = failing("status-fast.toml").args(["--fail-fast", "--json"]).output().unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), &report["limited-by"]), (Some(1), &"an interruption".into()));
+    let text = out(&text.wait_with_output().unwrap());
+    assert!(text.contains("refuted") && !text.contains("interrupt"), "{text}");
 }
 
 #[test]

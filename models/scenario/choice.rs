@@ -13,7 +13,7 @@ use std::str::FromStr;
 
 /// A value for a setting (`r=2`), for a decision of `[policy]` (`store=overwrite`), or for the level or
 /// the kind of quorum of one request (`c0.2=all`). It can also be `nodes=5`, a budget or a switch of `[faults]`
-/// (`crashes=1`) or `expiry=off`. Several values that change together are written `r=2,w=2`.
+/// (`crashes=1`), `keys=pinned` or `expiry=off`. Several values that change together are written `r=2,w=2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Choice {
@@ -96,6 +96,7 @@ fn set(scenario: &mut Scenario, key: &str, value: &str) -> Result<(), Problem> {
         (down::KEY, _) => {
             return Err(Problem::new("the scenario has `down` already", "change it in the file"));
         }
+        ("keys", _) => faults.zones.scope.keys = Some(value.parse()?),
         ("nodes", _) => set_nodes(scenario, value)?,
         ("expiry", _) if value == "off" => scenario.expiry = Expiry::default(),
         ("expiry", _) => return Err(unknown(key, value, &["off"])),

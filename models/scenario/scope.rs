@@ -17,7 +17,7 @@ pub(super) const KEYS: &[&str] = &["delays", "keys", "clocks", "numbering"];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Scope {
     delays: Option<u8>,
-    keys: Option<Keys>,
+    pub(super) keys: Option<Keys>,
     clocks: Option<Clocks>,
     has_old_numbering: bool,
     claims: Claims,

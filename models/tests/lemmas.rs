@@ -82,3 +82,19 @@ fn a_write_of_the_past_fails_without_a_fault() {
     let without_past = Scenario { past: Vec::new(), ..scenario };
     assert_eq!(ruling_out(&without_past, &line), Some(Property::NoFalseFailure));
 }
+
+#[test]
+fn with_several_placements_a_proved_lemma_comes_before_the_rounds_of_its_line() {
+    let rest = "faults.crashes = 1\noutcomes.'c0.1 = stored, c0.2 = none' = '?'";
+    let asked = scenario(
+        "nodes = 2, n = 1, r = 1, w = 1, quorum = 'strict'",
+        &["put a, get a, get b"],
+        rest,
+    );
+    let mut last = (0, 0);
+    let check = dynamo_models::check::internal::with_status(Check::new(&asked), |known| {
+        last = (known()[0].finished, known()[0].placements);
+    });
+    assert_eq!(lemma_of(&check.run().unwrap().outcomes()[0]), Some(Property::Regular));
+    assert_eq!(last, (2, 2));
+}

@@ -102,6 +102,16 @@ impl Question<'_> {
         !task.goals.iter().any(|goal| self.is_open(task, *goal))
     }
 
+    /// The placements before the first one in which `goal` is open, or else its lemma.
+    pub(crate) fn finished_placements(&self, goal: Goal) -> usize {
+        let lemmas = self.lemmas.iter().filter(|(line, _)| goal == Goal::Outcome(*line));
+        let goals = lemmas.map(|(_, property)| Goal::Lemma(*property)).chain([goal]);
+        let finished = |goal| {
+            self.tasks_for(goal).take_while(|task| self.holds_in(task, goal).is_some()).count()
+        };
+        goals.filter(|goal| !self.is_found(*goal)).map(finished).max().unwrap_or(0)
+    }
+
     /// The weakest method among all placements.
     fn holds(&self, goal: Goal) -> Option<Method> {
         let methods: Option<Vec<_>> =

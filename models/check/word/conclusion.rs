@@ -140,7 +140,8 @@ impl Conclusion {
         if self.line.is_some() {
             text[..1].make_ascii_uppercase();
         }
-        if let Some(far) = &self.searched {
+        let is_unknown = self.status == Status::Inconclusive && self.theorem.is_none();
+        if let Some(far) = self.searched.as_deref().or(is_unknown.then_some("nothing is known")) {
             return match self.line {
                 Some(_) => format!("{text}: {} ({far}).", self.words),
                 None => format!("{text}: {far}."),

@@ -69,7 +69,7 @@ impl Extent {
 }
 
 /// Sums up all placements, as in `no violation with up to 1 delay in 15 of 50 placements`.
-/// `None` if there is only one, and no bound was reached.
+/// `None` if no bound was reached.
 pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
     let absence = match goal {
         Goal::Violation(_) | Goal::Own { is_wanted: false, .. } => "no violation",
@@ -84,9 +84,7 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
     for extent in placements.iter().filter_map(Extent::of) {
         *counts.entry(extent).or_insert(0) += 1;
     }
-    let Some((widest, count)) = counts.pop_last() else {
-        return Some(format!("searched to a bound in 0 of {all} placements"));
-    };
+    let (widest, count) = counts.pop_last()?;
     let mut text = format!("{absence} {} in {count} of {all} placements", widest.words());
     for (extent, count) in counts.into_iter().rev() {
         text += &format!(", and {} in {count} more", extent.words());
@@ -103,6 +101,10 @@ pub struct Known {
     pub words: String,
     /// Whether the goal has no verdict yet.
     pub is_open: bool,
+    /// The placements before the first one that is still open.
+    pub finished: usize,
+    /// The number of all placements.
+    pub placements: usize,
     /// Only for an open property.
     pub theorem: Option<Theorem>,
     /// The cause of a run that the scenario does not expect.
@@ -141,7 +143,16 @@ impl Question<'_> {
         };
         let theorem = Theorem::of(self.scenario, goal, steps).filter(|_| is_open);
         let surprise = self.surprise(goal);
-        Known { name: goal.name(self.scenario), words, is_open, theorem, surprise }
+        let (finished, placements) = (self.finished_placements(goal), self.tasks_for(goal).count());
+        Known {
+            name: goal.name(self.scenario),
+            words,
+            is_open,
+            finished,
+            placements,
+            theorem,
+            surprise,
+        }
     }
 
     fn surprise(&self, goal: Goal) -> Option<String> {

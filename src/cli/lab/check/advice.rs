@@ -1,4 +1,5 @@
-//! The flag `--with`, and the commands that widen a scenario in which something holds.
+//! The flag `--with`, and the next commands: a wider check after a "holds", and a narrower one after a limit.
+//! `benches/questions.py --advice` measures how often they end.
 
 use super::{CheckArgs, commands};
 use crate::lab::columns::paragraph;
@@ -11,13 +12,13 @@ use dynamo_models::cluster_model::placements::has_changes;
 use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::scenario::internal::{Down, is_calm, loses_a_zone, revalidate, together};
 use dynamo_models::scenario::{
-    Choice, Fault, FaultMode, MAX_BUDGET, Membership, Part, Problem, Scenario,
+    Choice, Fault, FaultMode, Feature, MAX_BUDGET, Membership, Part, Problem, Scenario,
 };
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::words::listed;
 use std::str::FromStr;
 
-/// After a check of more states, a further fault needs a bound on delays.
+/// After a check of more states, a further fault needs a narrower scenario.
 const SMALL_STATES: u64 = 55_000;
 
 /// The most commands that a check suggests beside `--why`.
@@ -28,7 +29,7 @@ pub(in crate::lab) struct WithArg {
     /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; down (one more node is
     /// down throughout); skewed-clocks, lasting, restored-disks; disk-check
     /// (restarted nodes check their disks, and are not told of a backup); confirmation (wiped nodes wait for their layout);
-    /// or another setting (r=2), budget (crashes=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
+    /// or another setting (r=2, keys=pinned), budget (crashes=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     with: Vec<Extra>,
 }
@@ -181,11 +182,7 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
         return None;
     }
     if report.limited_by().is_some() {
-        let ends = to_an_end(args, report);
-        return ends.into_iter().chain(to_narrow(scenario)).reduce(|a, b| format!("{a}\n{b}"));
-    }
-    if let Some(text) = to_narrow(scenario).filter(|_| widens && report.unique() > SMALL_STATES) {
-        return Some(text);
+        return to_an_end(args, report).into_iter().reduce(|a, b| format!("{a}\n{b}"));
     }
     if !is_plain || args.why {
         return None;
@@ -194,20 +191,19 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
         report.findings().any(|it| matches!(it.status, Status::Holds | Status::Unreachable));
     let (is_calm, is_from_flags) = (is_calm(&scenario.faults), args.paths.is_empty());
     // The actors have no abstraction, so a further fault always makes them large.
-    let bound = |is_large: bool| {
-        let is_endless = scenario.delays().is_none() && !args.quick;
-        if is_endless && (is_large || args.search.has_actors()) { " --delays 1" } else { "" }
-    };
+    let is_endless = args.search.has_actors() && scenario.delays().is_none() && !args.quick;
+    let bound = if is_endless { " --delays 1" } else { "" };
     let wider = |extra: Extra| {
         let mut wider = scenario.clone();
         extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
         let is_large = Abstraction::refusal(&wider).is_some() || report.unique() > SMALL_STATES;
-        Some(commands::by_default_and(&format!("--with {}{}", extra.name(), bound(is_large))))
+        let flags = if is_large && !args.quick { narrowing(&wider).0 } else { bound.into() };
+        Some(commands::by_default_and(&format!("--with {}{flags}", extra.name())))
     };
     let mut lines = match (is_calm, is_from_flags) {
         _ if !widens => Vec::new(),
         (true, true) => ["crashes=1", "timeouts=1"]
-            .map(|fault| commands::this_and(&format!("--faults {fault}{}", bound(false))))
+            .map(|fault| commands::this_and(&format!("--faults {fault}{bound}")))
             .into(),
         (true, false) => Vec::from_iter(wider(Extra::Fault(Fault::Crash))),
         (false, _) => open_gaps(report).filter_map(|it| wider(Extra::of(it, scenario)?)).collect(),
@@ -223,26 +219,23 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     (!lines.is_empty()).then(|| format!("Next: {}", lines.join("\n      ")))
 }
 
-/// Says how to make a change with a crash smaller.
-fn to_narrow(scenario: &Scenario) -> Option<String> {
-    let is_free = scenario.clients.iter().flatten().any(|it| it.contact.is_none());
-    let ways = [
-        scenario.setup.is_empty().then_some(
-            "name the dead node (setup = [\"crash 1\"], and lasting = \"on\" in [faults])",
-        ),
-        is_free.then_some("send each request to one node (put k@0)"),
-    ];
-    let ways = Vec::from_iter(ways.into_iter().flatten()).join(", or ");
-    let is_large = has_changes(scenario) && scenario.faults[Fault::Crash] > 0 && !ways.is_empty();
-    is_large.then(|| {
-        paragraph(
-            "",
-            &format!("A change with a crash has many states. For a faster answer, {ways}."),
-        )
-    })
+/// The flags that most often make `scenario` small enough, each after a space, and the runs that they leave.
+/// One of them alone ends far fewer checks.
+fn narrowing(scenario: &Scenario) -> (String, String) {
+    let mut ways = Vec::new();
+    if scenario.parts().contains(&Part::Feature(Feature::AnyContact)) {
+        ways.push((" --without any-contact", "fixed nodes for the clients"));
+    }
+    let has_placements = has_changes(scenario) || scenario.keys().len() > 1;
+    if has_placements && !scenario.pins_keys() && !is_calm(&scenario.faults) {
+        ways.push((" --with keys=pinned", "one placement"));
+    }
+    if scenario.delays() != Some(1) {
+        ways.push((" --delays 1", "up to 1 delay"));
+    }
+    (ways.iter().map(|way| way.0).collect(), listed(ways.iter().map(|way| way.1), " and "))
 }
 
-/// `--quick` comes first, because a bound hides runs that its cheap searches find.
 fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
     if let Some(command) = commands::smaller_for_actors(args, report.model.scenario()) {
         return vec![format!(
@@ -254,24 +247,16 @@ fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
         let text = "Whether writes survive a lost zone is decided much faster by the property durable-f, without zone-loss.";
         ways.push(paragraph("", text));
     }
-    if let Some(command) = commands::quick(args).filter(|_| !is_stuck_within_bound(report)) {
-        ways.push(format!("For an answer that ends by itself:\n  {command}"));
+    if is_stuck_within_bound(report) {
+        return ways;
     }
-    if report.model.scenario().delays().is_none() {
-        let command = commands::unlimited_and(&format!("--delays {}", highest_bound(report)));
-        ways.push(format!(
-            "For a verdict within a bound, which hides all runs with more delays:\n  {command}"
-        ));
+    let (flags, runs) = narrowing(report.model.scenario());
+    if !flags.is_empty() {
+        let lead = paragraph("", &format!("For a verdict on only the runs with {runs}:"));
+        ways.push(format!("{lead}\n  {}", commands::unlimited_and(flags.trim_start())));
+    }
+    if let Some(command) = commands::quick(args) {
+        ways.push(format!("For what is known of all runs within 30 s:\n  {command}"));
     }
     ways
-}
-
-/// The most delays that the report names for an open property or outcome; at least one.
-fn highest_bound(report: &Report) -> u8 {
-    let properties = report.judgements.iter().flat_map(|it| report.cleared(it.property));
-    let outcomes = report.outcomes().iter().flat_map(|it| it.search.cleared());
-    let bounds = properties
-        .chain(outcomes)
-        .filter_map(|it| it.runs.delays().or(it.delays_without_heartbeats));
-    bounds.max().unwrap_or(1)
 }

@@ -9,6 +9,7 @@ use dynamo_models::check::{Outcome, Report, with_delays};
 use dynamo_models::cluster_model::internal::uncompared;
 use dynamo_models::scenario::internal::{UNTITLED, is_calm};
 use dynamo_models::scenario::{Property, Scenario};
+use dynamo_models::search::Stopped;
 use dynamo_models::trace::text;
 use std::time::Duration;
 
@@ -56,7 +57,7 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
         sentences.push(match (tally.different, tally.inconclusive) {
             (0, 0) if args.question.with.is_empty() => format!("{}.", tally.sentence()),
             (0, open) if open > 0 => {
-                format!("{open} of {} properties are inconclusive.", tally.all())
+                format!("{open} of {} properties are open.", tally.all())
             }
             _ if !args.question.with.is_empty() => args.question.with.effect(report, tally),
             (different, _) => {
@@ -68,7 +69,12 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
         sentences.push("This is without faults.".into());
     }
     if let Some(limit) = report.limited_by() {
-        sentences.push(format!("The search is inconclusive, {limit} came first."));
+        // The check interrupts itself for `--fail-fast`.
+        if limit == Stopped::Interrupted.reason() && report.outcome() == Outcome::Different {
+            sentences.push("The search has stopped after an unexpected verdict.".into());
+        } else {
+            sentences.push(format!("The search has stopped, {limit} came first."));
+        }
     }
     sentences.extend((tally.all() > 0).then(|| method_line(report)));
     (!sentences.is_empty()).then(|| paragraph("", &sentences.join(" ")))

@@ -23,8 +23,8 @@ const OTHER_SEARCH: [&str; 6] =
 
 /// Returns this process's command line with `options`, for the default search and without limits.
 pub(super) fn unlimited_and(options: &str) -> String {
-    let flags = [&OTHER_SEARCH[..], &["--timeout", "--max-states"]].concat();
-    format!("{} {options}", this_without(&flags))
+    let flags = [&OTHER_SEARCH[..], &["--timeout", "--max-states", "--quick"]].concat();
+    replacing(flags, options)
 }
 
 /// The same check with a fixed effort. `None` if this is that command, or that of another verb. The
@@ -58,6 +58,12 @@ pub(super) fn smaller_for_actors(args: &CheckArgs, scenario: &Scenario) -> Optio
 /// Returns this process's command line with `options`, for the default search.
 pub(super) fn by_default_and(options: &str) -> String {
     let flags = [&OTHER_SEARCH[..], &["--reductions", "--max-states"]].concat();
+    replacing(flags, options)
+}
+
+/// This process's command line with `options` in place of `flags`. A command may have only one `--delays`.
+fn replacing(mut flags: Vec<&str>, options: &str) -> String {
+    flags.extend(options.contains("--delays").then_some("--delays"));
     format!("{} {options}", this_without(&flags))
 }
 
@@ -151,11 +157,12 @@ pub(in crate::lab) fn quoted(word: &str) -> String {
 }
 
 /// Removes `flag` and its value from a command line, in both forms: `FLAG VALUE` and `FLAG=VALUE`.
+/// `--quick` has no value.
 fn without(words: impl Iterator<Item = String>, flag: &str) -> impl Iterator<Item = String> {
     let mut is_value = false;
     words.filter(move |word| {
-        let is_dropped = std::mem::replace(&mut is_value, word == flag)
-            || is_value
+        let is_dropped = std::mem::replace(&mut is_value, word == flag && flag != "--quick")
+            || word == flag
             || word.strip_prefix(flag).is_some_and(|rest| rest.starts_with('='));
         !is_dropped
     })

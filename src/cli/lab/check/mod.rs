@@ -12,6 +12,7 @@ mod json;
 mod large;
 mod limits;
 mod outcomes;
+mod pace;
 mod parallel;
 pub(super) mod progress;
 pub(super) mod question;
@@ -54,6 +55,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use surprises::Surprises;
+
+/// The cost of a state varies a hundredfold, so a fixed effort alone can take minutes.
+const QUICK_TIME: Duration = Duration::from_secs(25);
 
 /// Check whether a cluster's properties hold in every possible run.
 ///
@@ -126,7 +130,7 @@ pub(crate) struct CheckArgs {
     /// Stop at the first unexpected verdict
     #[arg(long, conflicts_with_all = ["outcomes", "print", "why", "workers", "shard"])]
     fail_fast: bool,
-    /// End after a fixed effort, with all that is known by then. Exits with 2 if anything is open.
+    /// End after a fixed effort, or after 25 s unless --timeout or --max-states is given. Exits with 2 if anything is open.
     /// Without this flag, a large check may go on for hours, and prints its status on standard error
     #[arg(long)]
     quick: bool,
@@ -252,7 +256,10 @@ pub(super) fn judge(args: &CheckArgs) -> anyhow::Result<ExitCode> {
     setups::print(args, &stuck, &parts)?;
     args.tell_what_is_kept(&reports);
     if args.json && !is_silent && reports.len() < asked {
-        eprintln!("interrupted: {} of {} scenarios checked", reports.len(), scenarios.len());
+        let has_failed =
+            !stuck.is_empty() || reports.iter().any(|one| one.1.outcome() == Outcome::Different);
+        let cause = if args.fail_fast && has_failed { "--fail-fast" } else { "interrupted" };
+        eprintln!("{cause}: {} of {} scenarios checked", reports.len(), scenarios.len());
     }
     Ok(if stuck.is_empty() { exit_code(&reports, asked, tried) } else { judged(true, false) })
 }
@@ -317,7 +324,7 @@ impl CheckArgs {
         Limits {
             states: self.max_states,
             process: self.memory().map(|memory| ProcessMemory { explorations: jobs, ..memory }),
-            time: self.timeout,
+            time: self.timeout.or((self.quick && self.max_states.is_none()).then_some(QUICK_TIME)),
             threads: NonZero::new(threads.div_ceil(sharing)),
             ..interruptible()
         }

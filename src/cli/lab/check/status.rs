@@ -1,6 +1,7 @@
 //! Prints on standard error what a running check knows. Each line begins with the time in brackets.
 //! A status has at most three lines, beside the verdicts that are new.
 
+use super::pace::{Pace, roughly};
 use super::progress::Meters;
 use super::{CheckArgs, Interim, commands};
 use crate::lab::columns::paragraph;
@@ -9,6 +10,7 @@ use dynamo_models::check::Check;
 use dynamo_models::check::internal::{Known, with_status};
 use dynamo_models::cluster_model::numbers::counted;
 use dynamo_models::scenario::Property;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
@@ -46,7 +48,14 @@ pub(super) fn during<'a, T: 'static>(
             let _ = sender.send(all);
         }
     });
-    let status = Status { args, named, interim, is_alone: scenarios == 1, told: Vec::new() };
+    let status = Status {
+        args,
+        named,
+        interim,
+        is_alone: scenarios == 1,
+        told: Vec::new(),
+        paces: BTreeMap::new(),
+    };
     thread::scope(|scope| {
         // If the system refuses the thread, the check runs without a status.
         let printer = move || status.print(&updates, meters);
@@ -62,6 +71,8 @@ struct Status<'a> {
     is_alone: bool,
     /// The lines that need no repetition.
     told: Vec<String>,
+    /// The pace of each goal, by its name.
+    paces: BTreeMap<&'static str, Pace>,
 }
 
 impl Status<'_> {
@@ -82,10 +93,13 @@ impl Status<'_> {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
-            if !left(&all).is_zero() {
+            let (elapsed, is_due) = (began.elapsed(), left(&all).is_zero());
+            for one in &all {
+                self.paces.entry(one.name).or_default().note(one.finished, elapsed);
+            }
+            if !is_due {
                 continue;
             }
-            let elapsed = began.elapsed();
             let stamp = format!("[{} s]", elapsed.as_secs());
             if self.gives_up(&all) {
                 meters
@@ -93,7 +107,7 @@ impl Status<'_> {
                 return crate::interrupt();
             }
             due = elapsed + pause(elapsed);
-            let text = self.text(&all, &stamp);
+            let text = self.text(&all, &stamp, elapsed);
             meters.hidden(|| crate::tell(text));
         }
     }
@@ -108,7 +122,18 @@ impl Status<'_> {
         (fail_fast && !failed.is_empty()) || (is_plain && deviates && failed.len() > 1)
     }
 
-    fn text(&mut self, all: &[Known], stamp: &str) -> String {
+    /// A clause on the slowest of the `open` goals, if each has an estimate.
+    fn estimate(&self, open: &[&Known], elapsed: Duration) -> Option<String> {
+        let mut slowest = None;
+        for one in open {
+            let left = self.paces.get(one.name)?.left(one.placements, elapsed)?;
+            slowest = slowest.max(Some((left, one.finished, one.placements)));
+        }
+        let (left, finished, all) = slowest?;
+        Some(format!(" after {finished} of {all} placements; about {} more", roughly(left)))
+    }
+
+    fn text(&mut self, all: &[Known], stamp: &str, elapsed: Duration) -> String {
         let name =
             crate::visible(if self.named.file.is_some() { &self.named.name } else { "check" });
         let (open, decided): (Vec<_>, Vec<_>) = all.iter().partition(|one| one.is_open);
@@ -116,7 +141,8 @@ impl Status<'_> {
             0 => "no verdict yet".into(),
             all => format!("{} of {} open", open.len(), counted(all, "verdict")),
         };
-        let mut lines = vec![format!("{name}: {count}. Ctrl-C prints what is known.")];
+        let estimate = self.estimate(&open, elapsed).unwrap_or_default();
+        let mut lines = vec![format!("{name}: {count}{estimate}. Ctrl-C prints what is known.")];
         for one in decided {
             lines.extend(self.once(line(one)));
             if let Some(cause) = &one.surprise
@@ -138,7 +164,7 @@ impl Status<'_> {
         if let Some(command) = commands::smaller_for_actors(self.args, &self.named.scenario) {
             lines.extend(self.once(format!("A smaller check: {command}")));
         } else if let Some(command) = commands::quick(self.args) {
-            lines.extend(self.once(format!("This ends by itself: {command}")));
+            lines.extend(self.once(format!("This ends within 30 s: {command}")));
         }
         Vec::from_iter(lines.iter().map(|line| format!("{stamp} {line}"))).join("\n")
     }

@@ -161,7 +161,7 @@ fn open((named, report): &Checked) -> Option<String> {
     let limit = report.limited_by()?;
     let inconclusive = report.judgements.iter().filter(|one| one.verdict == Verdict::Inconclusive);
     let properties = Vec::from_iter(inconclusive.map(|one| one.property.name()));
-    let mut text = format!("inconclusive, {limit} came first.");
+    let mut text = format!("{limit} came first.");
     if !properties.is_empty() {
         text += &format!(" Open: {}", properties.join(", "));
     }
@@ -220,7 +220,7 @@ fn next(args: &CheckArgs, reports: &[Checked]) -> String {
     };
     let is_open = reports.iter().any(|(_, report)| report.limited_by().is_some());
     let lines = [
-        (commands::quick(args).filter(|_| is_open), "an answer that ends by itself"),
+        (commands::quick(args).filter(|_| is_open), "at most 30 s for each scenario"),
         (example.or_else(|| reports.iter().find_map(refuted)), "why a property breaks"),
         (Some("dynamo promises --n 3 --r 2 --w 2".into()), "what a configuration guarantees"),
         ((!args.table).then(|| commands::this_and("--table")), "every verdict"),
