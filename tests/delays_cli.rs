@@ -68,7 +68,7 @@ fn an_impossible_bound_is_refused() {
 
 #[test]
 fn the_first_advice_after_a_limit_gives_a_verdict() {
-    let text = JOIN.replace("k@1", "k") + "faults.drops = 1\nexpect.regular = '?'";
+    let text = JOIN.replace("k@1", "k") + "faults.drops = 1\nexpect.no-lost-write = '?'";
     let path = file("advised.toml", &text);
     let open = out(&dynamo(&format!("check --quick {} --delays 3 --max-states 9", path.display())));
     assert_eq!(open.matches("inconclusive").count(), 1, "{open}");

@@ -1,7 +1,7 @@
 //! What a "holds" assumes about clocks and clients. Unlike a [`Gap`](super::Gap), it depends on the goal.
 
 use super::Report;
-use crate::scenario::internal::{Down, sought_line};
+use crate::scenario::internal::{Down, names_request, sought_line};
 use crate::scenario::{Ending, Fault, Property, Scenario};
 
 /// Runs of real clusters that a verdict leaves out.
@@ -73,7 +73,15 @@ fn may_give_up_a_put(scenario: &Scenario) -> bool {
     let mut faults = scenario.faults.left(Default::default()).iter();
     let can_fail = !Down::of(&scenario.faults).is_none()
         || faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));
-    let ending = |request| sought_line(scenario)?.endings.get(&request).copied();
-    can_fail
-        && scenario.puts().iter().any(|put| ending((put.client, put.index)) != Some(Ending::Stored))
+    can_fail && scenario.puts().iter().any(|put| may_matter(scenario, (put.client, put.index)))
+}
+
+/// A late put cannot lead to an outcome in which it is stored, or which names no other request.
+fn may_matter(scenario: &Scenario, put: (usize, usize)) -> bool {
+    let Some(line) = sought_line(scenario) else { return true };
+    let scripts = scenario.clients.iter().enumerate();
+    let requests =
+        scripts.flat_map(|(client, steps)| (0..steps.len()).map(move |step| (client, step)));
+    let named = Vec::from_iter(requests.filter(|request| names_request(line, *request)));
+    named != [put] && line.endings.get(&put) != Some(&Ending::Stored)
 }

@@ -188,7 +188,7 @@ fn no_limit_clears_a_bound_within_which_heartbeats_refute() {
 fn a_smaller_scenario_keeps_repair_and_deletes() {
     use dynamo_models::analyses::shrink::{Keep, Tried, shrink};
     let (steps, rest) = ("put k, get k, delete k, get k", "expect.converges = '?'");
-    let asked = crate::false_holds::scenario("nodes=3, n=2, r=1, w=1", steps, rest);
+    let asked = scenario("nodes=3, n=2, r=1, w=1", steps, rest);
     // The first try is the smallest, and an error ends the search.
     let smallest =
         shrink(&asked, Keep::Steps, &mut |tried| Err::<Tried, _>(Box::new(tried.clone())))

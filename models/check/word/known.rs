@@ -132,18 +132,20 @@ impl Question<'_> {
         };
         let verdict = self.verdict(goal).0;
         let is_open = verdict == Verdict::Inconclusive;
+        let (finished, placements) = (self.finished_placements(goal), self.tasks_for(goal).count());
         let words = match (verdict, self.scenario.delays()) {
             (Verdict::Refuted(_), _) => with_run.into(),
             (Verdict::Holds, None) => without.into(),
             (Verdict::Holds, Some(delays)) => format!("{without} {}", with_delays(delays)),
             (Verdict::Inconclusive, _) => {
                 let far = searched(goal, &Vec::from_iter(self.cleared_in_each(goal)));
+                let count = format!("finished in {finished} of {placements} placements");
+                let far = far.or((placements > 1).then_some(count));
                 far.map_or("open".into(), |far| format!("open, {far}"))
             }
         };
         let theorem = Theorem::of(self.scenario, goal, steps).filter(|_| is_open);
         let surprise = self.surprise(goal);
-        let (finished, placements) = (self.finished_placements(goal), self.tasks_for(goal).count());
         Known {
             name: goal.name(self.scenario),
             words,

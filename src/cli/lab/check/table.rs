@@ -8,7 +8,7 @@ use std::iter::once;
 
 const ABOUT: &str = "holds: in every run within the bounds. A number: refuted, after this many actions. \
     -: not asked.\n?: inconclusive, a limit came first. !: not as expected. holds/2: with up to 2 delays.\n\
-    holds*: empty, or refuted with other owners or clocks. holds~: not tried with all owners of the keys.";
+    holds*: empty, or refuted with other owners or clocks. holds~: not tried with all owners.";
 
 /// A column: the lines of its heading, and one cell for each row.
 struct Column {
