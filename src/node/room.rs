@@ -116,6 +116,10 @@ fn only_deletes(input: &Input) -> bool {
 /// unknown.
 pub(super) fn free_mib(folder: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(folder).ok()?;
+    // Some file systems, such as ramfs, report no size at all.
+    if disk.f_blocks == 0 || disk.f_frsize == 0 {
+        return None;
+    }
     Some(disk.f_bavail.saturating_mul(disk.f_frsize) >> 20)
 }
 
@@ -126,6 +130,11 @@ mod tests {
     use dynamo_protocol::ids::{ClientId, RequestId};
     use dynamo_protocol::message::Request;
     use dynamo_protocol::versions::{Epoch, Stamp, Versioning};
+
+    #[test]
+    fn a_file_system_without_a_size_is_not_full() {
+        assert_eq!(free_mib(Path::new("/proc")), None);
+    }
 
     #[test]
     fn deletes_leave_room_for_compaction() {

@@ -5,12 +5,12 @@ use super::get::escaped;
 use super::{fail, is_closed_output, say, tell};
 use crate::export::{Bytes, Export, Import};
 use crate::{heed_interruptions, is_interrupted};
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use dynamo_node::client::internal::{Horizons, Host, scan_within};
 use dynamo_node::client::{Bulk, Key, Span};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::{BufRead, BufReader, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -153,11 +153,16 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
             }
             progress.set_position(export.keys);
         }
-        Ok(file.iter().try_for_each(File::sync_all)?)
+        Ok(())
     };
     let done = work();
     progress.finish_and_clear();
     tell_missed(&cluster);
+    // After a failed sync, the kernel may show lines that it has dropped. `--resume` would trust them.
+    if let Some(Err(error)) = file.as_ref().map(File::sync_all) {
+        let advice = "delete it, and export to a new file on a working disk";
+        return fail(&anyhow!("{name} may not be on disk: {error}; {advice}"), args.json);
+    }
     match done {
         Ok(()) if args.json => {
             say(format_args!("{}\n", json!({ "keys": export.keys, "without": cluster.missed() })))?
@@ -178,10 +183,20 @@ pub(crate) fn export(args: ExportArgs) -> Result<ExitCode> {
 /// after its last complete line, so that the export can append to it.
 fn open(path: &Path, export: &mut Export, cluster: &mut Bulk) -> Result<File> {
     let file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
-    file.try_lock().ok().context("another export writes it")?;
+    match file.try_lock() {
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => bail!("another export writes it"),
+        Err(TryLockError::Error(error)) => tell(format_args!(
+            "warning: cannot lock {}: {error}; run only one export to it at a time",
+            path.display()
+        )),
+    }
     file.set_len(export.resume(&mut BufReader::new(&file), cluster)?)?;
     // Sync the folder too, so that the file's name survives a power cut.
-    File::open(path.with_file_name("."))?.sync_all()?;
+    let synced = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
+    synced.map_err(|error| {
+        anyhow!("its folder cannot be synced: {error}; name a file in another folder")
+    })?;
     Ok(file)
 }
 
