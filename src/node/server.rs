@@ -99,6 +99,10 @@ fn shell_of(
 ) -> Shell<RecordedDisk> {
     let mut shell = Shell::new(about, started, Xoshiro256PlusPlus::from_seed(rand::random()), now);
     shell.store_id = Some(shell.node().store().log().last().life.store());
+    let damaged = shell.node().store().damaged_records;
+    if damaged > 0 {
+        shell.counters_mut().add("damaged-records", damaged);
+    }
     dynamo_shell::internal::name_cluster(&mut shell, config.cluster.name.clone());
     dynamo_shell::internal::listen(&mut shell, bound, dynamo_client::internal::is_local);
     shell

@@ -43,8 +43,7 @@ const UNUSED_ID_BITS: u32 = 16;
 /// `incarnation` is used if the disk is empty or rolled back. No two starts may share it. `latest`
 /// is the highest session id that any client can have created so far.
 ///
-/// A damaged record is noticed only when it is read, so the start may take two attempts. The
-/// second attempt repairs the store before it starts.
+/// If the store fails, the start makes a second attempt.
 pub fn start(
     config: &NodeConfig,
     protocol: &Arc<Config>,
@@ -71,7 +70,8 @@ fn attempt(
 ) -> Result<(Node<RecordedDisk>, Effects)> {
     let (named, folder) = (config.me()?.id.map(NodeId), config.data.display());
     #[cfg_attr(not(feature = "museum"), expect(unused_mut))]
-    let mut disk = Disk::open_with_reserve(&config.data, config.reserve_mib)?;
+    let mut disk =
+        Disk::open_for_node(&config.data, config.reserve_mib, Some(protocol.versioning()))?;
     #[cfg(feature = "museum")]
     disk.sabotage(config.faults.as_ref().and_then(|faults| faults.sabotage));
     let is_empty = disk.next(None).is_none();

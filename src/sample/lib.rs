@@ -17,3 +17,12 @@ pub fn is_whole() -> bool {
 pub fn is_thorough() -> bool {
     is_whole() || std::env::var_os("THOROUGH").is_some()
 }
+
+/// The seeds of a test: `quick` or `thorough` many, or as many as `RUNS` says. They begin at
+/// `PROPTEST_RNG_SEED`, which the nightly run draws.
+pub fn seeds(quick: u64, thorough: u64) -> impl Iterator<Item = u64> {
+    let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
+    let first = number("PROPTEST_RNG_SEED").unwrap_or(0);
+    let count = number("RUNS").unwrap_or(if is_thorough() { thorough } else { quick });
+    (0..count).map(move |step| first.wrapping_add(step))
+}

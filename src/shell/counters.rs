@@ -9,7 +9,8 @@ use std::fmt;
 /// The names of a node's counters, except those of [`Refused`] and of injected faults.
 /// `tests/health.rs` reports any name that is missing here.
 const OF_A_NODE: &str = "\
-    acknowledgements commits deferred dropped-copies exchanged fallback-puts fallback-reads flushes forwarded-puts \
+    acknowledgements commits damaged-records deferred dropped-copies exchanged fallback-puts fallback-reads \
+    flushes forwarded-puts \
     fresh-epoch ignored-bad-command ignored-bad-start ignored-disk-full ignored-duplicate ignored-foreign-object \
     ignored-key-too-long ignored-not-a-replica ignored-not-started ignored-other-cluster ignored-other-view \
     ignored-stale ignored-stranger ignored-while-verifying imported incomplete-frames journal-failed kept-hints \

@@ -12,15 +12,17 @@ pub use crate::wire::uploads::PutBody;
 
 use crate::admin::survey::Survey;
 use crate::file::BadFile;
-use crate::log::{Log, files::Files};
+use crate::log::{Generation, Log, Opened, files::Files};
 use crate::wire::codec::{self, Frame, Header, Refused};
 use crate::wire::endpoint::Endpoint;
 use crate::wire::status::Status;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::settings::BadSetting;
-use dynamo_protocol::store::RecordKey;
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Versioning;
 use serde::de::DeserializeOwned;
+use std::io;
 use std::net::SocketAddr;
 use std::ops::Bound;
 use std::path::Path;
@@ -75,6 +77,30 @@ pub fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
     check: impl FnOnce(&T) -> Result<(), BadSetting>,
 ) -> Result<(T, Extras), BadFile> {
     crate::file::parse_with_extras(file, text, names, check)
+}
+
+/// Opens the log of a node. An object that `versioning` does not admit is damage.
+pub fn open_log<F: Files>(
+    files: F,
+    answered: Option<(Generation, u64)>,
+    versioning: Option<Versioning>,
+) -> io::Result<Opened<F>> {
+    Log::open_as(files, answered, versioning)
+}
+
+/// The unreadable records that recovery has found; `None` if the name is unreadable too.
+pub fn damaged_records(log: &Log<impl Files>) -> &[Option<RecordKey>] {
+    log.damaged_records()
+}
+
+/// The records that a repair must copy.
+pub fn salvage(log: &Log<impl Files>) -> impl Iterator<Item = io::Result<(RecordKey, Record)>> {
+    log.salvage()
+}
+
+/// Copies the bytes that [`Log::patch`] would destroy to `out`.
+pub fn save_damaged(log: &Log<impl Files>, out: &mut impl io::Write) -> io::Result<()> {
+    log.save_damaged(out)
 }
 
 /// The first name within `from`. May pass over names beyond a reader's horizon. Reads no file.

@@ -1,6 +1,8 @@
 //! The errors of a data folder, and how a full disk is recognised.
 
 use crate::room;
+use dynamo_journal::words::of_name;
+use dynamo_protocol::store::RecordKey;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -45,9 +47,9 @@ pub enum DiskError {
          repairs it, or move the folder `store` in it away, so that the node fetches its data from the other nodes"
     )]
     NotMigrated(PathBuf, String),
-    /// A record has a wrong checksum.
+    /// A record has a wrong checksum, or is ill-formed.
     #[error(
-        "{record} in {folder} is damaged: its checksum is wrong; start the node again, so that it keeps the \
+        "{record} in {folder} is damaged; start the node again, so that it keeps the \
          readable records and fetches the others from the other nodes"
     )]
     Damaged {
@@ -71,6 +73,15 @@ impl DiskError {
             true => DiskError::Full(folder.into(), error),
             false => DiskError::Io(folder.into(), error),
         }
+    }
+}
+
+/// Names a record in a message.
+pub(super) fn describe(name: Option<&RecordKey>) -> String {
+    match name {
+        Some(RecordKey::Object(key)) => format!("the object of key {key}"),
+        Some(name) => format!("the record {}", of_name(name)),
+        None => "a record".into(),
     }
 }
 

@@ -7,7 +7,9 @@ use crate::migrate::migrate;
 use crate::room::Room;
 use crate::watermark::{Watermark, WatermarkFile};
 use crate::{format, replace};
-use dynamo_shell::log::{Generation, Log, Opened};
+use dynamo_protocol::versions::Versioning;
+use dynamo_shell::internal::open_log;
+use dynamo_shell::log::{Generation, Opened};
 use std::cell::{Cell, RefCell};
 use std::fs;
 use std::path::Path;
@@ -22,12 +24,16 @@ impl Disk {
     /// Opens the data folder, or creates it. If the store is damaged, its readable records are
     /// kept.
     pub fn open(folder: &Path) -> Result<Disk, DiskError> {
-        Disk::open_with_reserve(folder, 0)
+        Disk::open_for_node(folder, 0, None)
     }
 
     /// Like `open`, but keeps `reserve_mib` of disk space that only deletes may use. A repair does
-    /// not use that reserve to copy the store.
-    pub(crate) fn open_with_reserve(folder: &Path, reserve_mib: u64) -> Result<Disk, DiskError> {
+    /// not use that reserve to copy the store. An object that `versioning` does not admit is damage.
+    pub(crate) fn open_for_node(
+        folder: &Path,
+        reserve_mib: u64,
+        versioning: Option<Versioning>,
+    ) -> Result<Disk, DiskError> {
         let io = |error| DiskError::io(folder, error);
         create_private(folder).map_err(io)?;
         let lock = Lock::take(&folder.join(LOCK)).map_err(io)?;
@@ -37,7 +43,6 @@ impl Disk {
         replace::finish(folder).map_err(io)?;
         if is_of_earlier_version {
             migrate(folder)?;
-            format::write(folder, format::FORMAT).map_err(io)?;
         }
         let mut files = LogFiles::open(&store).map_err(io)?;
         if fs::remove_file(folder.join(CLOSED)).is_err() {
@@ -45,10 +50,16 @@ impl Disk {
         }
         let watermark = Watermark::read(folder).map_err(io)?;
         let Opened { mut log, last, has_gap, is_foreign } =
-            Log::open(files, watermark.answered()).map_err(|error| failed(folder, error))?;
-        if is_foreign {
-            return Err(DiskError::OtherVersion(folder.into()));
+            open_log(files, watermark.answered(), versioning)
+                .map_err(|error| failed(folder, error))?;
+        // If the file `format` has this version's number, a record that cannot be decoded is damaged.
+        if is_of_earlier_version {
+            if is_foreign {
+                return Err(DiskError::OtherVersion(folder.into()));
+            }
+            format::write(folder, format::FORMAT).map_err(io)?;
         }
+        let damaged_records = if has_gap { repair::report(folder, &log) } else { 0 };
         let is_older = has_gap || watermark.exceeds(last);
         let mut watermark_file = WatermarkFile::open(folder).map_err(io)?;
         if is_older {
@@ -56,7 +67,14 @@ impl Disk {
             let life = log.last().life.after(answered);
             if has_gap {
                 let next = (life, number.max(log.last().durable));
-                log = repair::repair(folder, log, next, &mut watermark_file, reserve_mib)?;
+                log = repair::repair(
+                    folder,
+                    log,
+                    next,
+                    &mut watermark_file,
+                    reserve_mib,
+                    versioning,
+                )?;
             }
             log.begin_generation(life);
         } else if last.is_none() {
@@ -73,6 +91,7 @@ impl Disk {
             failure: RefCell::new(None),
             has_failed: Cell::new(false),
             is_older,
+            damaged_records,
             watermark_file,
             room: Room::default(),
             is_compacting: false,

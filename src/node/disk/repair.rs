@@ -1,17 +1,36 @@
-//! Repairs a store whose log has lost commits. If the disk has enough room, the readable records
+//! Repairs a store whose log has a gap. If the disk has enough room, the readable records
 //! are copied, and the damaged store is kept for the operator. Otherwise the log is patched in
-//! place.
+//! place, and only the damaged bytes are kept.
 
-use super::{DiskError, STORE, failed};
+use super::{DiskError, STORE, describe, failed};
 use crate::files::{LogFiles, sync_folder};
 use crate::watermark::WatermarkFile;
 use crate::{replace, room};
+use dynamo_protocol::versions::Versioning;
+use dynamo_shell::internal::{damaged_records, open_log, salvage, save_damaged};
 use dynamo_shell::log::{Generation, Log, Opened};
+use std::fs::File;
 use std::io::Result;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 /// The extra disk space, in MiB, that a copy of the log needs besides the space for its records.
 const SPARE_MIB: u64 = 2;
+
+/// The file with the bytes that repairs in place have overwritten. They may be the only copy of a value.
+const DAMAGED_BYTES: &str = "damaged-bytes";
+
+/// A start names at most this many damaged records.
+const MAX_NAMED: usize = 100;
+
+/// Logs the damaged records of a log with a gap, and returns their number, which is at least 1.
+pub(super) fn report(folder: &Path, log: &Log<LogFiles>) -> usize {
+    let names = damaged_records(log);
+    for name in names.iter().take(MAX_NAMED) {
+        tracing::warn!("{} in {} is damaged", describe(name.as_ref()), folder.display());
+    }
+    names.len().max(1)
+}
 
 /// Repairs `log`, which has lost commits, and returns the repaired log. `next` contains the new
 /// generation for the log, and the number of a commit that is known to have been on disk.
@@ -21,6 +40,7 @@ pub(super) fn repair(
     next: (Generation, u64),
     watermark_file: &mut WatermarkFile,
     reserve_mib: u64,
+    versioning: Option<Versioning>,
 ) -> std::result::Result<Log<LogFiles>, DiskError> {
     let needed_mib = (log.live_bytes() >> 20) + SPARE_MIB;
     // Copy the log only if the disk reserve stays free afterwards. With less free space, the node
@@ -28,8 +48,8 @@ pub(super) fn repair(
     let has_room =
         room::free_mib(folder).is_none_or(|free| free >= needed_mib.saturating_add(reserve_mib));
     let repaired = match has_room {
-        true => copy(folder, next.0, &log),
-        false => patch(folder, log, next, watermark_file),
+        true => copy(folder, next.0, &log, versioning),
+        false => patch(folder, log, next, watermark_file, versioning),
     };
     repaired.map_err(|error| match failed(folder, error) {
         DiskError::Full(folder, _) => DiskError::NoRoomToRepair(folder, needed_mib),
@@ -37,14 +57,19 @@ pub(super) fn repair(
     })
 }
 
-fn copy(folder: &Path, life: Generation, log: &Log<LogFiles>) -> Result<Log<LogFiles>> {
-    replace::build::<std::io::Error>(folder, life, log.last().number, log.readable().map(Ok))?;
+fn copy(
+    folder: &Path,
+    life: Generation,
+    log: &Log<LogFiles>,
+    versioning: Option<Versioning>,
+) -> Result<Log<LogFiles>> {
+    replace::build(folder, life, log.last().number, salvage(log))?;
     replace::finish(folder)?;
     tracing::warn!(
         "the store in {} was damaged: the node goes on with what can be read, and keeps the old one beside it",
         folder.display()
     );
-    Ok(open(folder, None)?.log)
+    Ok(open(folder, None, versioning)?.log)
 }
 
 fn patch(
@@ -52,25 +77,36 @@ fn patch(
     log: Log<LogFiles>,
     (life, number): (Generation, u64),
     watermark_file: &mut WatermarkFile,
+    versioning: Option<Versioning>,
 ) -> Result<Log<LogFiles>> {
+    let path = folder.join(DAMAGED_BYTES);
+    let mut saved = File::options().append(true).create(true).mode(0o600).open(path)?;
+    let length = saved.metadata()?.len();
+    // An incomplete copy would keep the disk full.
+    save_damaged(&log, &mut saved).inspect_err(|_| _ = saved.set_len(length))?;
+    saved.sync_all()?;
     // Write the log's new generation to the watermark file before patching. No batch in the log has
     // that generation until the node's first commit. If the node restarts before then, it sees the
     // mismatch and treats the store as rolled back.
     watermark_file.keep(life, number).and_then(|()| sync_folder(folder))?;
     log.patch()?;
-    let opened = open(folder, Some((life, number)))?;
+    let opened = open(folder, Some((life, number)), versioning)?;
     if opened.has_gap {
         // Patching did not repair the log, so copy it. The copy's generation must differ from the
         // one in the watermark file, so that the node treats the store as rolled back.
-        return copy(folder, opened.log.last().life, &opened.log);
+        return copy(folder, opened.log.last().life, &opened.log, versioning);
     }
     tracing::warn!(
-        "the store in {} was damaged: the node goes on with what can be read, and has no room to keep the old one",
+        "the store in {} was damaged: the node goes on with what can be read, and has room to keep only the file `{DAMAGED_BYTES}`",
         folder.display()
     );
     Ok(opened.log)
 }
 
-fn open(folder: &Path, answered: Option<(Generation, u64)>) -> Result<Opened<LogFiles>> {
-    Log::open(LogFiles::open(&folder.join(STORE))?, answered)
+fn open(
+    folder: &Path,
+    answered: Option<(Generation, u64)>,
+    versioning: Option<Versioning>,
+) -> Result<Opened<LogFiles>> {
+    open_log(LogFiles::open(&folder.join(STORE))?, answered, versioning)
 }

@@ -170,7 +170,7 @@ fn a_damaged_store_is_replaced_by_what_can_be_read() {
 #[test]
 fn a_damaged_store_without_room_for_a_copy_is_repaired_in_place() {
     let folder = tempfile::tempdir().unwrap();
-    let open = || Disk::open_with_reserve(folder.path(), u64::MAX).unwrap();
+    let open = || Disk::open_for_node(folder.path(), u64::MAX, None).unwrap();
     let mut disk = open();
     for key in ["a", "damaged", "c"] {
         disk.put(object(key), Record::Session(1), Durability::Durable);

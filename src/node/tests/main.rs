@@ -2,6 +2,7 @@
 
 mod changing_links;
 mod codec;
+mod damage;
 mod health;
 mod released;
 mod transfers;

@@ -79,7 +79,9 @@ impl VectorClock {
 impl Clocked {
     /// Whether the siblings are sorted and none is an ancestor of another.
     pub(super) fn is_sound(&self) -> bool {
-        self.merge(self) == *self
+        let is_obsolete = |version| self.0.iter().any(|rival| supersedes(rival, version));
+        self.0.len() < 2
+            || (self.0.is_sorted_by(|one, next| one < next) && !self.0.iter().any(is_obsolete))
     }
 
     /// The smallest clock that descends from the clocks of all siblings.

@@ -8,14 +8,16 @@
 //! Numbers are little-endian. `length` is the total length of the entries. The checksum is the
 //! CRC-32 of the rest of the batch. An entry has four parts: the name's length (2 bytes), the
 //! content's length (4 bytes), the name and the content (`records.rs`). A content length of
-//! `u32::MAX` removes the record. Zeros may follow the last batch of a file. An entry that is
-//! longer than its batch is padding.
+//! `u32::MAX` removes the record. Zeros may follow the last batch of a file. [`PADDING`] may
+//! follow the last entry of a batch.
 
 pub(super) const HEAD_BYTES: usize = 44;
 const MAGIC: [u8; 4] = *b"dlog";
 pub(super) const ENTRY_BYTES: usize = 6;
 /// A special content length, which means that the entry removes its record.
 pub(super) const REMOVED: u32 = u32::MAX;
+/// The start of padding. It looks like an entry that is too long for any batch, so [`entries`] stops.
+const PADDING: [u8; ENTRY_BYTES] = [0, 0, 0, 0, 0, 0xff];
 
 /// Identifies a generation of the log. A new generation begins when a store continues after losing
 /// commits. The high bits are the store's random id, and the low 16 bits count its generations.
@@ -120,15 +122,17 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
 }
 
-/// Builds a batch without records, padded to `length` bytes. `length` must be at least
-/// [`HEAD_BYTES`]. The padding looks like an entry that is too long for any batch, so [`entries`]
-/// stops there.
-pub(super) fn filler(length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
-    let mut batch = vec![0; length];
-    let endless = [0, 0, 0, 0, 0, 0xff];
-    batch[HEAD_BYTES..].iter_mut().zip(endless).for_each(|(byte, padding)| *byte = padding);
+/// Builds a batch of `entries`, padded to `length` bytes. They must fit, with [`HEAD_BYTES`].
+pub(super) fn padded(entries: &[u8], length: usize, commit: Commit, oldest: u64) -> Vec<u8> {
+    let mut batch = [&[0; HEAD_BYTES], entries, &PADDING].concat();
+    batch.resize(length, 0);
     seal(&mut batch, commit, oldest);
     batch
+}
+
+/// Whether `rest`, which follows the last entry of a batch, is empty or padding.
+pub(super) fn is_padding(rest: &[u8]) -> bool {
+    rest.starts_with(&PADDING) || PADDING.starts_with(rest)
 }
 
 /// An entry of a batch: `(offset, name, content)`. The content is `None` if the entry removes the

@@ -20,14 +20,7 @@ pub trait Files {
     /// Reads the first `length` bytes of a file, and fills unreadable pages with zeros. The
     /// returned flag is false if any page was unreadable.
     fn read_what_is_readable(&self, number: u64, length: usize) -> (Vec<u8>, bool) {
-        if let Ok(bytes) = self.read(number, 0, length) {
-            return (bytes, true);
-        }
-        let page = |at| {
-            let length = PAGE_BYTES.min(length - at);
-            self.read(number, at as u64, length).unwrap_or_else(|_| vec![0; length])
-        };
-        ((0..length).step_by(PAGE_BYTES).flat_map(page).collect(), false)
+        read_file(self, number, length).unwrap_or_else(|_| (vec![0; length], false))
     }
 
     /// Writes `bytes` at offset `at`. Until [`Files::sync`], a crash may undo any of the written
@@ -41,4 +34,33 @@ pub trait Files {
 
     /// Removes a file. It does not come back after a crash.
     fn remove(&mut self, number: u64) -> Result<()>;
+}
+
+/// Like [`Files::read_what_is_readable`]. A page counts as unreadable only if it keeps failing while
+/// other pages can be read. If all pages fail, the device may be away, and the result is an error.
+pub(super) fn read_file<F: Files + ?Sized>(
+    files: &F,
+    number: u64,
+    length: usize,
+) -> Result<(Vec<u8>, bool)> {
+    let error = match files.read(number, 0, length) {
+        Ok(bytes) => return Ok((bytes, true)),
+        Err(error) => error,
+    };
+    let mut bytes = vec![0; length];
+    let mut unread = Vec::from_iter(bytes.chunks_mut(PAGE_BYTES).enumerate());
+    let (pages, mut futile_rounds) = (unread.len(), 0);
+    while futile_rounds < 2 {
+        let before = unread.len();
+        unread.retain_mut(|(page, target)| {
+            let read = files.read(number, (*page * PAGE_BYTES) as u64, target.len());
+            read.map(|found| target.copy_from_slice(&found)).is_err()
+        });
+        futile_rounds += usize::from(unread.len() == before);
+    }
+    if pages > 1 && unread.len() == pages {
+        return Err(error);
+    }
+    let is_whole = unread.is_empty();
+    Ok((bytes, is_whole))
 }

@@ -1,12 +1,13 @@
 //! Repairs a damaged log in place, for when the disk has no room for a copy of the log.
 //!
 //! Each lost commit is replaced by an empty batch with the same number, written over the damaged
-//! bytes. No intact batch is moved or changed. So it is safe to interrupt the repair: the next
-//! start finds the rest of the gap.
+//! bytes. A batch with unreadable records is written again without them. No intact batch is moved or
+//! changed. So it is safe to interrupt the repair: the next start finds the rest of the gap.
 
 use super::batch::{self, Commit, HEAD_BYTES};
 use super::files::Files;
 use super::{FILE_BYTES, Log};
+use dynamo_protocol::store::RecordKey;
 use std::io;
 use std::ops::Range;
 
@@ -14,6 +15,10 @@ use std::ops::Range;
 pub(super) struct Gaps {
     pub(super) all: Vec<Gap>,
     pub(super) has_unreadable_page: bool,
+    /// The names of the unreadable records in batches with a right checksum, if they can be decoded.
+    pub(super) records: Vec<Option<RecordKey>>,
+    /// Writes that remove these records, and the damaged bytes at the end of the log.
+    pub(super) rewrites: Vec<Patch>,
 }
 
 /// A sequence of lost commits in the log. An undamaged batch follows it.
@@ -41,7 +46,7 @@ impl Gap {
         for number in numbers.clone() {
             let length = if number + 1 == numbers.end { length - bytes.len() } else { HEAD_BYTES };
             let commit = Commit { life: self.next.life, number, durable: 0 };
-            bytes.extend(batch::filler(length, commit, self.oldest));
+            bytes.extend(batch::padded(&[], length, commit, self.oldest));
         }
         bytes
     }
@@ -59,11 +64,8 @@ impl<F: Files> Log<F> {
     /// # Errors
     /// The disk has failed.
     pub fn patch(mut self) -> io::Result<bool> {
-        let patches: Option<Vec<_>> = self.gaps.all.iter().map(|gap| self.patches(gap)).collect();
-        let Some(patches) = patches.filter(|_| !self.gaps.has_unreadable_page) else {
-            return Ok(false);
-        };
-        for (file, at, bytes) in patches.into_iter().flatten() {
+        let Some(patches) = self.all_patches() else { return Ok(false) };
+        for (file, at, bytes) in patches {
             self.files.write(file, at, &bytes)?;
             self.files.sync(file)?;
         }
@@ -74,6 +76,37 @@ impl<F: Files> Log<F> {
         // The log's first files may have been lost. So append an empty batch, whose header records
         // which file is now the oldest.
         self.append(true).map(|()| true)
+    }
+
+    /// Copies the bytes that [`Log::patch`] would overwrite or remove to `out`.
+    pub(crate) fn save_damaged(&self, out: &mut impl io::Write) -> io::Result<()> {
+        let Some(patches) = self.all_patches() else { return Ok(()) };
+        for (file, length) in self.files.list()? {
+            if self.sealed.get(&file) == Some(&0) {
+                out.write_all(&self.files.read(file, 0, length as usize)?)?;
+            }
+            for (_, at, bytes) in patches.iter().filter(|patch| patch.0 == file) {
+                let is_at_end = self.sealed.get(&file) == Some(at);
+                let count = if is_at_end { (length - at) as usize } else { bytes.len() };
+                out.write_all(&self.files.read(file, *at, count)?)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn damaged_records(&self) -> &[Option<RecordKey>] {
+        &self.gaps.records
+    }
+
+    fn all_patches(&self) -> Option<Vec<Patch>> {
+        if self.gaps.has_unreadable_page {
+            return None;
+        }
+        let mut all = self.gaps.rewrites.clone();
+        for gap in &self.gaps.all {
+            all.extend(self.patches(gap)?);
+        }
+        Some(all)
     }
 
     fn patches(&self, gap: &Gap) -> Option<Vec<Patch>> {

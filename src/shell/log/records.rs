@@ -26,6 +26,7 @@ use dynamo_protocol::ids::{ClientId, Key, NodeId};
 use dynamo_protocol::merkle::Path;
 use dynamo_protocol::ring::RangeId;
 use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Versioning;
 
 const CHECKSUM_BYTES: usize = 4;
 
@@ -107,8 +108,8 @@ pub fn append_record(name: usize, record: &Record, to: &mut Vec<u8>) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unread {
     Damaged,
-    /// The record's checksum is correct but it cannot be decoded, so a different version of this
-    /// program wrote it.
+    /// The record's checksum is correct but it cannot be decoded. Another version of this program
+    /// wrote it, or it was damaged in memory.
     OtherVersion,
 }
 
@@ -122,6 +123,33 @@ pub fn decode_record(name: &[u8], bytes: &[u8]) -> Result<Record, Unread> {
         Ok((record, [])) if decode_key(name).is_some() => Ok(record),
         _ => Err(Unread::OtherVersion),
     }
+}
+
+/// The rule for a *readable* record. Its checksum is right, and it can be decoded. In the store of a
+/// node, which has a `versioning`, its kind also fits its name, and peers would accept its object.
+pub(super) fn read_record(
+    name: &[u8],
+    bytes: &[u8],
+    versioning: Option<Versioning>,
+) -> Result<Record, Unread> {
+    let record = decode_record(name, bytes)?;
+    let Some(versioning) = versioning else { return Ok(record) };
+    let tag = name[0];
+    let fits = match &record {
+        Record::Identity { .. } => tag == 0,
+        Record::Sessions { .. } => tag == 1,
+        Record::Session(_) => tag == 2,
+        Record::Object(object) => matches!(tag, OBJECT_TAG | 5) && versioning.admits(object),
+        Record::Counter { .. } => tag == 4,
+        Record::Refill(_) => tag == 6,
+        Record::Tombstone => tag == 7,
+        Record::Tree(_) => tag == 8,
+        Record::Membership(_) => tag == 9,
+        Record::Staged(_) => tag == 10,
+        Record::Founding(_) => tag == 11,
+        Record::Mark(_) => matches!(tag, 12 | 13),
+    };
+    if fits { Ok(record) } else { Err(Unread::Damaged) }
 }
 
 fn checksum(name: &[u8], content: &[u8]) -> [u8; CHECKSUM_BYTES] {

@@ -3,18 +3,21 @@
 //! A crash can damage only unsynced data, which is at the end of the last file. Recovery removes
 //! that data. This is safe, because no answer depended on it.
 //!
-//! Any other missing batch was once on disk, and is called a *gap*. The store then lacks writes
+//! Any other missing batch was once on disk, and is called a *gap*. So is an unreadable record
+//! (`records.rs`), even an outdated one, because its name may be wrong. The store then lacks writes
 //! that the node has acknowledged, and the node must handle that. Undamaged batches after a gap are
 //! still used. Before the node appends to a log with a gap, it copies the log ([`Log::take_over`])
 //! or patches it ([`Log::patch`]). Otherwise the old gap could hide a new one.
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
 use super::clean::Cleaner;
-use super::files::Files;
+use super::files::{Files, read_file};
 use super::index::{Index, Name};
 use super::patch::{Gap, Gaps};
-use super::records::decode_key;
+use super::records::{Unread, decode_key, read_record};
 use super::{Failure, Log, Place, SINGLES};
+use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Versioning;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -23,7 +26,7 @@ pub struct Opened<F> {
     pub log: Log<F>,
     /// The last commit that was found; `None` if the log is new.
     pub last: Option<Commit>,
-    /// Whether the log has lost a batch that was already synced to disk.
+    /// Whether the log has lost a batch that was already synced to disk, or has an unreadable record.
     pub has_gap: bool,
     /// Whether the log has records that this version of the program cannot decode.
     pub is_foreign: bool,
@@ -33,9 +36,41 @@ impl<F: Files> Log<F> {
     /// Reads all files of the log, or creates the first file if there is none. `answered` is the
     /// generation and number of the last commit that the node has acknowledged, if known.
     pub fn open(files: F, answered: Option<(Generation, u64)>) -> io::Result<Opened<F>> {
+        Log::open_as(files, answered, None)
+    }
+
+    /// Like [`Log::open`], for the store of a node that is configured with `versioning`.
+    pub(crate) fn open_as(
+        files: F,
+        answered: Option<(Generation, u64)>,
+        mut versioning: Option<Versioning>,
+    ) -> io::Result<Opened<F>> {
+        let opened = Log::scan(files, answered, versioning)?;
+        if !opened.has_gap {
+            return Ok(opened);
+        }
+        // A wrong configuration must not condemn the objects. The core refuses to start with it.
+        if let Some(Record::Identity { versioning: stored, .. }) =
+            opened.log.singles.get(&RecordKey::Identity)
+            && versioning != Some(*stored)
+        {
+            versioning = None;
+        }
+        // Damage counts only if a second scan finds it too. Free the first index before.
+        drop(opened.log.index);
+        Log::scan(opened.log.files, answered, versioning)
+    }
+
+    /// Changes no file of a log with a gap.
+    fn scan(
+        files: F,
+        answered: Option<(Generation, u64)>,
+        versioning: Option<Versioning>,
+    ) -> io::Result<Opened<F>> {
         let found = files.list()?;
         let mut log = Log {
             files,
+            versioning,
             index: Index::default(),
             singles: BTreeMap::new(),
             sealed: BTreeMap::new(),
@@ -51,8 +86,9 @@ impl<F: Files> Log<F> {
         let life = answered.map_or(Generation::default(), |(life, _)| life);
         let mut survey = Survey { life, ..Survey::default() };
         let last_file = found.keys().next_back().copied();
+        let mut tail_bytes = 0;
         for (number, length) in found.iter().map(|(number, length)| (*number, *length)) {
-            let (bytes, is_whole) = log.files.read_what_is_readable(number, length as usize);
+            let (bytes, is_whole) = read_file(&log.files, number, length as usize)?;
             survey.has_gap |= !is_whole;
             log.gaps.has_unreadable_page |= !is_whole;
             let durable = match Some(number) == last_file {
@@ -68,8 +104,9 @@ impl<F: Files> Log<F> {
                 // file without a readable batch is damaged.
                 survey.has_skipped |= log.end == 0;
                 log.sealed.insert(number, log.end);
-            } else if bytes[log.end as usize..].iter().any(|byte| *byte != 0) {
-                log.files.cut(number, log.end)?;
+            } else if let Some(at) = bytes[log.end as usize..].iter().rposition(|byte| *byte != 0) {
+                tail_bytes = at + 1;
+                survey.has_gap |= survey.last.map_or(0, |last| last.number) < durable;
             }
         }
         if last_file.is_none() {
@@ -79,13 +116,17 @@ impl<F: Files> Log<F> {
             survey.has_gap |= found.keys().next() > Some(&survey.oldest);
             log.last = last;
         }
+        if tail_bytes > 0 && survey.has_gap {
+            log.gaps.rewrites.push((log.current, log.end, vec![0; tail_bytes]));
+        } else if tail_bytes > 0 {
+            log.files.cut(log.current, log.end)?;
+        }
         for name in &SINGLES {
             let Some(place) = log.index.get(&Name::of(name)) else { continue };
             match log.read(place) {
                 Ok(record) => _ = log.singles.insert(name.clone(), record),
-                // The record cannot be decoded although its batch is intact. So a different version
-                // of this program wrote it.
-                Err(Failure::Unread(_)) => survey.is_foreign = true,
+                // The same bytes were readable a moment ago.
+                Err(Failure::Unread(_)) => return Err(io::ErrorKind::InvalidData.into()),
                 Err(Failure::Io(error)) => return Err(error),
             }
         }
@@ -102,37 +143,56 @@ impl<F: Files> Log<F> {
             if !survey.takes(&batch, skipped > 0, durable) {
                 break;
             }
-            if skipped > 0 || before.is_some_and(|before| before + 1 != batch.commit.number) {
+            if skipped > 0
+                || before.is_some_and(|before| before.wrapping_add(1) != batch.commit.number)
+            {
                 let (file, next, oldest) = (self.current, batch.commit, batch.oldest);
                 self.gaps.all.push(Gap { file, bytes: at..at + skipped, before, next, oldest });
             }
             at += skipped;
-            survey.is_foreign |= !self.apply(at + HEAD_BYTES, batch.entries);
+            self.apply(at, &batch, survey);
             at += batch.length();
             end = at;
         }
         end as u64
     }
 
-    /// Applies a batch's entries to the index. Returns false if the record name of some entry
-    /// cannot be decoded.
-    fn apply(&mut self, begins: usize, entries: &[u8]) -> bool {
-        let mut are_known = true;
-        for (at, name, content) in batch::entries(entries) {
-            let Some(key) = decode_key(name).map(|_| Name::new(name)) else {
-                are_known = false;
-                continue;
+    /// Applies the readable entries of the batch at offset `begins` to the index, and notes the others.
+    fn apply(&mut self, begins: usize, batch: &Batch<'_>, survey: &mut Survey) {
+        let (mut end, mut damaged) = (0, Vec::new());
+        for (at, name, content) in batch::entries(batch.entries) {
+            end = at + ENTRY_BYTES + name.len() + content.map_or(0, <[u8]>::len);
+            let read = match content {
+                Some(content) => read_record(name, content, self.versioning).map(drop),
+                None => decode_key(name).map(drop).ok_or(Unread::OtherVersion),
             };
-            let at = (begins + at + ENTRY_BYTES) as u32;
-            let (file, name) = (self.current as u32, name.len() as u16);
-            match content {
-                Some(content) => {
-                    self.index.insert(key, Place { file, at, content: content.len() as u32, name });
-                }
-                None => _ = self.index.remove(&key),
+            if let Err(unread) = read {
+                survey.is_foreign |= unread == Unread::OtherVersion;
+                self.gaps.records.push(decode_key(name));
+                damaged.push(at..end);
+            } else if let Some(content) = content {
+                let at = (begins + HEAD_BYTES + at + ENTRY_BYTES) as u32;
+                let (file, content) = (self.current as u32, content.len() as u32);
+                let place = Place { file, at, content, name: name.len() as u16 };
+                self.index.insert(Name::new(name), place);
+            } else {
+                self.index.remove(&Name::new(name));
             }
         }
-        are_known
+        if !batch::is_padding(&batch.entries[end..]) {
+            self.gaps.records.push(None);
+        } else if damaged.is_empty() {
+            return;
+        }
+        survey.has_gap = true;
+        let (mut readable, mut from) = (Vec::new(), 0);
+        for entry in damaged {
+            readable.extend_from_slice(&batch.entries[from..entry.start]);
+            from = entry.end;
+        }
+        readable.extend_from_slice(&batch.entries[from..end]);
+        let bytes = batch::padded(&readable, batch.length(), batch.commit, batch.oldest);
+        self.gaps.rewrites.push((self.current, begins as u64, bytes));
     }
 }
 
@@ -157,10 +217,10 @@ impl Survey {
     /// synced, the function sets `has_gap` and keeps `batch`.
     fn takes(&mut self, batch: &Batch<'_>, is_after_damage: bool, durable: u64) -> bool {
         let commit = batch.commit;
-        match self.last {
-            Some(last) if last.number + 1 == commit.number && !is_after_damage => {}
+        match self.last.map(|last| last.number.wrapping_add(1)) {
+            Some(next) if next == commit.number && !is_after_damage => {}
             None if !is_after_damage && !self.has_skipped => {}
-            last if last.map_or(commit.number - 1, |last| last.number + 1) > durable => {
+            next if next.unwrap_or(commit.number.saturating_sub(1)) > durable => {
                 return false;
             }
             _ => self.has_gap = true,

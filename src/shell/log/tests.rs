@@ -24,6 +24,9 @@ struct File {
     written: Vec<u8>,
     /// The offset of a byte on a page that cannot be read.
     unreadable: Option<usize>,
+    /// The number of reads so far, and the numbers of those that fail.
+    reads: usize,
+    failing: std::ops::Range<usize>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -41,8 +44,12 @@ impl Files for Disk {
     }
 
     fn read(&self, number: u64, at: u64, length: usize) -> Result<Vec<u8>> {
-        let files = self.0.borrow();
-        let file = files.get(&number).ok_or_else(|| Error::other("no such file"))?;
+        let mut files = self.0.borrow_mut();
+        let file = files.get_mut(&number).ok_or_else(|| Error::other("no such file"))?;
+        file.reads += 1;
+        if file.failing.contains(&file.reads) {
+            return Err(Error::other("the device is away"));
+        }
         let (from, to) = (at as usize, at as usize + length);
         let pages = from / PAGE_BYTES..to.div_ceil(PAGE_BYTES);
         if file.unreadable.is_some_and(|bad| pages.contains(&(bad / PAGE_BYTES))) {
@@ -101,7 +108,7 @@ impl Disk {
                 0 => file.synced.len(),
                 _ => left.len(),
             });
-            *file = File { synced: left.clone(), written: left, unreadable: None };
+            *file = File { synced: left.clone(), written: left, ..File::default() };
         }
     }
 }
@@ -271,6 +278,28 @@ fn damage_is_noticed_or_harms_nothing() {
         }
     }
     assert!(noticed > 500, "only {noticed}");
+}
+
+#[test]
+fn reads_that_fail_for_a_while_are_no_damage() {
+    let mut history = History::new(&mut stream(0, 7), 12);
+    history.log.flush().unwrap();
+    for first in 1..4 {
+        for count in 1..30 {
+            for file in history.disk.0.borrow_mut().values_mut() {
+                (file.reads, file.failing) = (0, first..first + count);
+            }
+            let Ok(opened) = Log::open(history.disk.clone(), None) else {
+                assert!(count > 1, "a second try succeeds");
+                continue;
+            };
+            assert!(!opened.has_gap, "{first} {count}");
+            match opened.log.salvage().collect::<Result<Records>>() {
+                Ok(records) => assert_eq!(Some(&records), history.states.last()),
+                Err(_) => assert!(count > 1, "a second try succeeds"),
+            }
+        }
+    }
 }
 
 #[test]

@@ -1,0 +1,118 @@
+//! Starts a node on a mutated log in real files.
+
+use dynamo_fixtures::mutate::{LogPart, Mutator};
+use dynamo_node::config::NodeConfig;
+use dynamo_node::local::Plan;
+use dynamo_node::start::RecordedDisk;
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
+use dynamo_protocol::node::Node;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
+use dynamo_protocol::versions::{
+    Actor, Dot, Epoch, Incarnation, NewVersion, Stamp, Versioning, Written,
+};
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+const LOG: &str = "0000000001.log";
+
+fn names() -> [RecordKey; 3] {
+    ["a", "b", "c"].map(|key| RecordKey::Object(key.into()))
+}
+
+fn object(scheme: Versioning) -> Record {
+    let actor = Actor { node: NodeId(0), incarnation: Incarnation(1), epoch: Epoch(0) };
+    let new = NewVersion::new(Dot { actor, counter: 1 }, Stamp(1));
+    let written =
+        Written { by: RequestId { client: ClientId(1), sequence: 1 }, value: Some("v".into()) };
+    Record::Object(scheme.put(
+        &scheme.empty_object(),
+        &scheme.empty_context(),
+        NodeId(0),
+        new,
+        written,
+    ))
+}
+
+fn start(config: &NodeConfig, is_new: bool) -> Result<Node<RecordedDisk>, String> {
+    let protocol = Arc::new(config.protocol().unwrap());
+    let started = dynamo_node::start::start(config, &protocol, is_new, Incarnation(1), ClientId(1));
+    started.map(|(node, _)| node).map_err(|error| error.to_string())
+}
+
+/// A stopped node whose last batch has all `names`.
+fn filled(folder: &Path) -> NodeConfig {
+    let mut config = Plan::default().configs(folder).unwrap().remove(0);
+    config.reserve_mib = 0;
+    let mut node = start(&config, true).unwrap();
+    for name in names() {
+        node.store_mut().put(name, object(Versioning::Dotted), Durability::Durable);
+    }
+    node.store_mut().commit().unwrap();
+    config
+}
+
+#[test]
+fn one_start_repairs_a_mutated_log_and_keeps_the_damaged_bytes() {
+    for seed in dynamo_sample::seeds(40, 1000) {
+        let (folder, mut mutator) = (tempfile::tempdir().unwrap(), Mutator::new(seed));
+        let mut config = filled(folder.path());
+        let path = config.data.join("store").join(LOG);
+        let mut bytes = fs::read(&path).unwrap();
+        let part = mutator.pick([Some(LogPart::Object), Some(LogPart::Entry), None]);
+        let batch = bytes.windows(4).rposition(|magic| magic == b"dlog").unwrap();
+        match part {
+            Some(part) => mutator.log(&mut bytes, part),
+            None => bytes[batch + 4 + mutator.below(100)] ^= 1,
+        }
+        fs::write(&path, &bytes).unwrap();
+        config.reserve_mib = mutator.pick([0, u64::MAX]);
+        let kept = || {
+            let copy = fs::read(config.data.join("store.damaged-1").join(LOG));
+            copy.or_else(|_| fs::read(config.data.join("damaged-bytes"))).unwrap_or_default()
+        };
+        for _start in 0..2 {
+            let node = start(&config, false).unwrap_or_else(|error| panic!("{seed}: {error}"));
+            let found = Vec::from_iter(names().iter().filter_map(|name| node.store().get(name)));
+            node.store().check().unwrap();
+            for record in &found {
+                assert!(
+                    matches!(record, Record::Object(copy) if Versioning::Dotted.admits(copy)),
+                    "{seed}"
+                );
+            }
+            assert!(part != Some(LogPart::Object) || found.len() >= 2, "{seed}");
+            if found.len() < 3 {
+                let kept = kept();
+                assert!(node.is_refilling() && kept.len() > 100, "{seed}");
+                assert!(kept == bytes || bytes[batch..].starts_with(&kept), "{seed}");
+            }
+        }
+        assert!(!config.data.join("store.damaged-2").exists(), "{seed}");
+    }
+}
+
+#[test]
+fn a_running_node_names_a_record_that_peers_would_refuse() {
+    for record in [object(Versioning::LastWriterWins), Record::Session(1)] {
+        let folder = tempfile::tempdir().unwrap();
+        let (config, [name, ..]) = (filled(folder.path()), names());
+        let mut node = start(&config, false).unwrap();
+        node.store_mut().put(name.clone(), record, Durability::Durable);
+        node.store_mut().commit().unwrap();
+        assert_eq!(node.store().get(&name), None);
+        let error = node.store_mut().commit().unwrap_err().to_string();
+        assert!(error.starts_with("the object of key a in "), "{error}");
+        drop(node);
+        assert!(start(&config, false).unwrap().is_refilling());
+    }
+}
+
+#[test]
+fn a_wrong_versioning_in_the_file_condemns_no_object() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut config = filled(folder.path());
+    config.cluster.versioning = Versioning::LastWriterWins;
+    assert!(start(&config, false).err().unwrap().contains("holds Dotted versions"));
+    assert!(!config.data.join("store.damaged-1").exists());
+}
