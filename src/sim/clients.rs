@@ -283,7 +283,7 @@ impl World {
 
     /// Returns the client of a request. Only a scripted client uses session 0.
     pub(super) fn client_of(&self, id: RequestId) -> u32 {
-        id.client.0.checked_sub(1).map_or(NO_CLIENT, |place| self.sessions[place as usize])
+        *self.sessions.get(id.client.0.wrapping_sub(1) as usize).unwrap_or(&NO_CLIENT)
     }
 
     fn go_on(&mut self, client: u32) {

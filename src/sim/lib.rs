@@ -14,6 +14,7 @@
 //! | `network`, `bandwidth`, `unsteady`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
+//! | `mutation` | a fault for tests: changed datagrams and logs with right checksums |
 //! | `operator` | joins, leaves, replacements, and changes of N, R and W |
 //! | `procedures` | the manual's procedures: dead nodes, addresses, backups, full disks, reaping |
 //! | `steady`, `backlog` | writes that go on after the last fault, and the work that must end meanwhile |
@@ -44,6 +45,7 @@ pub mod live;
 mod load;
 mod log;
 mod mending;
+mod mutation;
 mod network;
 mod operator;
 mod outcome;
@@ -81,6 +83,13 @@ pub use sweep::{MAX_RUNS, Seeds, Shard, sweep, sweep_refining};
 use anyhow::Result;
 use dynamo_protocol::policy::Policy;
 use world::Prepared;
+
+/// Items for the other crates of this project. They are not an API, and may change in any version.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::mutation::{MutationTarget, run_mutated};
+    pub use crate::sweep::sweep_until;
+}
 
 /// Simulates one run. The same setup and seed give the same outcome.
 pub fn run(setup: &Setup, seed: u64) -> Result<Outcome> {

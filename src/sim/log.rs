@@ -7,6 +7,8 @@
 use super::disk::Disk;
 use super::network::uniform;
 use dynamo_protocol::store::{Record, RecordKey};
+use dynamo_protocol::versions::Versioning;
+use dynamo_shell::internal::open_log;
 use dynamo_shell::log::Log;
 use dynamo_shell::log::files::Files;
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -53,6 +55,21 @@ impl SimulatedLog {
 
     pub(super) fn flush(&mut self) {
         self.log.flush().expect(NEVER_FAILS);
+    }
+
+    /// Changes the first file of a synced log. Returns the records that a node recovers from it, and
+    /// whether the node notices damage.
+    pub(super) fn mutated(
+        &self,
+        versioning: Versioning,
+        mutate: &mut dyn FnMut(&mut Vec<u8>),
+    ) -> (BTreeMap<RecordKey, Record>, bool) {
+        self.folder.with(1, |file| mutate(&mut file.bytes)).expect(NEVER_FAILS);
+        let last = self.log.last();
+        let answered = Some((last.life, last.number));
+        let opened = open_log(self.folder.clone(), answered, Some(versioning)).expect(NEVER_FAILS);
+        let found = opened.last.map(|found| (found.life, found.number));
+        (opened.log.readable().collect(), opened.has_gap || found != answered)
     }
 
     /// Simulates a power failure: each page that was not synced is zeroed with probability 1/2.

@@ -109,19 +109,34 @@ impl Simulation {
         threads: NonZeroUsize,
         goes_on: &(dyn Fn(u64) -> bool + Sync),
     ) -> Result<(Outcome, Refinement, bool)> {
-        let prepared = Prepared::new(self)?;
-        let add = |whole: &mut (Outcome, Tally<_>), part: (Outcome, Tally<_>)| {
-            whole.0.merge(&part.0);
-            whole.1.merge(part.1);
-        };
-        let work = |part: &mut _, seed| {
-            add(part, prepared.run_refining(seed, checked.steps_of(seed - seeds.seed)));
-            1
-        };
-        let ((outcome, steps), is_complete) =
-            spread(seeds.here(), threads, Default::default, work, add, goes_on);
-        Ok((outcome, Refinement { checked, steps }, is_complete))
+        sweep_until(self, seeds, checked, threads, goes_on, &AtomicBool::new(false))
     }
+}
+
+/// Like [`Simulation::sweep`]. Once `interrupted` is set, it drops the runs whose load has not ended.
+pub fn sweep_until(
+    simulation: &Simulation,
+    seeds: Seeds,
+    checked: Refine,
+    threads: NonZeroUsize,
+    goes_on: &(dyn Fn(u64) -> bool + Sync),
+    interrupted: &AtomicBool,
+) -> Result<(Outcome, Refinement, bool)> {
+    let prepared = Prepared::new(simulation)?;
+    let goes_on = &|done| goes_on(done) && !interrupted.load(Ordering::Relaxed);
+    let add = |whole: &mut (Outcome, Tally<_>), part: (Outcome, Tally<_>)| {
+        whole.0.merge(&part.0);
+        whole.1.merge(part.1);
+    };
+    let work = |part: &mut _, seed| {
+        let steps = checked.steps_of(seed - seeds.seed);
+        let Some(run) = prepared.run_unless(seed, steps, interrupted) else { return 0 };
+        add(part, run);
+        1
+    };
+    let ((outcome, steps), is_complete) =
+        spread(seeds.here(), threads, Default::default, work, add, goes_on);
+    Ok((outcome, Refinement { checked, steps }, is_complete))
 }
 
 /// Spreads jobs over threads. Each thread builds its own partial result, and `add` merges these

@@ -34,6 +34,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The id of the random number stream from which the faults are drawn.
 const FAULTS: u64 = 3;
@@ -235,14 +236,24 @@ impl Prepared {
 
     /// Simulates a run, and compares its first `steps` steps with the proved model.
     pub(super) fn run_refining(&self, seed: u64, steps: u64) -> (Outcome, Tally<Deviation>) {
-        let control = self.writers.is_some().then(|| {
-            let mut control = World::new(self, seed);
-            control.run_faults();
-            control.work_off(None)
-        });
-        let (mut outcome, tally) = World::refining(self, seed, steps).run(control);
+        self.run_unless(seed, steps, &AtomicBool::new(false)).expect("nothing interrupts the run")
+    }
+
+    /// Like [`Prepared::run_refining`]. Returns `None` if `interrupted` is set during the load.
+    pub(super) fn run_unless(
+        &self,
+        seed: u64,
+        steps: u64,
+        interrupted: &AtomicBool,
+    ) -> Option<(Outcome, Tally<Deviation>)> {
+        let mut control = None;
+        if self.writers.is_some() {
+            control = Some(World::new(self, seed).run_faults(interrupted)?.work_off(None));
+        }
+        let world = World::refining(self, seed, steps).run_faults(interrupted)?;
+        let (mut outcome, tally) = world.run(control);
         outcome.violations.values_mut().for_each(|violation| violation.seed = seed);
-        (outcome, tally)
+        Some((outcome, tally))
     }
 
     pub(super) fn plan(&self, seed: u64) -> Vec<Event> {
@@ -335,19 +346,23 @@ impl World {
     }
 
     /// Runs for the duration of the load, and then ends all faults.
-    fn run_faults(&mut self) {
+    fn run_faults(mut self, interrupted: &AtomicBool) -> Option<World> {
         let begin = self.now;
         let end = Time(begin.0 + self.setup.load.duration_ms * 1_000_000);
-        while !self.has_ended && self.step(end) {}
+        while !self.has_ended && self.step(end) {
+            if interrupted.load(Ordering::Relaxed) {
+                return None;
+            }
+        }
         self.now = if self.has_ended { self.now } else { end };
         self.has_ended = true;
         self.outcome.load_ns = self.now.0 - begin.0;
         self.mend();
+        Some(self)
     }
 
-    /// Runs to the end. `control` is the result of the control run of a steady load.
+    /// Runs from the last fault to the end. `control` is the result of the control run of a steady load.
     fn run(mut self, control: Option<Result<WorkTimes, String>>) -> (Outcome, Tally<Deviation>) {
-        self.run_faults();
         let mended = self.now;
         if let Some(control) = control {
             if let Err(what) = control.and_then(|times| self.work_off(Some(&times))) {
@@ -362,7 +377,7 @@ impl World {
         self.finish()
     }
 
-    fn finish(mut self) -> (Outcome, Tally<Deviation>) {
+    pub(super) fn finish(mut self) -> (Outcome, Tally<Deviation>) {
         self.outcome.runs = 1;
         self.outcome.requests = self.asked;
         self.hosts.iter().for_each(|host| self.counters.add_all(host.shell.counters()));

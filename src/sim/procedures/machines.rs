@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Replaces the disk of a stopped node.
-    pub(super) fn restore(&mut self, node: u32, backup: Backup) {
+    pub(crate) fn restore(&mut self, node: u32, backup: Backup) {
         self.erase(node);
         let host = &mut self.hosts[node as usize];
         host.is_restored = true;

@@ -3,6 +3,7 @@
 mod changes;
 mod copies;
 mod links;
+mod mutation;
 mod pbs;
 mod refinement;
 mod service;

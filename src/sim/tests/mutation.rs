@@ -1,0 +1,73 @@
+//! Mutates datagrams and logs. No node may panic. Members are trusted, so the cluster must recover
+//! only from clients' datagrams, from changed objects, and from damage that a node can notice.
+
+use dynamo_fixtures::mutate::{LogPart, Mutator};
+use dynamo_protocol::versions::Versioning;
+use dynamo_sample::seeds;
+use dynamo_sim::internal::{MutationTarget, run_mutated};
+use dynamo_sim::{Outcome, Property, Setup};
+
+fn run(seed: u64, target: MutationTarget, mutate: impl Fn(&mut Mutator, &mut Vec<u8>)) -> Outcome {
+    println!("seed {seed}, {target:?}");
+    let (mut setup, mut mutator) = (Setup::usual(), Mutator::new(seed));
+    (setup.nodes, setup.faults, setup.machines.log) = (4, Default::default(), true);
+    (setup.load.keys, setup.load.duration_ms, setup.load.value_bytes) = (8, 2000, 8);
+    setup.cluster.versioning = match mutator.below(4) {
+        0 => Versioning::VectorClock { limit: None },
+        1 => Versioning::LastWriterWins,
+        _ => Versioning::Dotted,
+    };
+    let mut outcome =
+        run_mutated(&setup, seed, target, &mut |bytes| mutate(&mut mutator, bytes)).unwrap();
+    if setup.cluster.versioning != Versioning::Dotted {
+        outcome.violations.remove(&Property::NoLostWrite);
+    }
+    outcome
+}
+
+fn some_datagrams(mutator: &mut Mutator, datagram: &mut Vec<u8>) {
+    if mutator.below(8) == 0 {
+        mutator.datagram(datagram);
+    }
+}
+
+/// Returns whether the node has noticed the damage.
+fn recovers_from(seed: u64, part: LogPart) -> bool {
+    let outcome = run(seed, MutationTarget::Log, |mutator, file| mutator.log(file, part));
+    let is_noticed = outcome.counts["damaged-records"] > 0;
+    if is_noticed || part != LogPart::OtherRecord {
+        assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}, {part:?}");
+    }
+    if is_noticed || matches!(part, LogPart::Entry | LogPart::BatchHead) {
+        for property in [Property::NoLostWrite, Property::UniqueDots, Property::NoFalseFailure] {
+            assert_eq!(outcome.violations.get(&property), None, "seed {seed}, {part:?}");
+        }
+    }
+    is_noticed
+}
+
+#[test]
+fn a_cluster_recovers_from_a_mutated_log() {
+    for seed in seeds(15, 1000) {
+        for part in [LogPart::Object, LogPart::OtherRecord, LogPart::Entry, LogPart::BatchHead] {
+            recovers_from(seed, part);
+        }
+    }
+}
+
+#[test]
+fn mutated_datagrams_of_clients_block_no_key() {
+    for seed in seeds(15, 1000) {
+        let outcome = run(seed, MutationTarget::ClientDatagrams, some_datagrams);
+        assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}");
+    }
+}
+
+#[test]
+fn mutated_datagrams_of_peers_pass_the_checksum_and_cause_no_panic() {
+    for seed in seeds(15, 1000) {
+        let counts = run(seed, MutationTarget::PeerDatagrams, some_datagrams).counts;
+        assert!(counts.contains_key("refused-malformed"), "{counts:?}");
+        assert!(!counts.contains_key("refused-damaged"), "{counts:?}");
+    }
+}
