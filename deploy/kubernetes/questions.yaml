@@ -29,11 +29,13 @@ spec:
           image: dynamo-lab:0.1.5
           imagePullPolicy: IfNotPresent
           # Exit codes 1 (unexpected verdict) and 2 (inconclusive) are results, not failures of the job.
+          # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.
           command: ["/bin/sh", "-c"]
           args:
             - >-
               dynamo check /scenarios/*.toml --timeout 50m --json
-              --shard "$JOB_COMPLETION_INDEX/16" || [ $? -le 2 ]
+              --shard "$JOB_COMPLETION_INDEX/16" &
+              trap 'kill $!; wait $!; exit 143' TERM; wait $! || [ $? -le 2 ]
           resources:
             requests: { cpu: "1", memory: 4Gi }
             limits: { cpu: "1", memory: 4Gi }

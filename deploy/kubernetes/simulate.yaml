@@ -27,11 +27,13 @@ spec:
           image: dynamo-lab:0.1.5
           imagePullPolicy: IfNotPresent
           # Exit code 1 (a run violated a property) is a result, not a failure of the job.
+          # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.
           command: ["/bin/sh", "-c"]
           args:
             - >-
               dynamo simulate /setup/setup.toml --seed 0 --runs 10000 --threads 1 --json
-              --shard "$(JOB_COMPLETION_INDEX)/16" || [ $? -eq 1 ]
+              --shard "$(JOB_COMPLETION_INDEX)/16" &
+              trap 'kill $!; wait $!; exit 143' TERM; wait $! || [ $? -eq 1 ]
           env:
             - name: JOB_COMPLETION_INDEX
               valueFrom:

@@ -50,12 +50,14 @@ spec:
           image: dynamo-lab:0.1.5
           imagePullPolicy: IfNotPresent
           # Exit code 1 (unexpected verdict) is a result, not a failure of the job.
+          # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.
           command: ["/bin/sh", "-c"]
           args:
             - >-
-              seq -f 'dynamo-workers-%g.dynamo-workers' 0 15 > /states/hosts &&
+              seq -f 'dynamo-workers-%g.dynamo-workers' 0 15 > /states/hosts || exit;
               dynamo check /question/question.toml --spill /states
-              --workers /states/hosts --worker "$JOB_COMPLETION_INDEX" || [ $? -eq 1 ]
+              --workers /states/hosts --worker "$JOB_COMPLETION_INDEX" &
+              trap 'kill $!; wait $!; exit 143' TERM; wait $! || [ $? -eq 1 ]
           resources:
             requests: { cpu: "1", memory: 4Gi, ephemeral-storage: 10Gi }
             limits: { memory: 4Gi }

@@ -7,6 +7,7 @@ mod text;
 use super::{cores, heed_interruptions, is_interrupted, judged, say};
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
+use dynamo_sim::internal::sweep_until;
 use dynamo_sim::{
     Changes, Outcome, Property, Refine, Seeds, Setup, Shard, Simulation, Steady, Sum,
 };
@@ -82,10 +83,11 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     seeds.check()?;
     let progress = ProgressBar::new(seeds.here().count() as u64);
     let threads = args.threads.unwrap_or_else(cores);
-    let swept = simulation.sweep(seeds, args.refine, threads, &|done| {
+    let show = |done| {
         progress.set_position(done);
-        !is_interrupted()
-    });
+        true
+    };
+    let swept = sweep_until(&simulation, seeds, args.refine, threads, &show, &crate::INTERRUPTED);
     progress.finish_and_clear();
     let (outcome, refinement, is_complete) = swept?;
     let refinement = (args.refine != Refine::Off).then_some(refinement);

@@ -11,6 +11,9 @@ use std::path::Path;
 
 pub(super) fn of(sum: &Sum, file: Option<&Path>) -> String {
     let outcome = &sum.outcome;
+    if outcome.runs == 0 {
+        return head(sum) + "\n\nNo run has ended, so nothing is known.";
+    }
     let mut parts =
         vec![head(sum), shortfall(sum), properties(sum), steps(sum, file), latencies(outcome)];
     parts.push(match outcome.probes.is_empty() {
