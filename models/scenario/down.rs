@@ -135,7 +135,8 @@ impl fmt::Display for Down {
 }
 
 /// Takes the `named` nodes down. A large cluster then becomes the smaller one that stands for it.
-pub fn take_down(scenario: &mut Scenario, named: &[u8]) -> Result<(), Problem> {
+pub fn take_down(scenario: &mut Scenario, named: &[usize]) -> Result<(), Problem> {
+    let named = &Vec::from_iter(named.iter().map(|node| *node as u8));
     if scenario.cluster.nodes > MAX_NODES {
         large::reduce(scenario, named)?;
     } else if !named.is_empty() {
@@ -145,12 +146,12 @@ pub fn take_down(scenario: &mut Scenario, named: &[u8]) -> Result<(), Problem> {
 }
 
 /// The nodes whose entry in `zones` is `name`, apart from its spelling.
-pub fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<u8>, Problem> {
+pub fn nodes_of_zone(zones: &[String], name: &str) -> Result<Vec<usize>, Problem> {
     let mut known = Vec::from_iter(zones.iter().map(String::as_str).filter(|it| !it.is_empty()));
     known.sort_unstable();
     known.dedup();
     match Vec::from_iter(known.iter().filter(|it| plain(it) == plain(name)))[..] {
-        [zone] => Ok((0..=u8::MAX).zip(zones).filter(|it| it.1 == zone).map(|it| it.0).collect()),
+        [zone] => Ok((0..).zip(zones).filter(|it| it.1 == zone).map(|it| it.0).collect()),
         [] if known.is_empty() => Err(Problem::new(
             format!("down is `{name}`, but the nodes have no zones"),
             "give them zones, or write how many are down",
@@ -176,7 +177,7 @@ pub(super) fn read(root: &Table<'_>, scenario: &mut Scenario) -> Result<(), Scen
     take_down(scenario, &named).map_err(|it| table.problem_with(key, it))
 }
 
-fn read_names(table: &Table<'_>, scenario: &Scenario) -> Result<Vec<u8>, ScenarioError> {
+fn read_names(table: &Table<'_>, scenario: &Scenario) -> Result<Vec<usize>, ScenarioError> {
     let fail = |problem| table.problem_with(KEY, problem);
     let help =
         "write how many, as in `down = 2`, or which, as in `down = [0, 2]` or `down = \"east\"`";
@@ -193,7 +194,7 @@ fn read_names(table: &Table<'_>, scenario: &Scenario) -> Result<Vec<u8>, Scenari
         let nodes = match (number.and_then(|it| it.parse().ok()), name) {
             (Some(node), _) => {
                 between("a node of down", node, 0, i64::from(members) - 1).map_err(fail)?;
-                vec![node as u8]
+                vec![node as usize]
             }
             (None, Some(zone)) => nodes_of_zone(zones, zone).map_err(fail)?,
             (None, None) => return Err(fail(Problem::new("an item of down is not a node", help))),

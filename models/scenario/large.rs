@@ -34,14 +34,23 @@ pub(super) struct Member {
 
 /// Replaces the cluster of `scenario` by the smaller one. `down` has the nodes that are down by name.
 pub fn reduce(scenario: &mut Scenario, down: &[u8]) -> Result<(), Problem> {
-    let nodes = Vec::from_iter(0..scenario.cluster.nodes);
+    let down = Vec::from_iter(down.iter().copied().map(usize::from));
+    reduce_from(scenario, scenario.cluster.nodes.into(), &down)
+}
+
+fn reduce_from(scenario: &mut Scenario, count: usize, down: &[usize]) -> Result<(), Problem> {
+    let nodes = Vec::from_iter(0..count);
     if nodes.iter().all(|it| down.contains(it)) {
         return Err(Problem::new("down names every node", "leave one running"));
     }
-    let member = |node: &u8| Member {
-        zone: scenario.placement.zone((*node).into()).cloned(),
+    let member = |node: &usize| Member {
+        zone: scenario.placement.zone(*node as u64).cloned(),
         is_down: down.contains(node),
-        is_contact: scenario.clients.iter().flatten().any(|it| it.contact == Some(*node)),
+        is_contact: scenario
+            .clients
+            .iter()
+            .flatten()
+            .any(|it| it.contact.map(usize::from) == Some(*node)),
         is_kept: false,
     };
     let members = Vec::from_iter(nodes.iter().map(member));
@@ -56,9 +65,15 @@ pub fn reduce(scenario: &mut Scenario, down: &[u8]) -> Result<(), Problem> {
 }
 
 /// Like [`reduce`], but keeps a sample of `most` nodes if more can matter, also after a later change.
-pub fn reduce_or_sample(scenario: &mut Scenario, down: &[u8], most: u8) -> Result<(), Problem> {
+/// The whole cluster has `count` nodes, which may be more than a scenario can say.
+pub fn reduce_or_sample(
+    scenario: &mut Scenario,
+    count: usize,
+    down: &[usize],
+    most: u8,
+) -> Result<(), Problem> {
     scenario.faults.zones.scope.spelled.sample_size = Some(most);
-    reduce(scenario, down)?;
+    reduce_from(scenario, count, down)?;
     Down::check(scenario)
 }
 
@@ -76,9 +91,10 @@ pub fn inherit_members(printed: &mut Scenario, original: &Scenario) {
     printed.faults.zones.scope.spelled.members = fitted.faults.zones.scope.spelled.members;
 }
 
-/// The size of the whole cluster: that of `scenario`, or the one that it stands for.
+/// The size of the whole cluster: that of `scenario`, or the one that it stands for. At most 255.
 pub fn all_nodes(scenario: &Scenario) -> u8 {
-    members(scenario).map_or(scenario.cluster.nodes, |members| members.len() as u8)
+    members(scenario)
+        .map_or(scenario.cluster.nodes, |members| members.len().try_into().unwrap_or(u8::MAX))
 }
 
 /// A clause that says so, if a node that `scenario` leaves out can matter.
@@ -102,7 +118,7 @@ pub fn remark(scenario: &Scenario) -> Option<String> {
         // Without zones, the placements count the lists that the ring lacks.
         text += ", in the placements of their own ring";
     }
-    if !kept(members).into_iter().eq(0..few) {
+    if !kept(members).into_iter().eq(0..few.into()) {
         let names = listed(kept(members).iter().map(|node| format!("n{node}")), " and ");
         text += &format!(": your {names}");
     }
@@ -112,37 +128,35 @@ pub fn remark(scenario: &Scenario) -> Option<String> {
 /// The user's number for each node of a scenario. The model numbers the kept nodes from 0.
 pub struct NodeNumbers {
     /// Empty if the scenario has its whole cluster.
-    kept: Vec<u8>,
-    /// The keys and zones. Their names may look like those of nodes.
-    other_names: Vec<String>,
+    kept: Vec<usize>,
 }
 
 impl NodeNumbers {
     /// The numbers in the cluster that `scenario` stands for.
     pub fn of(scenario: &Scenario) -> NodeNumbers {
-        let mut other_names = scenario.placement.zones.clone();
-        other_names.extend(scenario.keys().into_iter().map(|key| stem(key).into()));
-        NodeNumbers { kept: members(scenario).map(kept).unwrap_or_default(), other_names }
+        NodeNumbers { kept: members(scenario).map(kept).unwrap_or_default() }
     }
 
     /// The user's number for `node` of the model.
     pub fn number(&self, node: u64) -> u64 {
-        self.kept.get(node as usize).map_or(node, |number| (*number).into())
+        self.kept.get(node as usize).map_or(node, |number| *number as u64)
     }
 
-    /// Renumbers each node (`n3`) and writer (`n3e1`) in `text`. A second call would name other nodes.
-    pub fn in_text(&self, text: &str) -> String {
-        let is_gap = |letter: char| !letter.is_alphanumeric();
-        let renumbered = |piece: &str| {
-            let word = piece.trim_end_matches(is_gap);
-            if self.kept.is_empty() || self.other_names.iter().any(|name| name == word) {
-                return None;
-            }
-            let digits = word.strip_prefix('n')?.split('e').next()?;
-            Some(format!("n{}{}", self.number(digits.parse().ok()?), &piece[1 + digits.len()..]))
-        };
-        let pieces = text.split_inclusive(is_gap);
-        pieces.map(|piece| renumbered(piece).unwrap_or_else(|| piece.into())).collect()
+    /// `down` as text, with the user's numbers.
+    pub fn down(&self, down: Down) -> String {
+        if down.is_none() || down.unnamed() > 0 {
+            return down.to_string();
+        }
+        listed(down.nodes().map(|node| format!("n{}", self.number(node.into()))), " and ")
+    }
+
+    /// `scenario` with the contacts as the user wrote them. It serves only for wording.
+    pub fn contacts(&self, scenario: &Scenario) -> Scenario {
+        let mut written = scenario.clone();
+        for step in written.clients.iter_mut().flatten() {
+            step.contact = step.contact.map(|node| self.number(node.into()) as u8);
+        }
+        written
     }
 }
 
@@ -152,12 +166,12 @@ fn members(scenario: &Scenario) -> Option<&'static [Member]> {
     (!all.is_empty() && kept(all).len() == scenario.cluster.nodes.into()).then_some(all)
 }
 
-fn kept(members: &[Member]) -> Vec<u8> {
-    (0..=u8::MAX).zip(members).filter(|it| it.1.is_kept).map(|it| it.0).collect()
+fn kept(members: &[Member]) -> Vec<usize> {
+    (0..).zip(members).filter(|it| it.1.is_kept).map(|it| it.0).collect()
 }
 
 /// `before` has the member for each node of `scenario`.
-fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[u8]) -> Result<(), Problem> {
+fn fit(scenario: &mut Scenario, members: Vec<Member>, before: &[usize]) -> Result<(), Problem> {
     static CLUSTERS: Mutex<BTreeSet<&[Member]>> = Mutex::new(BTreeSet::new());
     let sample_size = scenario.faults.zones.scope.spelled.sample_size;
     let members = match (with_enough(scenario, &members), sample_size) {
@@ -202,11 +216,16 @@ fn with_enough(scenario: &Scenario, members: &[Member]) -> Result<Vec<Member>, S
 
 /// `members` with `size` nodes kept. The zones take turns, and the largest begins.
 fn with_sample(mut members: Vec<Member>, size: u8) -> Vec<Member> {
+    let (mut sizes, mut turns) = (BTreeMap::new(), Vec::new());
+    for member in &members {
+        let size = sizes.entry(&member.zone).or_insert(0);
+        turns.push(*size);
+        *size += 1;
+    }
     let mut order = Vec::from_iter(0..members.len());
     order.sort_by_cached_key(|&node| {
         let Member { zone, is_kept, is_down, .. } = &members[node];
-        let in_zone = |among: &[Member]| among.iter().filter(|other| other.zone == *zone).count();
-        (!is_kept, in_zone(&members[..node]), !is_down, Reverse(in_zone(&members)))
+        (!is_kept, turns[node], !is_down, Reverse(sizes[zone]))
     });
     for node in order.into_iter().take(size.into()) {
         members[node].is_kept = true;

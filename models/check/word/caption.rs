@@ -29,7 +29,7 @@ impl Caption {
         let explanation = conclusion.explanation()?;
         let numbers = explanation.steps().into_iter().map(|it| it.min(run.steps.len()));
         let steps = BTreeSet::from_iter(numbers).into_iter().filter_map(|number| {
-            Some((number, run.model.readable(&run.words(&run.steps[number.checked_sub(1)?]))))
+            Some((number, labelled(&run.model, &run.words(&run.steps[number.checked_sub(1)?]))))
         });
         Some(Caption {
             answer: labelled(&run.model, &conclusion.answer()),

@@ -104,9 +104,10 @@ impl Report {
         let faults = self.model.scenario().faults;
         let mut text = match Down::of(&faults) {
             down if down.is_none() => String::new(),
-            down => self
-                .model
-                .readable(&format!("{down} known to be down until the clients have finished, ")),
+            down => {
+                NodeNumbers::of(self.model.scenario()).down(down)
+                    + " known to be down until the clients have finished, "
+            }
         };
         text += &self.budgets_left();
         text += match (faults.restored_disks, faults.unnoticed) {
@@ -184,19 +185,19 @@ impl Report {
         let cluster = &scenario.cluster;
         let nodes = counted(cluster.nodes.into(), "node");
         let mut rows = vec![(Label::Cluster, cluster.line(&nodes) + &scenario.placement.unusual())];
+        let numbers = NodeNumbers::of(scenario);
+        let names =
+            |nodes: &[NodeId]| joined(nodes.iter().map(|node| NodeId(numbers.number(node.0))), " ");
         for key in self.model.plan().keys() {
             let list = self.model.config().ring().preference_list(key);
             let fallbacks = match list.fallbacks().collect::<Vec<_>>().as_slice() {
                 [] => String::new(),
-                nodes => format!(", fallbacks {}", joined(nodes, " ")),
+                nodes => format!(", fallbacks {}", names(nodes)),
             };
-            let nodes = self.model.readable(&(joined(list.primaries(), " ") + &fallbacks));
+            let nodes = names(list.primaries()) + &fallbacks;
             rows.push((Label::Key, format!("{key}: {nodes}")));
         }
-        let (numbers, mut as_written) = (NodeNumbers::of(scenario), scenario.clone());
-        for step in as_written.clients.iter_mut().flatten() {
-            step.contact = step.contact.map(|node| numbers.number(node.into()) as u8);
-        }
+        let as_written = numbers.contacts(scenario);
         for (client, steps) in scenario.clients.iter().enumerate() {
             let steps = (0..steps.len()).map(|it| written(&as_written, Request(client, it)));
             rows.push((Label::Client, format!("c{client}: {}", joined(steps, ", "))));

@@ -12,6 +12,7 @@ use crate::cluster_model::hashed::fingerprint;
 use crate::cluster_model::internal::{
     BEYOND_THE_BOUND, WithinBound, explored_diagram, in_flight, refuting,
 };
+use crate::cluster_model::internal::{labelled, state_in_words};
 use crate::cluster_model::{Action, ClusterModel};
 use crate::compat::explorable::space;
 use crate::scenario::{Property, Sought};
@@ -114,13 +115,13 @@ impl<'a, M: Encodes> States<'a, M> {
     fn view(&self, at: &Position<M>) -> Value {
         let (trace, cluster) = (&at.trace, &at.trace.model);
         let mut action = match trace.steps.last() {
-            Some(step) if at.path.len() > 1 => cluster.readable(&trace.words(step)),
+            Some(step) if at.path.len() > 1 => labelled(cluster, &trace.words(step)),
             _ => at.start.label.clone(),
         };
         if at.leaves_bound {
             action += BEYOND_THE_BOUND;
         }
-        let mut text = format!("{:?}", at.state);
+        let mut text = state_in_words(cluster, trace.last());
         for (node, host) in trace.last().nodes.iter().enumerate() {
             text.extend(cluster.stage(node, host).map(|stage| format!("\nn{node}: {stage}")));
         }
@@ -132,7 +133,7 @@ impl<'a, M: Encodes> States<'a, M> {
         json!({
             "actionIndex": at.path.last(),
             "action": action,
-            "state": cluster.readable(text.trim_start()),
+            "state": text.trim_start(),
             "outcome": null,
             "properties": Vec::from_iter(properties),
         })
@@ -149,7 +150,7 @@ impl<'a, M: Encodes> States<'a, M> {
                 let why = self
                     .judged(at, Some(property))
                     .why()
-                    .map_or(String::new(), |why| format!(": {}", at.trace.model.readable(&why)));
+                    .map_or(String::new(), |why| format!(": {}", labelled(&at.trace.model, &why)));
                 ("⚠", "False here", Some(format!("{name} is false here{why}.")))
             }
             (Goal::Own { is_liveness: true, .. }, true) => {

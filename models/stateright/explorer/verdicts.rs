@@ -192,8 +192,8 @@ impl<M: Encodes> Explorer<M> {
         let model = (self.encode)(run.model.clone());
         let actions = actions_after_setup(run);
         let indexes = indexes(&space(&model), &actions);
-        if let Some(impossible) = actions.get(indexes.len()) {
-            return Err(ExplorerError::Action(run.model.readable(&impossible.to_string())));
+        if let Some(impossible) = run.steps.get(run.model.setup().len() + indexes.len()) {
+            return Err(ExplorerError::Action(run.words(impossible)));
         }
         Ok(Start { label, goal, model, run: run.clone(), indexes, is_unfolded: false })
     }

@@ -6,11 +6,13 @@ use crate::Query;
 use crate::museum::consequence;
 use dynamo_models::check::internal::{Caption, outcomes_of, settings_line};
 use dynamo_models::check::with_delays;
+use dynamo_models::cluster_model::internal::copies_in_words;
 use dynamo_models::cluster_model::internal::{BEYOND_THE_BOUND, WithinBound, in_flight};
 use dynamo_models::cluster_model::{Action, Host, Process, State, Violated};
+use dynamo_models::scenario::internal::NodeNumbers;
 use dynamo_models::scenario::internal::remark_on_nodes;
 use dynamo_models::scenario::{Mechanism, Property};
-use dynamo_models::trace::{Row, Step, Trace, copies, svg};
+use dynamo_models::trace::{Row, Step, Trace, svg};
 use maud::{Markup, PreEscaped, html};
 
 /// Renders the player for a run. It opens at the step in the query's field `at`, or else at the
@@ -47,20 +49,20 @@ pub(super) fn player(world: &World, run: &Trace, query: &Query) -> Markup {
                             @let summary = fold.filter(|it| it.steps.end == number);
                             li data-step=(number) class=[step.action.is_fault().then_some("fault")] data-folded[fold.is_some()] {
                                 @if let Some(row) = summary {
-                                    p.fold { "Steps " (row.number()) ": " (run.model.readable(&row.text))
-                                        @for (line, _) in &row.events { br; (run.model.readable(line)) } }
+                                    p.fold { "Steps " (row.number()) ": " (row.text)
+                                        @for (line, _) in &row.events { br; (line) } }
                                 }
-                                button.jump type="button" { (run.model.readable(&sentence)) }
+                                button.jump type="button" { (sentence) }
                                 (truth(run, number, step))
                                 (reached(run, number))
-                                @for (_, line) in run.marked_steps().filter(|it| it.0 + 1 == number) { p.small { (run.model.readable(line)) } }
+                                @for (_, line) in run.marked_steps().filter(|it| it.0 + 1 == number) { p.small { (line) } }
                                 (nodes(run, run.before(number - 1), &step.after))
                                 (flying(run, number))
                             }
                         }
                     }
                     @if refutes {
-                        p.broken.end { b { "This breaks the guarantee" } @if let Some(why) = run.why() { ": " (run.model.readable(&why)) } "." }
+                        p.broken.end { b { "This breaks the guarantee" } @if let Some(why) = run.why() { ": " (why) } "." }
                         div data-ask=(link.ask("no-return")) {}
                     }
                     @for claim in outcomes_of(run) {
@@ -206,15 +208,15 @@ fn reached(run: &Trace, number: usize) -> Markup {
 /// Renders the copies that each node holds after a step. Copies that the step wrote are
 /// highlighted, and copies that it removed are struck out.
 fn nodes(run: &Trace, before: &State, after: &State) -> Markup {
-    let copies =
-        |host: &Host| Vec::from_iter(copies(host).iter().map(|copy| run.model.readable(copy)));
+    let copies = |host: &Host| copies_in_words(&run.model, host);
+    let numbers = NodeNumbers::of(run.model.scenario());
     html! {
         dl.nodes {
             @for (number, (old, host)) in before.nodes.iter().zip(&after.nodes).enumerate() {
                 @let is_down = matches!(host.process, Process::Down(_));
                 @let (old, copies) = (copies(old), copies(host));
                 div.node.down[is_down].changed[old != copies] {
-                    dt { (run.model.readable(&format!("n{number}"))) @if is_down { " is down" } }
+                    dt { "n" (numbers.number(number as u64)) @if is_down { " is down" } }
                     @if let Some(stage) = run.model.stage(number, host) { dd.empty { (stage) } }
                     @if copies.is_empty() && old.is_empty() { dd.empty { "no copy" } }
                     @for copy in old.iter().filter(|copy| !copies.contains(copy)) { dd { del { (copy) } } }
@@ -242,7 +244,7 @@ pub(super) fn choices(world: &World, run: &Trace) -> Markup {
         let link = world.link_to(&longer, &[&places[..], &[place]].concat());
         html! {
             li.fault[action.is_fault()] data-place=(place) {
-                a href={ "#" (link.with("at", longer.steps.len())) } { (run.model.readable(&sentence)) }
+                a href={ "#" (link.with("at", longer.steps.len())) } { (sentence) }
                 @if bound.as_ref().is_some_and(|it| it.after(action, longer.last()).is_none()) { (BEYOND_THE_BOUND) }
             }
         }

@@ -45,7 +45,7 @@ impl Picture<'_> {
         anchor: &'static str,
         text: &str,
     ) {
-        let text = text.to_string();
+        let text = self.trace.model.labelled(text);
         self.labels.push(Label { rank, class, at, anchor, text, group: self.open_group });
     }
 
@@ -61,7 +61,7 @@ impl Picture<'_> {
         moves.sort_by_key(|(x, y): &(i32, i32)| x * x + 6 * y * y);
         let mut taken = Vec::new();
         for Label { rank, class, at: (x, y), anchor, text, group } in labels {
-            let width = self.label_width(&self.trace.model.readable(&text));
+            let width = self.label_width(&text);
             let left = match anchor {
                 "start" => x,
                 "middle" => x - width / 2.0,

@@ -89,6 +89,7 @@ pub(super) fn list(args: &CheckArgs) -> anyhow::Result<ExitCode> {
 /// Says which request each name stands for, and which value it writes.
 pub(super) fn requests(scenario: &Scenario) -> String {
     let puts = scenario.puts();
+    let scenario = &NodeNumbers::of(scenario).contacts(scenario);
     let scripts = scenario.clients.iter().enumerate().map(|(client, steps)| {
         let steps = steps.iter().enumerate().map(|(index, step)| {
             let put = puts
@@ -107,7 +108,7 @@ pub(super) fn requests(scenario: &Scenario) -> String {
         }
     }
     // As in a trace, `@n2` shows that the number is a node.
-    paragraph("Requests: ", &NodeNumbers::of(scenario).in_text(&all.join("; ").replace('@', "@n")))
+    paragraph("Requests: ", &all.join("; ").replace('@', "@n"))
 }
 
 /// A sentence that counts the verdicts.

@@ -129,7 +129,8 @@ impl Question {
         let FaultFlags { budgets: faults, zones_down, .. } =
             self.faults.clone().unwrap_or_default();
         let zoned = self.zoned(&settings)?;
-        let nodes = zoned.as_ref().map_or(self.flags.nodes.unwrap_or(nodes), |it| it.len() as u8);
+        let count = zoned.as_ref().map_or(self.flags.nodes.map_or(nodes, usize::from), Vec::len);
+        let nodes = u8::try_from(count).unwrap_or(u8::MAX);
         let cluster = Cluster { nodes, settings, policy: Policy::default() };
         let searched = if settings.n > MAX_NODES { nodes } else { nodes.min(MAX_NODES) };
         Cluster { nodes: searched, ..cluster }.check()?;
@@ -149,7 +150,7 @@ impl Question {
         self.select_properties(&mut scenario);
         let most = self.flags.nodes.unwrap_or(MAX_NODES).min(MAX_NODES);
         if self.flags.config.is_some() && nodes > most {
-            reduce_or_sample(&mut scenario, &down, most)?;
+            reduce_or_sample(&mut scenario, count, &down, most)?;
         } else if nodes > MAX_NODES || !down.is_empty() {
             take_down(&mut scenario, &down)?;
         }
@@ -246,37 +247,28 @@ impl Question {
     fn zoned(&self, settings: &Settings) -> anyhow::Result<Option<Vec<Member>>> {
         let members =
             self.flags.zones.members(self.flags.config.as_deref())?.filter(Members::has_zones);
-        let Some(Members { all: mut members, source: file, .. }) = members else { return Ok(None) };
+        let Some(Members { all: members, source: file, .. }) = members else { return Ok(None) };
         let count = members.len();
         anyhow::ensure!(
             usize::from(self.flags.nodes.unwrap_or(0).max(settings.n)) <= count,
             "{file} has the zones of only {count} nodes: ask for fewer, or write a scenario with `zones`"
         );
-        // A scenario has at most 255 nodes. The last of the largest zones matter least.
-        while members.len() > u8::MAX.into() {
-            let zone_size = |node: &usize| {
-                members.iter().filter(|other| other.zone == members[*node].zone).count()
-            };
-            let spare = (0..members.len()).max_by_key(zone_size).unwrap_or_default();
-            members.remove(spare);
-        }
         Ok(Some(members))
     }
 
-    fn cluster(&self) -> anyhow::Result<Option<(u8, Settings)>> {
+    fn cluster(&self) -> anyhow::Result<Option<(usize, Settings)>> {
         let nodes = self.flags.zones.nodes(self.flags.nodes)?.map(u32::from);
         if let Some(file) = &self.flags.config {
             let config = NodeConfig::read(file)?;
             let settings = self.flags.settings.over(config.cluster.settings, nodes)?;
             let members = config.nodes.len() + usize::from(config.joiner.is_some());
-            let members = u8::try_from(members).unwrap_or(u8::MAX);
-            return Ok(Some((members.max(settings.n), settings)));
+            return Ok(Some((members.max(settings.n.into()), settings)));
         }
         if !self.flags.settings.keys().any(|key| key == "n") {
             return Ok(None);
         }
         let settings = self.flags.settings.new_cluster(3, nodes)?;
-        Ok(Some((settings.least_nodes(), settings)))
+        Ok(Some((settings.least_nodes().into(), settings)))
     }
 
     /// Applies `--delays` and `--with`, and keeps only the properties of `--property` in their order. A

@@ -1,0 +1,67 @@
+//! Steps and events with the numbers that people see (`state/numbering.rs`). They serve only for wording.
+
+use super::{Event, Step, Trace};
+use crate::state::Action;
+use crate::state::action::FAULT;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::message::Request;
+
+impl Trace {
+    pub(super) fn shown_node(&self, node: NodeId) -> NodeId {
+        self.model.numbering().node(node)
+    }
+
+    /// The request that `client` sends in `step`.
+    pub(super) fn shown_request(&self, step: &Step, client: usize) -> Option<Request> {
+        let before = self.before(self.place_of(step)?);
+        let request = self.model.request(before, client, before.run.clients[client].done.into());
+        Some(self.model.numbering().map(&request))
+    }
+
+    /// The state in the result keeps the model's numbers.
+    pub(super) fn shown_step(&self, step: &Step) -> Step {
+        let numbering = self.model.numbering();
+        let mut action = numbering.action(&step.action);
+        if let Action::Call { client, what, .. } | Action::LoseAnswer { client, what, .. } =
+            &mut action
+            && let Some(request) = self.shown_request(step, *client)
+        {
+            *what = request.to_string();
+        }
+        let is_marked = self.place_of(step).map_or(action.is_fault(), |at| self.spends_a_fault(at));
+        let mark = if is_marked { FAULT } else { "" };
+        let text = format!("{mark}{}", action.unmarked(&|nodes| numbering.names(nodes)));
+        let events = step.events.iter().map(|event| self.shown_event(event)).collect();
+        Step { action, text, events, ..step.clone() }
+    }
+
+    pub(super) fn shown_event(&self, event: &Event) -> Event {
+        let (numbering, mut event) = (self.model.numbering(), event.clone());
+        let nodes = match &mut event {
+            Event::Holds { node, object, .. } => {
+                *object = numbering.map(object);
+                vec![node]
+            }
+            Event::Keeps { node, home, object, .. } => {
+                *object = numbering.map(object);
+                vec![node, home]
+            }
+            Event::Sends { from, to, message } => {
+                *message = numbering.message(message);
+                vec![from, to]
+            }
+            Event::Answers { node, answer, .. } => {
+                *answer = numbering.map(answer);
+                vec![node]
+            }
+            Event::Removes { node, .. } => vec![node],
+            Event::Suspects { node, peer } => vec![node, peer],
+            // These texts were worded with the user's numbers.
+            Event::Coordinates(_) | Event::Other(_) => Vec::new(),
+        };
+        for node in nodes {
+            *node = numbering.node(*node);
+        }
+        event
+    }
+}
