@@ -393,6 +393,10 @@ impl World {
         self.written += changes.len() as u64;
         let mut doubtful: Vec<u32> = Vec::new();
         for change in changes {
+            // A mutated request can name a key that the load does not have.
+            if number_of(&change.key).is_some_and(|key| key as usize >= self.acknowledged.len()) {
+                continue;
+            }
             if let (Some(home), Some(key)) = (change.home, number_of(&change.key)) {
                 match change.removed {
                     None => self.hints.insert((key, node, home)),

@@ -3,7 +3,7 @@
 //! Afterwards another node loses its disk. Its refill must end, and every key must take a put.
 
 use super::judge::name_of;
-use super::outcome::Outcome;
+use super::outcome::{Outcome, Violation};
 use super::places::Place;
 use super::setup::{Property, Setup};
 use super::world::{Happening, Prepared, World};
@@ -21,7 +21,8 @@ pub enum MutationTarget {
     Log,
 }
 
-/// Simulates one run. A cluster that does not recover violates `converges`.
+/// Simulates one run. A cluster that does not recover violates `converges`. A key that takes no
+/// put violates `available-writes`.
 pub fn run_mutated(
     setup: &Setup,
     seed: u64,
@@ -71,11 +72,14 @@ impl World {
         self.mend();
         self.end(self.now)?;
         // The history checker does not know these puts, and would miss the values that they replace.
-        let known = self.judge.wrongs.clone();
+        let mut known = self.judge.wrongs.clone();
         for key in 0..self.setup.load.keys {
             // A changed request may have used the id of a later session.
             if !(0..3).any(|_| self.takes_put(key)) {
-                return Err(format!("{} takes no put", name_of(key)));
+                let what = format!("{} takes no put", name_of(key));
+                let violation =
+                    Violation { runs: 1, times: 1, seed: self.seed, at_ms: self.now.ms(), what };
+                known.insert(Property::AvailableWrites, violation);
             }
         }
         self.judge.wrongs = known;
@@ -83,7 +87,9 @@ impl World {
     }
 
     fn takes_put(&mut self, key: u32) -> bool {
-        let Some(Answer::Found { context, .. }) = self.answer_to(key, Operation::Get) else {
+        let Some(Answer::Found { context, .. } | Answer::NotFound { context, .. }) =
+            self.answer_to(key, Operation::Get)
+        else {
             return false;
         };
         let put = Operation::Put { context: Some(context), value: Some("new".into()) };

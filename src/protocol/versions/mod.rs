@@ -275,6 +275,16 @@ impl Context {
         }
     }
 
+    /// Whether a stamp or a counter is in the upper half of its range. Dots escape to a new epoch.
+    pub(crate) fn is_near_overflow(&self) -> bool {
+        let highest = match self {
+            Context::Dotted(_) | Context::Stamp(None) => 0,
+            Context::Clock(clock) => clock.highest(),
+            Context::Stamp(Some(read)) => read.stamp.0,
+        };
+        highest > u64::MAX / 2
+    }
+
     /// Counts the entries of this context that contain writes which `copy` has not seen.
     pub fn unknown_to(&self, copy: &Object) -> usize {
         match (self, copy) {

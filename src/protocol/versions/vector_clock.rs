@@ -51,6 +51,10 @@ impl VectorClock {
         self.0.len()
     }
 
+    pub(super) fn highest(&self) -> u64 {
+        self.0.values().map(|(counter, _)| *counter).max().unwrap_or(0)
+    }
+
     fn merge(&mut self, other: &VectorClock) {
         for (&node, &pair) in &other.0 {
             let mine = self.0.entry(node).or_default();

@@ -1,11 +1,12 @@
 //! Mutates datagrams and logs. No node may panic. Members are trusted, so the cluster must recover
-//! only from clients' datagrams, from changed objects, and from damage that a node can notice.
+//! only from clients' datagrams, and from damage that a node can notice. No changed object may block a refill.
 
 use dynamo_fixtures::mutate::{LogPart, Mutator};
 use dynamo_protocol::versions::Versioning;
 use dynamo_sample::seeds;
+use dynamo_sim::Property::{AvailableWrites, Converges, NoFalseFailure, NoLostWrite, UniqueDots};
 use dynamo_sim::internal::{MutationTarget, run_mutated};
-use dynamo_sim::{Outcome, Property, Setup};
+use dynamo_sim::{Outcome, Setup};
 
 fn run(seed: u64, target: MutationTarget, mutate: impl Fn(&mut Mutator, &mut Vec<u8>)) -> Outcome {
     println!("seed {seed}, {target:?}");
@@ -20,7 +21,7 @@ fn run(seed: u64, target: MutationTarget, mutate: impl Fn(&mut Mutator, &mut Vec
     let mut outcome =
         run_mutated(&setup, seed, target, &mut |bytes| mutate(&mut mutator, bytes)).unwrap();
     if setup.cluster.versioning != Versioning::Dotted {
-        outcome.violations.remove(&Property::NoLostWrite);
+        outcome.violations.remove(&NoLostWrite);
     }
     outcome
 }
@@ -36,10 +37,10 @@ fn recovers_from(seed: u64, part: LogPart) -> bool {
     let outcome = run(seed, MutationTarget::Log, |mutator, file| mutator.log(file, part));
     let is_noticed = outcome.counts["damaged-records"] > 0;
     if is_noticed || part != LogPart::OtherRecord {
-        assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}, {part:?}");
+        assert_eq!(outcome.violations.get(&Converges), None, "seed {seed}, {part:?}");
     }
     if is_noticed || matches!(part, LogPart::Entry | LogPart::BatchHead) {
-        for property in [Property::NoLostWrite, Property::UniqueDots, Property::NoFalseFailure] {
+        for property in [NoLostWrite, UniqueDots, NoFalseFailure, AvailableWrites] {
             assert_eq!(outcome.violations.get(&property), None, "seed {seed}, {part:?}");
         }
     }
@@ -59,7 +60,9 @@ fn a_cluster_recovers_from_a_mutated_log() {
 fn mutated_datagrams_of_clients_block_no_key() {
     for seed in seeds(15, 1000) {
         let outcome = run(seed, MutationTarget::ClientDatagrams, some_datagrams);
-        assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}");
+        for property in [Converges, AvailableWrites] {
+            assert_eq!(outcome.violations.get(&property), None, "seed {seed}");
+        }
     }
 }
 

@@ -294,6 +294,12 @@ fn too_much(
             return Some(Refusal::ForeignContext);
         }
     }
+    // No later put could exceed an invented stamp or counter at the end of its range.
+    if context.is_near_overflow()
+        && !base.copy(key).is_some_and(|copy| copy.context().descends(context))
+    {
+        return Some(Refusal::ForeignContext);
+    }
     if object.siblings().count() > limits::MAX_SIBLINGS {
         return Some(Refusal::TooManySiblings);
     }

@@ -71,6 +71,7 @@ fn next_dot(
             _ => None,
         },
     };
+    let last = last.filter(|last| last.counter < u64::MAX);
     last.map_or(fresh, |last| Dot { counter: last.counter + 1, ..last })
 }
 

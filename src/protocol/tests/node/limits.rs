@@ -104,7 +104,11 @@ fn a_context_of_the_future_is_refused_and_never_answered_stored() {
     let stamp = WriteStamp { stamp: Stamp(u64::MAX), node: NodeId(9) };
     let first = write(5, Some(Context::Stamp(Some(stamp))), Some("a"));
     let mut poisoned = n0.clone();
-    assert_eq!(answers(&poisoned.ask(first)), [ok()]);
+    assert_eq!(answers(&poisoned.ask(first)), [refusal(Refusal::ForeignContext)]);
+    let by = RequestId { client: ClientId(9), sequence: 1 };
+    let latest = postcard::to_allocvec(&Some((stamp, Written { by, value: Some("a".into()) })));
+    let object = Object::Register(postcard::from_bytes(&latest.unwrap()).unwrap());
+    poisoned.hear(1, AnyLayout::Repair { key: KEY.into(), object }.into());
     // The stored value has the highest possible timestamp, so no later write could win. The node
     // therefore refuses the write.
     assert_eq!(
@@ -112,6 +116,26 @@ fn a_context_of_the_future_is_refused_and_never_answered_stored() {
         [refusal(Refusal::ForeignContext)]
     );
     assert_eq!(poisoned.values(), ["a"]);
+}
+
+#[test]
+fn the_highest_context_that_a_client_can_invent_leaves_the_key_writable() {
+    let stamp = |at| Context::Stamp(Some(WriteStamp { stamp: Stamp(at), node: NodeId(0) }));
+    let clock = |at: u64| {
+        let entries = postcard::to_allocvec(&vec![(NodeId(0), at, Stamp(0))]).unwrap();
+        Context::Clock(postcard::from_bytes(&entries).unwrap())
+    };
+    for (versioning, context) in [
+        (Versioning::LastWriterWins, stamp as fn(u64) -> Context),
+        (Versioning::VectorClock { limit: None }, clock),
+    ] {
+        let mut n0 = Setup { w: 1, versioning, ..USUAL }.node(0);
+        let mut put =
+            |sequence, at| answers(&n0.ask(write(sequence, Some(context(at)), Some("a"))));
+        assert_eq!(put(1, 1 << 63), [refusal(Refusal::ForeignContext)]);
+        assert_eq!(put(2, (1 << 63) - 1), [ok()]);
+        assert_eq!(put(3, 1 << 63), [ok()]);
+    }
 }
 
 #[test]
