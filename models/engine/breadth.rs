@@ -114,6 +114,9 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     }
 
     fn go_on_from(&mut self, ledger: &Ledger) -> Option<Begin<S>> {
+        for found in &ledger.found {
+            self.replay(ledger, found.index)?;
+        }
         if ledger.all_refuted {
             return Some(Begin::Nowhere(Stopped::AllRefuted));
         }
@@ -332,23 +335,28 @@ impl<'a, S: Space> BreadthFirst<'a, S> {
     /// Rebuilds the actions of a counterexample: the path from the initial state to the state
     /// `index`. For a liveness property, appends the cycle that begins at that state.
     fn rebuild(&self, property: Property, index: u32) -> Vec<S::Action> {
+        let (mut trace, state) =
+            self.replay(&self.ledger, index).expect("a state steps the same way twice");
+        if property.kind == PropertyKind::Liveness {
+            trace.extend(cycle_at(self.space, &state));
+        }
+        trace
+    }
+
+    /// The actions that lead to the state `index`, and that state. `None` if `ledger` does not fit the space.
+    fn replay(&self, ledger: &Ledger, index: u32) -> Option<(Vec<S::Action>, S::State)> {
         let mut state = self.space.initial();
         let mut trace = Vec::new();
-        for wanted in self.ledger.visited.path(index).into_iter().skip(1) {
+        for wanted in ledger.visited.path(index).into_iter().skip(1) {
             let mut actions = self.space.actions(&state).into_iter();
             let step = actions.find_map(|action| {
                 let next = self.space.step(&state, &action, &mut Marks::default());
                 (self.space.fingerprint(&next) as u64 == wanted).then_some((action, next))
             });
-            let Some((action, next)) = step else {
-                unreachable!("a state steps the same way twice")
-            };
+            let (action, next) = step?;
             trace.push(action);
             state = next;
         }
-        if property.kind == PropertyKind::Liveness {
-            trace.extend(cycle_at(self.space, &state));
-        }
-        trace
+        Some((trace, state))
     }
 }

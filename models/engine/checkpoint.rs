@@ -86,7 +86,9 @@ impl Checkpoint {
         let is_whole = sum == xxh3_64(kept).to_le_bytes();
         let kept = if is_whole { postcard::from_bytes(kept).ok() } else { None };
         match kept {
-            Some((key, ledger)) if self.key == String::as_str(&key) => {
+            Some((key, ledger))
+                if self.key == String::as_str(&key) && Ledger::is_possible(&ledger) =>
+            {
                 let mut ledger: Ledger = ledger;
                 ledger.visited.find_places();
                 Ok(Some(ledger))

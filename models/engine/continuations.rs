@@ -51,6 +51,13 @@ impl Continuations {
         self.ends.push(kept as u64);
     }
 
+    pub(crate) fn is_possible(&self, states: u32, expanded: u32) -> bool {
+        (self.at_goal.len(), self.ends.len()) == (states as usize, expanded as usize)
+            && self.ends.is_sorted()
+            && self.ends.last().map_or(0, |end| *end) == self.successors.len() as u64
+            && self.successors.iter().all(|to| *to < states)
+    }
+
     pub(crate) fn truncate(&mut self, expanded: u32) {
         self.ends.truncate(expanded as usize);
         self.successors.truncate(self.ends.last().map_or(0, |&end| end as usize));

@@ -33,6 +33,11 @@ impl Coverage {
         self.0[usize::from(kind)].new += 1;
     }
 
+    /// Whether a search can have counted this. The sums then cannot overflow.
+    pub(crate) fn is_possible(&self) -> bool {
+        self.0.iter().all(|taken| [taken.new, taken.steps, 1 << 56].is_sorted())
+    }
+
     /// The counts for one kind of action.
     pub fn of(&self, kind: u8) -> Taken {
         self.0[usize::from(kind)]

@@ -82,6 +82,15 @@ impl Graph {
         self.ends.push(self.edges.len() as u64);
     }
 
+    pub(crate) fn is_possible(&self, states: u32, expanded: u32) -> bool {
+        (self.at_goal.len(), self.ends.len()) == (states as usize, expanded as usize)
+            && self.ends.is_sorted()
+            && self.ends.last().map_or(0, |end| *end) == self.edges.len() as u64
+            && self.edges.iter().all(|edge| {
+                (edge.to < states || edge.to >= OUTSIDE) && edge.duty as usize <= self.numbers.len()
+            })
+    }
+
     pub(crate) fn truncate(&mut self, expanded: u32) {
         self.ends.truncate(expanded as usize);
         self.edges.truncate(self.ends.last().map_or(0, |&end| end as usize));

@@ -82,6 +82,34 @@ impl Ledger {
         }
     }
 
+    /// Whether the counts and indexes of a checkpoint fit each other. Its checksum does not show that.
+    pub(crate) fn is_possible(&self) -> bool {
+        let (states, progress) = (self.visited.len(), &self.progress);
+        let is_found =
+            |property: &Property| self.found.iter().any(|found| found.property == *property);
+        let can_resume = || {
+            progress.unique == u64::from(states)
+                && (self.expanded == 0 || progress.queue == u64::from(states - self.expanded))
+                && self.continuations.iter().all(|graph| graph.is_possible(states, self.expanded))
+                && self.duties.iter().all(|graph| graph.is_possible(states, self.expanded))
+        };
+        self.visited.is_tree()
+            && [self.expanded, self.layer_end, states].is_sorted()
+            && self.coverage.is_possible()
+            && progress.generated == self.coverage.all().steps
+            && progress.unique == 1 + self.coverage.all().new
+            && progress.depth < states
+            && [progress.agreed_on_something, progress.agreed, progress.unique].is_sorted()
+            && (progress.extra_bits, progress.exchanged_bytes) == (0, 0)
+            && self.elapsed.as_secs() <= u64::from(u32::MAX)
+            && self
+                .found
+                .iter()
+                .all(|found| found.index < states && self.asked.contains(&found.property))
+            && self.open.iter().eq(self.asked.iter().filter(|property| !is_found(property)))
+            && if self.all_refuted { self.open.is_empty() } else { can_resume() }
+    }
+
     pub(crate) fn asks_goal(&self) -> bool {
         self.continuations.is_some() || self.duties.is_some()
     }

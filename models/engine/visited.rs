@@ -68,6 +68,14 @@ impl Visited {
         }
     }
 
+    /// Whether each state but the first has an earlier parent.
+    pub(crate) fn is_tree(&self) -> bool {
+        self.parents.len() == self.fingerprints.len()
+            && self.actions.iter().all(|actions| actions.len() == self.parents.len())
+            && self.parents.first() == Some(&u32::MAX)
+            && (1..self.len()).all(|index| self.parent(index) < index)
+    }
+
     pub(crate) fn find_places(&mut self) {
         let fingerprints = &self.fingerprints;
         self.places = HashTable::with_capacity(fingerprints.len());

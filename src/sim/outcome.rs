@@ -178,7 +178,7 @@ impl Outcome {
         self.events += other.events;
         self.packets += other.packets;
         self.requests += other.requests;
-        self.load_ns += other.load_ns;
+        self.load_ns = self.load_ns.saturating_add(other.load_ns);
         self.settled_ms.add(&other.settled_ms);
         self.get_ms.add(&other.get_ms);
         self.put_ms.add(&other.put_ms);

@@ -46,14 +46,51 @@ impl Sum {
         Sum { format: FORMAT, setup, seed, runs, of, shards, is_complete, outcome, refinement }
     }
 
-    /// Validates the format version and the seeds. Call this after reading a file.
+    /// Validates the format version, the seeds and the counts. Call this after reading a file.
     pub fn check(&self) -> Result<()> {
         let format = self.format;
         ensure!(
             format == FORMAT,
             "its format is {format}, but this version reads {FORMAT}; use the version that wrote it"
         );
-        Seeds { seed: self.seed, runs: self.runs, shard: Shard::WHOLE }.check()
+        Seeds { seed: self.seed, runs: self.runs, shard: Shard::WHOLE }.check()?;
+        ensure!(
+            self.has_possible_counts(),
+            "its counts contradict each other; simulate its shards again"
+        );
+        Ok(())
+    }
+
+    fn has_possible_counts(&self) -> bool {
+        let Outcome { runs, violations, staleness, probes, .. } = &self.outcome;
+        if self.shards.last().is_none_or(|last| *last >= self.of) {
+            return false;
+        }
+        let seeds: u64 = self
+            .shards
+            .iter()
+            .map(|shard| self.runs.saturating_sub(*shard).div_ceil(self.of))
+            .sum();
+        (*runs == seeds || (*runs < seeds && !self.is_complete))
+            && violations.values().all(|found| (1..=found.times.min(*runs)).contains(&found.runs))
+            && staleness.stale.iter().zip(&staleness.gets).all(|(stale, gets)| stale <= gets)
+            && probes.iter().all(|probe| probe.fresh <= probe.gets)
+            && self.total() <= u128::from(u64::MAX)
+    }
+
+    /// The sum of all counts that a merge adds up.
+    fn total(&self) -> u128 {
+        let all = &self.outcome;
+        let mut counts = vec![all.runs, all.events, all.packets, all.requests];
+        counts.extend([&all.settled_ms, &all.get_ms, &all.put_ms].map(|times| times.count()));
+        counts.extend(all.siblings.0.iter().chain(&all.actors.0).chain(&all.fresh_copies.0));
+        counts.extend(all.counts.values().chain(&all.staleness.gets));
+        counts.extend(all.probes.iter().map(|probe| probe.gets));
+        counts.extend(all.violations.values().map(|found| found.times));
+        if let Some(Refinement { steps, .. }) = &self.refinement {
+            counts.extend(steps.outside.values().chain([&steps.followed, &steps.deviated]));
+        }
+        counts.into_iter().map(u128::from).sum()
     }
 
     /// Adds the results of other parts (shards) of the same simulation. Fails if `other` belongs to
@@ -72,6 +109,10 @@ impl Sum {
         ensure!(
             checked(self) == checked(other),
             "it was run with another --refine; merge only files of one sweep"
+        );
+        ensure!(
+            self.total() + other.total() <= u128::from(u64::MAX),
+            "the counts are too large to be true"
         );
         if let (Some(mine), Some(theirs)) = (&mut self.refinement, &other.refinement) {
             mine.steps.merge(theirs.steps.clone());

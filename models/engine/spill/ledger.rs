@@ -9,6 +9,7 @@ use super::segments::{SegmentList, encode};
 use crate::property::{Property, PropertyKind};
 use crate::{Coverage, Marks, Progress};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
 use std::time::Duration;
@@ -113,6 +114,12 @@ pub(super) struct Findings {
 }
 
 impl Findings {
+    /// Whether each of `asked` is open or refuted, and no other property is.
+    fn are_about(&self, asked: &[Property]) -> bool {
+        let known = self.open.iter().chain(self.refuted.iter().map(|(property, _)| property));
+        self.asked == asked && BTreeSet::from_iter(known) == BTreeSet::from_iter(asked)
+    }
+
     /// Records `path`, if there is one, as the counterexample of all properties of this kind.
     pub(super) fn refute(&mut self, kind: PropertyKind, path: Option<Path>) {
         let properties = kind.among(&self.asked).into_iter();
@@ -138,6 +145,29 @@ impl Ledger {
             exchanged_bytes: 0,
             elapsed: Duration::ZERO,
         }
+    }
+
+    /// Whether the counts of a checkpoint fit each other. Its checksum does not show that.
+    fn is_possible(&self, folder: &Folder) -> bool {
+        let fits = |counts: &Counts| {
+            counts.coverage.is_possible()
+                && counts.depth <= self.levels
+                && [counts.agreed_on_something, counts.agreed, 1 + counts.coverage.all().new]
+                    .is_sorted()
+        };
+        let has_layer = match self.phase {
+            Phase::Start | Phase::Done { .. } => self.layers.is_empty(),
+            Phase::Forward => !self.layers.is_empty(),
+            Phase::Backward(sweep) => sweep.depth < self.layers.len(),
+        };
+        has_layer
+            && fits(&self.counts)
+            && self.layers.iter().all(|layer| {
+                fits(&layer.before)
+                    && layer.states.max(layer.rounds as u64) <= 1 + self.counts.coverage.all().steps
+            })
+            && self.elapsed.as_secs() <= u64::from(u32::MAX)
+            && self.segment_lists().all(|list| list.is_possible(folder))
     }
 
     pub(super) fn segment_lists(&self) -> impl Iterator<Item = &SegmentList> {
@@ -191,11 +221,18 @@ impl Folder {
         Ok(self.names()?.iter().filter_map(levels).collect())
     }
 
-    pub(super) fn load(&self, levels: u32) -> Result<Ledger, SpillError> {
+    pub(super) fn load(&self, levels: u32, asked: &[Property]) -> Result<Ledger, SpillError> {
         let path = self.path(&format!("{LEDGER}{levels}"));
         let bytes = fs::read(&path).map_err(io("read", &path))?;
         let whole = bytes.split_last_chunk().filter(|(it, sum)| xxh3_64(it).to_le_bytes() == **sum);
-        whole.and_then(|(it, _)| postcard::from_bytes(it).ok()).ok_or(SpillError::Damaged(path))
+        let ledger = whole.and_then(|(it, _)| postcard::from_bytes::<Ledger>(it).ok());
+        ledger
+            .filter(|ledger| {
+                ledger.levels == levels
+                    && ledger.findings.are_about(asked)
+                    && ledger.is_possible(self)
+            })
+            .ok_or(SpillError::Damaged(path))
     }
 
     /// Writes `ledger` as a checkpoint file. The write is atomic: after a crash, the file is either

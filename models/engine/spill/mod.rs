@@ -269,7 +269,7 @@ impl Worker<'_> {
             let mut ledger = Ledger::new(asked);
             return self.keep(&mut ledger).map(|()| ledger);
         };
-        let ledger = self.folder.load(newest)?;
+        let ledger = self.folder.load(newest, asked)?;
         // Wait until every worker has read its checkpoint, before any worker removes files.
         self.gather(&())?;
         self.folder.keep_only(&ledger)?;

@@ -21,6 +21,15 @@ pub(super) struct SegmentList {
 }
 
 impl SegmentList {
+    /// Whether the segments lie within their file, or within this list.
+    pub(super) fn is_possible(&self, folder: &Folder) -> bool {
+        let length = match &self.file {
+            Some(name) => std::fs::metadata(folder.path(name)).map_or(0, |file| file.len()),
+            None => self.bytes.len() as u64,
+        };
+        self.segments.iter().map(|(end, _)| *end).chain([length]).is_sorted()
+    }
+
     pub(super) fn bytes(&self) -> u64 {
         self.segments.last().map_or(0, |(end, _)| *end)
     }

@@ -21,6 +21,8 @@ const MAX_DEPTH: usize = 64;
 const MAX_OPERATORS: usize = 2_000;
 /// The same limit for [`Formula::height`].
 const MAX_HEIGHT: usize = 2 * MAX_OPERATORS;
+/// The limit for [`Formula::size`], which each definition in a chain can double.
+const MAX_SIZE: usize = 100_000;
 
 /// Parses one statement and tracks its variables. A variable name has the same sort (type)
 /// throughout the statement.
@@ -75,9 +77,13 @@ impl<'p, 'a> Scope<'p, 'a> {
         if self.variables.len() > MAX_VARIABLES {
             return Err(self.tokens.error(format!("more than {MAX_VARIABLES} variables")));
         }
-        let height = height(self.model, &body);
+        let (height, size) = extent(self.model, &body);
         if height > MAX_HEIGHT {
             let problem = format!("with its definitions, a formula is nested {height} deep");
+            return Err(self.tokens.error(problem));
+        }
+        if size > MAX_SIZE {
+            let problem = format!("with its definitions, a formula has more than {MAX_SIZE} terms");
             return Err(self.tokens.error(problem));
         }
         let typed = |(name, sort): (String, Option<SortId>)| match sort {
@@ -85,7 +91,7 @@ impl<'p, 'a> Scope<'p, 'a> {
             None => Err(self.tokens.error(format!("the type of `{name}` is unknown"))),
         };
         let variables = self.variables.into_iter().map(typed).collect::<Parsed<_>>()?;
-        Ok(Formula { variables, body, height })
+        Ok(Formula { variables, body, height, size })
     }
 
     /// Parses an expression, and checks that its type is `sort`. `None` means a truth value.
@@ -224,14 +230,18 @@ fn quantified(quantifier: Quantifier, variables: &[usize], body: Expr) -> Expr {
     variables.iter().rev().fold(body, bind)
 }
 
-fn height(model: &Model, expr: &Expr) -> usize {
-    1 + match expr {
-        Expr::Bool(_) | Expr::Variable(_) => 0,
-        Expr::Apply(symbol, terms) => {
-            let defined = model.symbols[*symbol].definition.as_ref().map_or(0, |it| it.height);
-            terms.iter().map(|term| height(model, term)).fold(defined, usize::max)
-        }
-        Expr::Not(inner) | Expr::Quantified(_, _, inner) => height(model, inner),
-        Expr::Binary(_, sides) => height(model, &sides[0]).max(height(model, &sides[1])),
+/// The height and the size of `expr`, with all definitions expanded.
+fn extent(model: &Model, expr: &Expr) -> (usize, usize) {
+    let (parts, definition) = match expr {
+        Expr::Bool(_) | Expr::Variable(_) => return (1, 1),
+        Expr::Apply(symbol, terms) => (&terms[..], model.symbols[*symbol].definition.as_ref()),
+        Expr::Not(inner) | Expr::Quantified(_, _, inner) => (std::slice::from_ref(&**inner), None),
+        Expr::Binary(_, sides) => (&sides[..], None),
+    };
+    let (mut height, mut size) = definition.map_or((0, 0), |body| (body.height, body.size));
+    for part in parts {
+        let (its_height, its_size) = extent(model, part);
+        (height, size) = (height.max(its_height), size + its_size);
     }
+    (height + 1, size + 1)
 }

@@ -99,6 +99,8 @@ pub(crate) struct Formula {
     pub(crate) body: Expr,
     /// The height of the syntax tree, with all definitions expanded.
     height: usize,
+    /// The number of terms in that tree.
+    size: usize,
 }
 
 #[derive(Clone, Debug)]

@@ -31,11 +31,13 @@ pub(crate) struct MergeArgs {
     json: bool,
 }
 
-/// False for a blank line, and for the status of a running check, such as `[3 s] ...`. The log of a
-/// pod mixes standard error into the output.
+/// False for a blank line, and for the status of a running check, such as `[3 s] ...`, or a warning.
+/// The log of a pod mixes standard error into the output.
 fn is_output(line: &str) -> bool {
     let stamp = line.strip_prefix('[').and_then(|rest| rest.split_once(" s]"));
-    !line.trim().is_empty() && stamp.is_none_or(|(seconds, _)| seconds.parse::<u64>().is_err())
+    !line.trim().is_empty()
+        && !line.starts_with("warning: ")
+        && stamp.is_none_or(|(seconds, _)| seconds.parse::<u64>().is_err())
 }
 
 pub(super) fn run(args: MergeArgs) -> anyhow::Result<ExitCode> {
@@ -43,6 +45,9 @@ pub(super) fn run(args: MergeArgs) -> anyhow::Result<ExitCode> {
     let texts = texts.collect::<anyhow::Result<Vec<String>>>()?;
     let is_answer = |line: &str| line.contains("\"scenario\":") || line.contains("\"promises\":[");
     if !texts.iter().flat_map(|text| text.lines().find(|line| is_output(line))).any(is_answer) {
+        let output =
+            |text: &String| text.split_inclusive('\n').filter(|line| is_output(line)).collect();
+        let texts: Vec<String> = texts.iter().map(output).collect();
         return simulate::merge(&args.files, &texts, args.json);
     }
     let (mut answers, mut whole) = (BTreeMap::<u64, (Outcome, Value)>::new(), None::<Part>);
@@ -51,8 +56,9 @@ pub(super) fn run(args: MergeArgs) -> anyhow::Result<ExitCode> {
             let (part, outcome, answer) = Part::parse(line).with_context(|| {
                 format!("line {number} of {file} is cut off, or no output of --shard with --json")
             })?;
+            let first = whole.get_or_insert_with(|| part.clone());
             ensure!(
-                whole.get_or_insert_with(|| part.clone()).of == part.of,
+                (&first.of, first.count) == (&part.of, part.count),
                 "{file} has other scenarios or configurations than the files before it, or is of another version"
             );
             // If a shard ran twice, an item has two results. Prefer a conclusive result to an

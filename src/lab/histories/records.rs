@@ -187,7 +187,7 @@ impl Records {
                 return;
             }
             let left = &self.text[self.read..];
-            self.go_on(left.find('\n').unwrap_or(left.len()));
+            self.go_on(left.find(['\n', '\r']).unwrap_or(left.len()));
         }
     }
 
@@ -232,6 +232,8 @@ fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
         place += token.len();
         match token.as_bytes() {
             b"{" | b"[" | b"(" | b"#{" => open.push(Open::Collection),
+            // The parser would take the next word for the tag's name, and nest deeper than is counted here.
+            b"#" => return Err("no EDN: a `#` has no name".into()),
             b"#_" => open.push(Open::Discard),
             [b'#', rest @ ..] if !rest.starts_with(b"#") => open.push(Open::Tag),
             b"}" | b"]" | b")" => {
@@ -283,7 +285,7 @@ fn token(text: &str) -> &str {
     };
     let length = match text.as_bytes() {
         [b'#', b'_' | b'{', ..] => 2,
-        [b';', ..] => until(1, &mut |it| it == '\n'),
+        [b';', ..] => until(1, &mut |it| it == '\n' || it == '\r'),
         [b'"', ..] => text.len().min(1 + until(1, &mut closes)),
         [b'\\', ..] => until(2, &mut is_sign),
         _ if text.starts_with(is_sign) => until(1, &mut |_| true),

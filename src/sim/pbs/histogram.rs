@@ -38,6 +38,9 @@ impl TryFrom<Vec<(u32, u64)>> for Histogram {
 
     fn try_from(bins: Vec<(u32, u64)>) -> Result<Histogram, String> {
         let mut histogram = Histogram::default();
+        if bins.iter().map(|(_, count)| u128::from(*count)).sum::<u128>() > u128::from(u64::MAX) {
+            return Err("a histogram has too many samples".into());
+        }
         for (bin, count) in bins {
             let mine = histogram.counts.get_mut(bin as usize);
             *mine.ok_or_else(|| format!("there is no bin {bin}; there are {BINS}"))? += count;

@@ -66,6 +66,10 @@ pub(super) fn short(text: String) -> String {
 
 /// Formats microseconds since 1970 as a time in UTC.
 pub(super) fn time(us: u64) -> String {
+    // The format ends with the year 9999.
+    if us >= 253_402_300_800_000_000 {
+        return format!("{us} µs after 1970");
+    }
     let time = UNIX_EPOCH + Duration::from_micros(us);
     format_rfc3339_millis(time).to_string().replace('T', " ").replace('Z', "")
 }
