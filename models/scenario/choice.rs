@@ -4,7 +4,9 @@ use super::cluster::check_size;
 use super::down::{self, Down};
 use super::parse::Restored;
 use super::spelling::plain;
-use super::{Expiry, Fault, FaultMode, Faults, Problem, Quorum, Scenario, Switch, large};
+use super::{
+    Expiry, Fault, FaultMode, Faults, MAX_NODES, Problem, Quorum, Scenario, Switch, large,
+};
 use dynamo_protocol::names::unknown;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::SETTINGS;
@@ -53,6 +55,11 @@ impl Choice {
             }
         }
         revalidate(&mut changed)?;
+        if changed.cluster.nodes > MAX_NODES {
+            let down = Down::of(&changed.faults);
+            let named = down.nodes().skip(down.unnamed()).map(|node| node as usize);
+            down::take_down(&mut changed, &Vec::from_iter(named))?;
+        }
         Ok(changed)
     }
 }
@@ -114,6 +121,10 @@ fn set_nodes(scenario: &mut Scenario, value: &str) -> Result<(), Problem> {
     }
     let wrong = |_| Problem::new(format!("nodes is `{value}`"), "write it as in nodes=5");
     scenario.cluster.nodes = value.parse().map_err(wrong)?;
+    // `[past]` and the clocks have a value for each node, so no smaller cluster stands for this one.
+    if scenario.cluster.nodes > MAX_NODES && scenario.past.is_empty() && !scenario.has_skew() {
+        return Ok(());
+    }
     check_size(scenario.cluster.nodes.into())
 }
 

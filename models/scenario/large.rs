@@ -26,7 +26,7 @@ use std::sync::Mutex;
 /// A node of the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Member {
-    zone: Option<String>,
+    pub(super) zone: Option<String>,
     is_down: bool,
     is_contact: bool,
     is_kept: bool,
@@ -147,7 +147,7 @@ impl NodeNumbers {
         if down.is_none() || down.unnamed() > 0 {
             return down.to_string();
         }
-        listed(down.nodes().map(|node| format!("n{}", self.number(node.into()))), " and ")
+        listed(down.nodes().map(|node| format!("n{}", self.number(node))), " and ")
     }
 
     /// `scenario` with the contacts as the user wrote them. It serves only for wording.

@@ -365,6 +365,11 @@ fn expect(
     for (name, offset, value) in table.entries() {
         let property: Property =
             name.parse().map_err(|problem| root.source.problem_at(offset, problem))?;
+        if expect.iter().any(|(asked, _)| *asked == property) {
+            let problem =
+                Problem::new(format!("[expect] has two names for `{property}`"), "remove one");
+            return Err(root.source.problem_at(offset, problem));
+        }
         if value.get_ref().as_str() == Some(super::claims::OPEN) {
             scenario.faults.zones.scope.open |= 1 << property as u32;
             expect.push((property, None));

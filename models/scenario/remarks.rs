@@ -69,8 +69,10 @@ pub(super) fn omits_handoff(scenario: &Scenario) -> bool {
 
 /// One sentence for each such word.
 pub fn remarks(scenario: &Scenario) -> Vec<String> {
-    let Spelled { has_handoff, has_local_one, .. } = scenario.faults.zones.scope.spelled;
+    let Spelled { has_handoff, has_local_one, members, .. } = scenario.faults.zones.scope.spelled;
     let mut all = Vec::from_iter(super::large::remark(scenario));
+    let zones = members.iter().flat_map(|member| &member.zone).chain(&scenario.placement.zones);
+    all.extend(dynamo_text::internal::similar_zones(zones));
     if has_handoff && is_handoff_misleading(scenario) {
         all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\".".into());
     }

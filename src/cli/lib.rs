@@ -182,6 +182,15 @@ fn is_interrupted() -> bool {
     INTERRUPTED.load(Ordering::Relaxed)
 }
 
+/// Warns of zones whose names look alike, once in a process.
+fn warn_of_zones<'a>(zones: impl IntoIterator<Item = &'a String>) {
+    static HAS_WARNED: AtomicBool = AtomicBool::new(false);
+    let warnings = dynamo_text::internal::similar_zones(zones);
+    if !warnings.is_empty() && !HAS_WARNED.swap(true, Ordering::Relaxed) {
+        warnings.iter().for_each(|warning| tell(format_args!("warning: {warning}")));
+    }
+}
+
 /// Returns the first sentence of a clap error, without the usage text that follows.
 fn first_sentence(error: &clap::Error) -> String {
     let text = error.render().to_string();

@@ -39,23 +39,8 @@ fn spelled(flag: &Arg, value: &str) -> String {
         return value.into();
     }
     let name = plain(value);
-    if flag.get_id() == "property"
-        && let Some((_, property)) = PROPERTY_ALIASES.iter().find(|(alias, _)| *alias == name)
-    {
-        return property.to_string();
-    }
     name.parse().map_or(name, |is_on| switch(is_on).into())
 }
-
-/// The textbook's names for properties.
-const PROPERTY_ALIASES: [(&str, &str); 6] = [
-    ("eventual-consistency", "converges"),
-    ("eventually-consistent", "converges"),
-    ("convergence", "converges"),
-    ("linearizability", "linearizable"),
-    ("strong-consistency", "linearizable"),
-    ("no-lost-writes", "no-lost-write"),
-];
 
 /// The types of flags that take a name, but do not list their names for clap.
 const NAMED: &[fn() -> TypeId] = &[

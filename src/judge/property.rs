@@ -11,7 +11,7 @@ named! {
     pub enum Property: "property" {
         /// No acknowledged write is lost: a replica or a hint holds it, or a write that replaced
         /// it.
-        NoLostWrite = "no-lost-write",
+        NoLostWrite = "no-lost-write" | "no-lost-writes",
         /// No two values share a dot, the name of a write.
         UniqueDots = "unique-dots",
         /// Siblings are really concurrent: a key never keeps a value beside the write that replaced
@@ -28,7 +28,7 @@ named! {
         /// value that such a write replaced.
         Regular = "regular",
         /// All answers fit one order of the requests that respects real time.
-        Linearizable = "linearizable",
+        Linearizable = "linearizable" | "linearizability" | "strong-consistency",
         /// No acknowledged write is lost, even if any f replicas lose their disks after the faults
         /// of the scenario.
         DurableF = "durable-f",
@@ -37,7 +37,7 @@ named! {
         NoResurrection = "no-resurrection",
         /// Once faults and clients have stopped, the owners become equal and stay so, on every fair
         /// run.
-        Converges = "converges",
+        Converges = "converges" | "convergence" | "eventual-consistency" | "eventually-consistent",
         /// While any f nodes are down, a new put can be stored.
         AvailableWrites = "available-writes",
         /// While any f nodes are down, a get can be answered.

@@ -186,6 +186,13 @@ impl Server {
         }
         let clock = Clock::of(config);
         let about = config.about(protocol, started.0.id())?;
+        // The layout counts, because the file keeps the founders' zones after `dynamo admin zone`.
+        let members = started.0.membership().into_iter().flat_map(|known| known.members());
+        let members = members.chain((!started.0.is_member()).then_some(&about.me));
+        for warning in dynamo_text::internal::similar_zones(members.flat_map(|member| &member.zone))
+        {
+            tracing::warn!("{warning}");
+        }
         Ok(Server {
             name: config.name().into(),
             shell: shell_of(config, about, listen, started, clock.now()),

@@ -26,20 +26,20 @@ impl Problem {
 /// Declares an enum whose variants have names. The enum gets `ALL`, `NAMES`, `name`, `Display` and
 /// `FromStr`, and serialises as these names. The string after the enum's name is the noun that
 /// error messages use for its values. The documentation of a variant is also its help text, so
-/// write it as one sentence for users.
+/// write it as one sentence for users. Further names after `|` are read, but never written.
 #[macro_export]
 macro_rules! named {
     (
         $(#[$meta:meta])*
         pub enum $Type:ident: $what:literal {
-            $($(#[doc = $about:literal])* $Variant:ident = $name:literal,)+
+            $($(#[doc = $about:literal])* $Variant:ident = $name:literal $(| $alias:literal)*,)+
         }
     ) => {
         $(#[$meta])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[derive(serde::Serialize, serde::Deserialize)]
         pub enum $Type {
-            $($(#[doc = $about])* #[serde(rename = $name)] $Variant,)+
+            $($(#[doc = $about])* #[serde(rename = $name $(, alias = $alias)*)] $Variant,)+
         }
 
         impl $Type {
@@ -69,7 +69,7 @@ macro_rules! named {
 
             fn from_str(text: &str) -> Result<Self, Self::Err> {
                 match text {
-                    $($name => Ok(Self::$Variant),)+
+                    $($name $(| $alias)* => Ok(Self::$Variant),)+
                     _ => Err($crate::names::unknown($what, text, &[$($name),+])),
                 }
             }

@@ -2,11 +2,12 @@
 
 use dynamo_protocol::settings::{BadSetting, CLUSTER_KEYS, Settings};
 use dynamo_protocol::{internal::plain, names};
-use dynamo_text::internal::{given, look_alike_at, normalise, normalise_setting};
+use dynamo_text::internal::{given, look_alike_at, normalise, normalise_setting, unquote};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::path::Path;
-use toml::de::{DeTable, Deserializer};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue, Deserializer};
 
 /// An error in a file, as "FILE:LINE: problem: what to do".
 #[derive(Debug, thiserror::Error)]
@@ -83,9 +84,34 @@ pub(crate) fn parse_with_extras<T: DeserializeOwned, Extras: DeserializeOwned>(
     let tables = document.get_ref().clone().into_iter();
     (*extras.get_mut(), *rest.get_mut()) =
         tables.partition(|(key, _)| names.contains(&key.get_ref().as_ref()));
-    let read = T::deserialize(Deserializer::from(rest)).map_err(unreadable)?;
+    let read = deserialize(rest).map_err(unreadable)?;
     check(&read).map_err(to_blame)?;
-    Ok((read, Extras::deserialize(Deserializer::from(extras)).map_err(unreadable)?))
+    Ok((read, deserialize(extras).map_err(unreadable)?))
+}
+
+/// The keys whose values are texts, even if they look like numbers.
+const TEXTS: &str = "data file hosts journal levels name node secrets title zone zones";
+
+/// If the table does not fit as it is, tries again without the quotes around numbers.
+fn deserialize<T: DeserializeOwned>(mut table: Spanned<DeTable<'_>>) -> Result<T, toml::de::Error> {
+    T::deserialize(Deserializer::from(table.clone())).or_else(|_| {
+        table
+            .get_mut()
+            .iter_mut()
+            .for_each(|(key, value)| unquote_all(key.get_ref(), value.get_mut()));
+        T::deserialize(Deserializer::from(table))
+    })
+}
+
+fn unquote_all(key: &str, value: &mut DeValue<'_>) {
+    match value {
+        _ if TEXTS.split(' ').any(|text| text == key) => {}
+        DeValue::Table(table) => {
+            table.iter_mut().for_each(|(key, value)| unquote_all(key.get_ref(), value.get_mut()))
+        }
+        DeValue::Array(items) => items.iter_mut().for_each(|item| unquote_all(key, item.get_mut())),
+        _ => unquote(value),
+    }
 }
 
 fn unknown_key(key: &str) -> String {

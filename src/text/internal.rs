@@ -4,6 +4,7 @@ use dynamo_protocol::internal::plain;
 use dynamo_protocol::names::Problem;
 use dynamo_protocol::settings::{Given, SETTINGS};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use toml::de::{DeTable, DeValue};
 
 /// Rewrites the ordinary spellings in a table: capitals and `_` in its keys, and each single value
@@ -41,14 +42,40 @@ pub fn normalise_setting(key: &str, value: &mut DeValue<'_>) {
         DeValue::Boolean(is_on) if takes(switch(*is_on)) => {
             *value = DeValue::String(switch(*is_on).into())
         }
-        DeValue::String(Cow::Borrowed(text)) if text.parse::<i64>().is_ok() => {
-            if let Ok(number) = DeValue::parse(text) {
-                *value = number.into_inner();
-            }
-        }
+        DeValue::String(text) if text.parse::<i64>().is_ok() => unquote(value),
         DeValue::String(text) => *text = plain(text).into(),
         _ => {}
     }
+}
+
+/// Removes the quotes around a number or a truth value.
+pub fn unquote(value: &mut DeValue<'_>) {
+    if let DeValue::String(Cow::Borrowed(text)) = value
+        && let Ok(bare) = DeValue::parse(text).map(toml::Spanned::into_inner)
+        && matches!(bare, DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_))
+    {
+        *value = bare;
+    }
+}
+
+/// A sentence for each zone that differs from an earlier one only in capitals, spaces or punctuation.
+/// The names must stay as they are, because they place the keys of a running cluster.
+pub fn similar_zones<'a>(zones: impl IntoIterator<Item = &'a String>) -> Vec<String> {
+    let mut spellings = BTreeMap::<_, Vec<_>>::new();
+    let mut sentences = Vec::new();
+    for zone in zones {
+        let mut letters = zone.to_lowercase();
+        letters.retain(char::is_alphanumeric);
+        // `1-11` is not like `11-1`.
+        let numbers =
+            zone.split(|letter: char| !letter.is_numeric()).filter(|digits| !digits.is_empty());
+        let known = spellings.entry((letters, Vec::from_iter(numbers))).or_default();
+        if !known.contains(&zone) {
+            sentences.extend(known.first().map(|first| format!("{first:?} and {zone:?} count as two zones; if they fail together, give them one name.")));
+            known.push(zone);
+        }
+    }
+    sentences
 }
 
 /// The name that `true` or `false` stands for.

@@ -403,7 +403,7 @@ pub fn notes(cluster: &Cluster) -> Vec<String> {
 /// (`enough_nodes`), because adding nodes beyond that size does not change the answers.
 pub fn title(cluster: &Cluster) -> String {
     let is_least = cluster.nodes == enough_nodes(cluster) && cluster.nodes > cluster.n;
-    let nodes = match is_least {
+    let nodes = match is_least || cluster.nodes == u8::MAX {
         true => format!("{}+ nodes", cluster.nodes),
         false => counted(cluster.nodes.into(), "node"),
     };

@@ -7,6 +7,7 @@ use crate::scenario::internal::{
     Down, NodeNumbers, Task::Command, Task::Request, is_calm, written,
 };
 use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, Versioning};
+use dynamo_protocol::ids::NodeId;
 
 const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
     read. Cassandra takes a clock as it is, so there a later write can lose where it wins here";

@@ -250,3 +250,14 @@ fn wrong_input_gets_one_sentence() {
         "`a` is taken",
     );
 }
+
+#[test]
+fn a_diagram_escapes_values_and_keeps_the_name_of_a_condition() {
+    let application = tiny("").client(|store| store.put("k", "a;<b"));
+    let report = application.always("v1 fails", |all| all[0].is_err()).run().unwrap();
+    let trace = report.finding("v1 fails").unwrap().trace.unwrap();
+    let mermaid = dynamo_models::trace::mermaid::mermaid(&trace);
+    assert!(mermaid.contains("a#59;#60;b") && !mermaid.contains("a;<b"), "{mermaid}");
+    demand_text(&mermaid, "v1 fails is false");
+    demand_text(&dynamo_models::trace::svg::diagram(&trace), "v1 fails is false");
+}

@@ -85,7 +85,7 @@ f = 2 ⇒ nodes = 2 ⇒ 5: key `nodes` is unknown in the file: it belongs in [cl
 [[client]]⏎steps = [⏎ ⇒ [[client]]⏎step = [⏎ ⇒ 19: key `step` is unknown in [[client]]: did you mean `steps`?
 [[client]] ⇒ [[client]]⏎crashes = 1 ⇒ 17: key `crashes` is unknown in [[client]]: it belongs in [faults]
 [faults] ⇒ [fault] ⇒ 23: key `fault` is unknown in the file: did you mean `faults`?
-no-lost-write ⇒ no-lost-writes ⇒ 29: property `no-lost-writes` is unknown: did you mean `no-lost-write`?
+no-lost-write ⇒ no-lost-writ ⇒ 29: property `no-lost-writ` is unknown: did you mean `no-lost-write`?
 no-lost-write ⇒ serialisable ⇒ 29: property `serialisable` is unknown: use `no-lost-write`, `unique-dots`, `no-false-concurrency`, `bounded-siblings`, `read-your-writes`, `monotonic-reads`, `regular`, `linearizable`, `durable-f`, `no-resurrection`, `converges`, `available-writes`, `available-reads`, `no-false-failure`, `can-converge`, `only-merges`, `refines`, `no-siblings`, `no-lost-item` or `no-returned-item`
 "#,
     );

@@ -42,6 +42,7 @@ impl ZonesArg {
     pub(super) fn members(&self, file: Option<&Path>) -> anyhow::Result<Option<Members>> {
         if let Some(file) = file {
             let (all, source) = (of(&NodeConfig::read(file)?), file.display().to_string());
+            crate::warn_of_zones(all.iter().flat_map(|member| &member.zone));
             return Ok(Some(Members {
                 all,
                 flag: format!("--config {}", quoted(&source)),
@@ -54,6 +55,7 @@ impl ZonesArg {
             let (name, zone) = (id.to_string(), Some(zone.clone()));
             all.push(Member { id, name, weight: 1, zone, address: String::new() });
         }
+        crate::warn_of_zones(&self.zones);
         let flag = format!("--zones {}", self.zones.join(","));
         Ok((!all.is_empty()).then(|| Members { all, source: "--zones".into(), flag }))
     }

@@ -72,6 +72,7 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     heed_interruptions()?;
     let mut simulation =
         args.file.as_deref().map_or_else(|| Ok(Setup::usual().into()), Simulation::read)?;
+    crate::warn_of_zones(&simulation.setup.cluster.zones);
     promised::demand(&mut simulation);
     if let Some(file) = &args.shrink {
         return smaller(&simulation, args.seed, file);

@@ -163,6 +163,9 @@ impl Admin {
 
     pub(super) fn stage(&self, step: Step) -> Result<ExitCode> {
         self.tell(&Command::Stage(step))?;
+        if let Ok(layout) = self.members().and_then(|members| planned_layout(&members)) {
+            crate::warn_of_zones(layout.members().iter().flat_map(|member| &member.zone));
+        }
         self.done("staged; look with `dynamo admin plan`, then `dynamo admin commit`", "staged")
     }
 

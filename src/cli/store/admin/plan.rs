@@ -52,6 +52,7 @@ impl Plan {
         }
         let before = members.membership.current().clone();
         let after = planned_layout(members)?;
+        crate::warn_of_zones(after.members().iter().flat_map(|member| &member.zone));
         if after == before {
             bail!("the plan changes nothing; drop it with `dynamo admin clear`");
         }

@@ -17,6 +17,7 @@ use std::process::ExitCode;
 impl Admin {
     pub(super) fn status(&self) -> Result<ExitCode> {
         let (status, members) = self.asked(Digests::Layout)?;
+        crate::warn_of_zones(members.membership.members().flat_map(|member| &member.zone));
         let full = self.full_in_change(&members)?;
         if self.json {
             return self.print(&status_json(&status, &members, &full), "");

@@ -221,6 +221,7 @@ fn layout(args: &RingArgs) -> Result<Layout> {
             "no node is given; name some, as in --node A B C:2:zone, or ask a running cluster with `dynamo admin ring`"
         );
     }
+    crate::warn_of_zones(args.nodes.iter().flat_map(|member| &member.zone));
     let members = (0..).zip(&args.nodes);
     let members = members.map(|(id, member)| Member { id: NodeId(id), ..member.clone() }).collect();
     Layout::new(strategy(args)?, args.n, members).context("these options give no ring")
