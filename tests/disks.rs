@@ -9,6 +9,8 @@ use dynamo_node::faults::FaultConfig;
 use dynamo_protocol::ids::{Key, Value};
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::settings::{DurabilityMode, Settings};
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store as _};
+use dynamo_protocol::versions::Versioning;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -363,4 +365,21 @@ fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
     for key in &acknowledged {
         assert_eq!(values(&mut cluster.client(0), key), [Value::from("v")], "{key}");
     }
+}
+
+#[test]
+fn a_damaged_object_is_named_counted_and_fetched_again() {
+    let mut cluster = Cluster::start(2, 2, 1, 2);
+    cluster.succeeds("put cart milk --timeout-ms 60000");
+    cluster.stop(0);
+    let mut disk = dynamo_node::disk::Disk::open(&cluster.configs[0].data).unwrap();
+    let foreign = Record::Object(Versioning::LastWriterWins.empty_object());
+    disk.put(RecordKey::Object("cart".into()), foreign, Durability::Durable);
+    disk.commit().unwrap();
+    drop(disk);
+    cluster.restart(0);
+    assert!(cluster.log(0).contains("the object of key cart in "), "{}", cluster.log(0));
+    assert_eq!(cluster.counter(0, "damaged-records"), 1);
+    wait_until("the refill ends", || cluster.counter(0, "refilled") > 0);
+    assert_eq!(cluster.values(0, "cart"), ["milk"]);
 }

@@ -255,3 +255,21 @@ fn scans_are_whole_while_the_only_copies_move() {
     });
     assert_eq!(count(&mut idle), KEYS);
 }
+
+#[test]
+#[ignore = "needs strace"]
+fn installed_strace_makes_the_sync_and_the_lock_of_an_export_fail() {
+    let cluster = filled(3);
+    for (call, code, advice) in [("fsync", 1, "a new file"), ("flock", 0, "only one export")] {
+        let (file, mut strace) =
+            (cluster.folder().join(call), std::process::Command::new("strace"));
+        strace
+            .args(["-fo", "/dev/null", "-e", &format!("inject={call}:error=EIO"), "-P"])
+            .arg(&file);
+        strace.arg(&cluster.program).arg("export").arg(&file);
+        let output = strace.args(["--node", &cluster.address(0).to_string()]).output().unwrap();
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(text.contains("os error 5") && text.contains(advice), "{text}");
+        assert_eq!(output.status.code(), Some(code));
+    }
+}

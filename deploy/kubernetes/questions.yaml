@@ -33,9 +33,10 @@ spec:
           command: ["/bin/sh", "-c"]
           args:
             - >-
+              trap 'kill $!; wait $!; exit 143' TERM;
               dynamo check /scenarios/*.toml --timeout 50m --json
               --shard "$JOB_COMPLETION_INDEX/16" &
-              trap 'kill $!; wait $!; exit 143' TERM; wait $! || [ $? -le 2 ]
+              wait $! || [ $? -le 2 ]
           resources:
             requests: { cpu: "1", memory: 4Gi }
             limits: { cpu: "1", memory: 4Gi }

@@ -31,9 +31,10 @@ spec:
           command: ["/bin/sh", "-c"]
           args:
             - >-
+              trap 'kill $!; wait $!; exit 143' TERM;
               dynamo simulate /setup/setup.toml --seed 0 --runs 10000 --threads 1 --json
               --shard "$(JOB_COMPLETION_INDEX)/16" &
-              trap 'kill $!; wait $!; exit 143' TERM; wait $! || [ $? -eq 1 ]
+              wait $! || [ $? -eq 1 ]
           env:
             - name: JOB_COMPLETION_INDEX
               valueFrom:

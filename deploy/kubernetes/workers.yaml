@@ -55,9 +55,10 @@ spec:
           args:
             - >-
               seq -f 'dynamo-workers-%g.dynamo-workers' 0 15 > /states/hosts || exit;
+              trap 'kill $!; wait $!; exit 143' TERM;
               dynamo check /question/question.toml --spill /states
               --workers /states/hosts --worker "$JOB_COMPLETION_INDEX" &
-              trap 'kill $!; wait $!; exit 143' TERM; wait $! || [ $? -eq 1 ]
+              wait $! || [ $? -eq 1 ]
           resources:
             requests: { cpu: "1", memory: 4Gi, ephemeral-storage: 10Gi }
             limits: { memory: 4Gi }
