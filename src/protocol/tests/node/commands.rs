@@ -4,6 +4,7 @@ use super::town::*;
 use dynamo_fixtures::*;
 use dynamo_protocol::door::{Ignored, Input, Start, Timer};
 use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::limits::MAX_STAGED;
 use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Membership, Stage, Step};
 use dynamo_protocol::node::Node;
 use dynamo_protocol::ring::{Layout, LayoutError};
@@ -214,4 +215,15 @@ fn a_refill_that_waits_only_for_a_dead_minority_blocks_no_command() {
     assert_eq!(town.node(0).check_command(&Command::Stage(join(3))), Ok(None));
     town.fire(0, Timer::Retry(NodeId(2)));
     refuses(&mut town, 0, Command::Stage(join(3)), &CommandError::LostDisk);
+}
+
+#[test]
+fn a_plan_has_a_limit_of_steps() {
+    let mut town = three();
+    let step = |number: usize| Step::Address { node: NodeId(1), address: number.to_string() };
+    for number in 0..MAX_STAGED {
+        town.stage(0, step(number));
+    }
+    assert_eq!(town.node(0).staged().len(), MAX_STAGED);
+    refuses(&mut town, 0, Command::Stage(step(MAX_STAGED)), &CommandError::TooManySteps);
 }

@@ -3,11 +3,13 @@
 use super::moves::*;
 use super::town::*;
 use dynamo_fixtures::*;
-use dynamo_protocol::door::{Input, Note, Timer};
-use dynamo_protocol::ids::NodeId;
-use dynamo_protocol::membership::{Command, Membership};
+use dynamo_protocol::door::{Delay, Input, Note, Timer};
+use dynamo_protocol::ids::{Key, NodeId};
+use dynamo_protocol::limits::SETTLE_BATCH;
+use dynamo_protocol::membership::{Command, Membership, Step};
 use dynamo_protocol::message::AnyLayout;
 use dynamo_protocol::settings::Settings;
+use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::Incarnation;
 
 fn stages(scene: &Scene) -> [Membership; 3] {
@@ -176,5 +178,103 @@ fn a_cleanup_that_has_ended_begins_again_only_after_the_next_change() {
         scene.town.fire(0, Timer::Settle);
         scene.town.restart(0);
         assert!(!scene.town.node(0).is_settling());
+    }
+}
+
+/// The stages of a change after `settled` that moves no key.
+fn readdressing(settled: &Membership) -> [Membership; 4] {
+    let proposed = settled.propose(settled.current().readdress(NodeId(1), "there".into()).unwrap());
+    let moving = proposed.advance();
+    [proposed, moving.clone(), moving.advance(), moving.advance().advance()]
+}
+
+#[test]
+fn the_next_change_ends_a_cleanup_that_waits_for_a_put() {
+    let mut scene = usual();
+    pass_stages(&mut scene);
+    scene.town.ask(0, scene.put(1));
+    scene.town.tell(0, 1, &scene.moved);
+    let [proposed, moving, ..] = readdressing(&scene.moved);
+    scene.town.tell(0, 1, &proposed);
+    assert!(scene.copy(0).is_some());
+    scene.town.tell(0, 1, &moving);
+    assert_eq!(scene.copy(0), None);
+}
+
+#[test]
+fn a_copy_beyond_the_last_batches_of_a_cleanup_becomes_hints_after_the_next_change() {
+    for (earlier_keys, is_handed_off) in [(4 * SETTLE_BATCH - 1, false), (4 * SETTLE_BATCH, true)] {
+        let mut scene = usual();
+        scene.replicate(0, 1, None);
+        for number in 0..earlier_keys {
+            let name = RecordKey::Object(Key::from(&*format!("a{number}")));
+            let record = Record::Object(object(0, "tea"));
+            scene.town.hosts[0].node.store_mut().put(name, record, Durability::Durable);
+        }
+        pass_stages(&mut scene);
+        scene.town.tell(0, 1, &scene.moved);
+        for stage in readdressing(&scene.moved) {
+            scene.town.tell(0, 1, &stage);
+        }
+        for _ in 0..5 {
+            scene.town.fire(0, Timer::Settle);
+        }
+        assert_eq!((scene.copy(0), scene.hint(0, 2).is_some()), (None, is_handed_off));
+    }
+}
+
+#[test]
+fn a_full_disk_hands_off_its_hints_before_the_cleanup_makes_more() {
+    let mut scene = usual();
+    scene.replicate(0, 1, None);
+    for node in [0, 1] {
+        scene.town.tell(node, 2, &scene.moved);
+    }
+    scene.replicate(0, 2, Some(1));
+    scene.town.hosts[0].node.store_mut().is_full = true;
+    assert_eq!(timers(&scene.town.fire(0, Timer::Settle)), [(Timer::Settle, Delay::Handoff)]);
+    assert!(scene.copy(0).is_some());
+    scene.town.fire(0, Timer::Handoff(NodeId(1)));
+    scene.town.deliver_all();
+    scene.town.fire(0, Timer::Settle);
+    assert!(scene.copy(0).is_none() && scene.hint(0, 2).is_some());
+}
+
+#[test]
+fn with_reaping_a_disk_that_may_be_old_makes_no_hints_until_a_neighbour_answers() {
+    let town = Town::founded_on(layout(2, 2), (1, 2), 3, Settings { reap: true, ..PLAIN });
+    let mut scene = Scene { town, ..usual() };
+    let proposed = scene.town.founding().propose(scene.moved.current().clone());
+    scene.replicate(0, 1, None);
+    scene.town.tell(0, 1, &proposed.advance().advance().advance());
+    scene.town.restart(0);
+    let life = Incarnation(77);
+    scene.town.take(0, Input::Verify { life, latest: BEFORE });
+    scene.town.fire(0, Timer::Verify);
+    assert_eq!(timers(&scene.town.fire(0, Timer::Settle)), [(Timer::Settle, Delay::Handoff)]);
+    assert_eq!(scene.hint(0, 2), None);
+    scene.town.hear_here(0, 1, AnyLayout::KnownMark { life, mark: 0 }.into());
+    scene.town.fire(0, Timer::Settle);
+    assert!(scene.hint(0, 2).is_some());
+}
+
+#[test]
+fn the_only_member_hands_off_its_copy_in_a_change_that_it_has_forgotten() {
+    for has_forgotten in [false, true] {
+        let town = Town::new((1, 1, 1), 1, 2);
+        let next = layout(1, 1).join(member(1)).unwrap();
+        let mut scene = Scene { town, key: key_of(&[(&next, &[1])]), ..usual() };
+        scene.town.ask(0, scene.put(1));
+        if !has_forgotten {
+            scene.town.order(0, vec![Step::Join(member(1))]);
+        }
+        let mut stage = scene.town.founding().propose(next);
+        for _ in 0..3 {
+            scene.town.tell(0, 1, &stage);
+            stage = stage.advance();
+        }
+        scene.town.tell(0, 1, &stage);
+        scene.town.fire(0, Timer::Settle);
+        assert_eq!((scene.copy(0), scene.hint(0, 1).is_some()), (None, has_forgotten));
     }
 }

@@ -371,3 +371,15 @@ fn object_over(context: Context) -> Object {
     let empty = Versioning::Dotted.empty_object();
     Versioning::Dotted.put(&empty, &context, NodeId(1), new, written)
 }
+
+#[test]
+fn only_an_owner_imports_and_only_a_key_within_the_limit() {
+    let import = |node, key_bytes| {
+        let (mut host, key) = (USUAL.node(node), Key::from(&*"k".repeat(key_bytes)));
+        let effects = host.take(Input::Import { key: key.clone(), object: object(1, "milk") });
+        (effects, host.node.store().durable.contains_key(&RecordKey::Object(key)))
+    };
+    assert!(import(0, MAX_KEY_BYTES).1);
+    assert_eq!(import(0, MAX_KEY_BYTES + 1), (ignored(Ignored::KeyTooLong), false));
+    assert_eq!(import(3, MAX_KEY_BYTES), (ignored(Ignored::NotAReplica), false));
+}

@@ -313,3 +313,12 @@ fn restarts_in_doubt_do_not_lengthen_a_version_vector() {
     }
     assert_eq!(n0.copy().unwrap().context().actors(), 2);
 }
+
+/// A counter that began at 1 would stay below the one that the neighbour has of the lost disk.
+#[test]
+fn a_new_disk_sends_no_counter_to_a_neighbour_that_has_never_answered() {
+    let mut n0 = USUAL.amnesiac(0, LIFE.0).0;
+    n0.take(verify());
+    n0.hear(1, knows(7));
+    assert_eq!(sent(&n0.restarted().take(Input::Mark)), [(1, marked(7 + LEAP + 1))]);
+}

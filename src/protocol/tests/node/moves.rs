@@ -4,10 +4,10 @@
 use super::town::*;
 use dynamo_fixtures::*;
 use dynamo_protocol::config::Quorum;
-use dynamo_protocol::door::{Delay, Effect, Note, Timer};
+use dynamo_protocol::door::{Delay, Effect, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
 use dynamo_protocol::membership::{Membership, Phase};
-use dynamo_protocol::message::{AnyLayout, Message, RefillId, Request, SameLayout};
+use dynamo_protocol::message::{Answer, AnyLayout, Message, RefillId, Request, SameLayout};
 use dynamo_protocol::ring::Layout;
 use dynamo_protocol::store::{Durability, Record, RecordKey, Store};
 use dynamo_protocol::versions::{Incarnation, Object};
@@ -428,4 +428,21 @@ fn the_last_stage_waits_for_old_forwards_to_a_down_node_and_makes_no_new_one() {
     assert!(!scene.town.node(0).has_done());
     scene.town.fire(0, Timer::Request(early.id));
     assert!(scene.town.node(0).has_done());
+}
+
+/// Each layout alone would give the first free node to its own suspect.
+#[test]
+fn a_suspected_old_owner_and_its_suspected_successor_get_different_fallbacks() {
+    let mut town = Town::of((2, 1, 2), 4, 5, Quorum::Sloppy);
+    let next = layout(2, 4).replace(NodeId(1), member(4)).unwrap();
+    let key = key_of(&[(&layout(2, 4), &[0, 1]), (&next, &[0, 4])]);
+    town.tell(0, 2, &town.founding().propose(next).advance());
+    for suspect in [1, 4] {
+        town.take(0, Input::Suspect(NodeId(suspect)));
+    }
+    let effects = town.ask(0, Request { key, ..put(1, "milk") });
+    assert_eq!(BTreeSet::from_iter(replicas_asked(&effects)), [2, 3].into());
+    assert_eq!(answers(&town.hear_here(0, 2, replicated(1))), []);
+    let answer = Answer::Stored { replicas: replicas(&[0], &[2, 3]) };
+    assert_eq!(answers(&town.hear_here(0, 3, replicated(1))), [answer]);
 }
