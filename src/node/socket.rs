@@ -131,8 +131,8 @@ impl Socket {
         }
         let source = self
             .wildcard
-            .as_ref()
-            .map(|Wildcard { own, sources }| sources.choose(to).unwrap_or(*own));
+            .as_mut()
+            .map(|Wildcard { own, sources }| sources.choose(to, shell).unwrap_or(*own));
         self.batches.queue(to, source, &bytes, shell.counters_mut());
     }
 

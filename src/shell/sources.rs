@@ -5,6 +5,7 @@
 //! from the address that it asked, and members accept a member's messages only from an address that
 //! they know. So a node answers from the local address that the receiver has last called.
 
+use crate::Shell;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
@@ -35,7 +36,15 @@ impl<A: Copy> Sources<A> {
     }
 
     /// The source address for `to`. `None` means the node's own address.
-    pub fn choose(&self, to: SocketAddr) -> Option<A> {
+    ///
+    /// Two members may each have called the other's former address. Each then drops the other's
+    /// messages, until one of them sends from its own address again.
+    pub fn choose(&mut self, to: SocketAddr, shell: &mut Shell) -> Option<A> {
+        for member in shell.take_misheard() {
+            for map in &mut self.called {
+                map.remove(&without_scope(member));
+            }
+        }
         self.called.iter().find_map(|map| map.get(&without_scope(to))).copied()
     }
 }

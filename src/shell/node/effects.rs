@@ -11,7 +11,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -34,6 +34,8 @@ pub(super) struct Observed {
     pub(super) wrong_address: bool,
     /// For each member, the source and the time of its last request that was dropped for that reason.
     pub(super) dropped: BTreeMap<NodeId, (SocketAddr, Duration)>,
+    /// The members with any such message since the driver last asked.
+    pub(super) misheard: BTreeSet<NodeId>,
 }
 
 impl Shell {

@@ -30,6 +30,10 @@ impl Shell {
             return true;
         }
         self.refuse_address(from, address);
+        let me = self.me.id;
+        if self.book.heard(me).is_some_and(|own| self.book.lists(me, own)) {
+            self.observed.misheard.insert(from);
+        }
         // This node may have missed the sender's move. Its gossip makes the sender send the layout.
         let is_gossip = matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. }));
         if is_gossip && self.node.view().is_before(&view) {
@@ -42,6 +46,16 @@ impl Shell {
             self.observed.dropped.insert(from, (address, now));
         }
         false
+    }
+
+    /// The addresses of the members that have sent from elsewhere since the last call. Empty unless
+    /// the layout has this node's own address: otherwise they believe only the one that they call.
+    pub(crate) fn take_misheard(&mut self) -> Vec<SocketAddr> {
+        let mut addresses = Vec::new();
+        while let Some(node) = self.observed.misheard.pop_first() {
+            addresses.extend(self.book.of(node).iter());
+        }
+        addresses
     }
 
     /// The members whose requests this node has lately dropped, each with the address that it still

@@ -21,13 +21,17 @@ fn for_seeds(quick: u64, story: fn(&mut Network)) {
     let runs = number("RUNS").unwrap_or(crate::sample(quick, 10 * quick));
     assert!(runs > 0, "RUNS must be at least 1");
     for seed in first..first + runs {
-        let mut network = Network::new(seed);
-        let run = catch_unwind(AssertUnwindSafe(|| {
-            network.found(Side::Original);
-            story(&mut network);
-        }));
-        assert!(run.is_ok(), "seed {seed}\n{}", network.describe());
+        with_seed(seed, story);
     }
+}
+
+fn with_seed(seed: u64, story: fn(&mut Network)) {
+    let mut network = Network::new(seed);
+    let run = catch_unwind(AssertUnwindSafe(|| {
+        network.found(Side::Original);
+        story(&mut network);
+    }));
+    assert!(run.is_ok(), "seed {seed}\n{}", network.describe());
 }
 
 fn weight(network: &mut Network) -> Step {

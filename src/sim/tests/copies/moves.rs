@@ -2,7 +2,7 @@
 
 use super::network::{Flag, Network};
 use super::operator::FOUNDERS;
-use super::{for_seeds, grow, weight};
+use super::{for_seeds, grow, weight, with_seed};
 use dynamo_fixtures::Disk;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step};
@@ -26,7 +26,7 @@ fn list_as_hosts(network: &mut Network, members: &[usize]) {
 
 #[test]
 fn members_that_keep_their_old_addresses_drop_no_messages() {
-    for_seeds(8, |network| {
+    let story: fn(&mut Network) = |network| {
         let step = weight(network);
         network.change(0, step);
         for _ in 0..network.draw(3) {
@@ -47,7 +47,10 @@ fn members_that_keep_their_old_addresses_drop_no_messages() {
         network.wait(10_000);
         assert_eq!(dropped(network), before);
         network.await_whole(0);
-    });
+    };
+    for_seeds(8, story);
+    // Two members call each other's former addresses at once.
+    with_seed(45, story);
 }
 
 #[test]

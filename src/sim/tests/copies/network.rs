@@ -268,7 +268,8 @@ impl Network {
         arriving.retain(|_| self.draw(100) > 0);
         for machine in &mut self.machines {
             for datagram in machine.work(&arriving, self.now) {
-                let from = machine.sources.choose(datagram.to).unwrap_or(machine.address);
+                let shell = machine.shell.as_mut().expect("it has sent");
+                let from = machine.sources.choose(datagram.to, shell).unwrap_or(machine.address);
                 self.in_flight.push(Flight { side: Some(machine.side), from, datagram });
             }
             if machine.forgets_callers {
