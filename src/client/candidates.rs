@@ -2,7 +2,7 @@
 
 use super::outgoing::Outgoing;
 use super::watch::Event;
-use super::{Client, Key, Level, distinct};
+use super::{Candidates, Client, Key, Level, distinct};
 use crate::system;
 use crate::wire::caller::PING_TIMEOUT;
 use crate::wire::codec::Frame;
@@ -12,9 +12,9 @@ use std::net::SocketAddr;
 
 impl Client {
     /// Returns the nodes to ask for `key`, in the order in which to try them.
-    pub(super) fn candidates(&mut self, key: &Key, is_put: bool) -> Result<Vec<SocketAddr>> {
+    pub(super) fn candidates(&mut self, key: &Key, is_put: bool) -> Result<Candidates> {
         if !self.finds_cluster() {
-            return Ok(Vec::new());
+            return Ok(Candidates::new());
         }
         self.poll_layout()?;
         let is_local = self.level(is_put).is_some_and(Level::is_local);
@@ -33,15 +33,15 @@ impl Client {
     }
 
     /// Returns the nodes that the client was given, rotated so that the preferred node is first.
-    fn given_nodes(&self) -> Vec<SocketAddr> {
-        let mut nodes = self.nodes.clone();
+    fn given_nodes(&self) -> Candidates {
+        let mut nodes = Candidates::from_slice(&self.nodes);
         nodes.rotate_left(self.nodes.iter().position(|it| *it == self.preferred).unwrap_or(0));
         nodes
     }
 
     /// Moves suspected nodes to the end of `nodes`, and pings them periodically. Does not wait for
     /// their answers, which are read during later requests.
-    fn suspects_last(&mut self, mut nodes: Vec<SocketAddr>) -> Result<Vec<SocketAddr>> {
+    fn suspects_last(&mut self, mut nodes: Candidates) -> Result<Candidates> {
         let due = self.suspects.lock().demote(&mut nodes, system::now());
         for node in due {
             self.caller.queue(node, &Frame::Ping { nonce: system::random() })?;
@@ -60,7 +60,7 @@ impl Client {
         let first = if routing.view().is_none() { self.preferred } else { drawn };
         let others = self.heard.keys().copied().chain(self.given_nodes());
         let nodes = distinct(&Vec::from_iter([first].into_iter().chain(others)));
-        let nodes = self.suspects_last(nodes)?;
+        let nodes = self.suspects_last(nodes.into())?;
         let examine = Frame::Examine { nonce: system::random(), digests: Digests::Layout };
         if is_outdated {
             return self.await_layout(nodes, &examine);
@@ -69,11 +69,11 @@ impl Client {
     }
 
     /// Sends `examine` to one of `nodes` after the other, while they leave their pings unanswered.
-    fn await_layout(&mut self, nodes: Vec<SocketAddr>, examine: &Frame) -> Result<()> {
+    fn await_layout(&mut self, nodes: Candidates, examine: &Frame) -> Result<()> {
         let (before, deadline) = (self.refreshes(), system::now() + PING_TIMEOUT);
         for node in nodes {
             self.caller.queue(node, examine)?;
-            let mut watch = [self.send_and_watch(node, vec![Outgoing::Frame(examine.clone())])];
+            let mut watch = [self.send_and_watch(node, [Outgoing::Frame(examine.clone())].into())];
             while !watch[0].is_suspected {
                 let event = self.listen(&mut watch, deadline, |_, _| false)?;
                 if matches!(event, Event::Deadline) || self.refreshes() > before {

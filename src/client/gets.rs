@@ -6,7 +6,7 @@
 
 use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
-use super::{Client, ClientError, Count, Key, Quorum, Read, outcome};
+use super::{Batch, Candidates, Client, ClientError, Count, Key, Quorum, Read, outcome};
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
@@ -127,14 +127,14 @@ impl Client {
     /// Asks one of `nodes` after the other, until each key has a result.
     fn ask_in_turn(
         &mut self,
-        nodes: Vec<SocketAddr>,
+        nodes: Candidates,
         keys: &[Key],
         quorum: Option<Quorum>,
     ) -> io::Result<Vec<Option<Answer>>> {
         let mut nodes = nodes.into_iter().peekable();
         let (answers, missing) = (vec![None; keys.len()], keys.len());
         let mut gets = Gets { keys, quorum, answers, open: BTreeMap::new(), missing };
-        let (mut watches, mut is_late) = (Vec::<Watch>::new(), false);
+        let (mut watches, mut is_late) = (Batch::<Watch>::new(), false);
         while gets.missing > 0 {
             let is_stuck = |watch: &Watch| watch.is_suspected || !gets.waits_for(watch.node);
             if (is_late || watches.last().is_none_or(is_stuck))
@@ -178,7 +178,7 @@ impl Client {
     fn ask(&mut self, node: SocketAddr, gets: &mut Gets<'_>) -> io::Result<Watch> {
         self.current = node;
         self.poll_members(node)?;
-        let mut sent = Vec::with_capacity(gets.missing);
+        let mut sent = Batch::with_capacity(gets.missing);
         for (place, key) in gets.keys.iter().enumerate() {
             if !is_result(&gets.answers[place]) {
                 let request = self.get_request(key, gets.quorum);

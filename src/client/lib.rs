@@ -63,6 +63,7 @@ use dynamo_protocol::membership::View;
 use dynamo_shell::internal::RoundTrip;
 use routing::Routing;
 use session::Session;
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -72,6 +73,12 @@ use suspects::SharedSuspects;
 /// and then the fallbacks. So even if the coordinator gets no quorum, its answer arrives before the
 /// client times out.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A list that needs no allocation for a single request.
+type Batch<T> = SmallVec<[T; 1]>;
+
+/// The nodes to ask for a key, in the order in which to try them.
+type Candidates = SmallVec<[SocketAddr; 3]>;
 
 /// A client of a cluster.
 ///

@@ -6,7 +6,7 @@
 
 use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
-use super::{Client, Context, Doubt, Key, PutError, Value};
+use super::{Batch, Candidates, Client, Context, Doubt, Key, PutError, Value};
 use crate::wire::codec::Frame;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
@@ -41,7 +41,7 @@ struct Share {
     node: SocketAddr,
     addressee: NodeId,
     /// Their indexes in the batch.
-    places: Vec<usize>,
+    places: Batch<usize>,
     /// Whether the client knows other nodes for them.
     has_choice: bool,
 }
@@ -119,7 +119,7 @@ impl Client {
         let encode = |put: &&Put| {
             PutBody::of(&put.key, put.context.as_ref(), put.value.as_ref()?, self.quorum(true))
         };
-        let bodies = Vec::from_iter(puts.iter().map(encode));
+        let bodies = Batch::from_iter(puts.iter().map(encode));
         if let Err(error) = self.offer(puts, &bodies, &mut outcomes, is_wanted) {
             for outcome in outcomes.iter_mut().filter(|outcome| can_move(outcome)) {
                 outcome.1 = Err(PutError::NotSent(copy(&error)));
@@ -138,7 +138,7 @@ impl Client {
         outcomes: &mut [Outcome],
         is_wanted: &dyn Fn() -> bool,
     ) -> io::Result<()> {
-        let mut tried = vec![Vec::new(); puts.len()];
+        let mut tried = Batch::from_elem(Candidates::new(), puts.len());
         loop {
             let shares = self.assign(puts, outcomes, &mut tried)?;
             if shares.is_empty() {
@@ -149,11 +149,15 @@ impl Client {
                 break;
             }
             let mut open = BTreeMap::new();
-            let watches = shares.iter().map(|share| self.send_puts(share, puts, bodies, &mut open));
-            let watches = watches.collect::<io::Result<Vec<Watch>>>();
+            let mut watches = Batch::new();
+            let sent = shares.iter().try_for_each(|share| {
+                watches.push(self.send_puts(share, puts, bodies, &mut open)?);
+                Ok(())
+            });
             let has_choice = shares.iter().all(|share| share.has_choice);
-            let failure =
-                watches.and_then(|all| self.await_puts(all, has_choice, outcomes, &mut open)).err();
+            let failure = sent
+                .and_then(|()| self.await_puts(&mut watches, has_choice, outcomes, &mut open))
+                .err();
             for (id, (node, place)) in open {
                 self.current = node;
                 self.lost(node);
@@ -175,10 +179,11 @@ impl Client {
         &mut self,
         puts: &[&Put],
         outcomes: &mut [Outcome],
-        tried: &mut [Vec<SocketAddr>],
-    ) -> io::Result<Vec<Share>> {
-        let mut left = Vec::from_iter((0..puts.len()).filter(|place| can_move(&outcomes[*place])));
-        let mut shares = Vec::new();
+        tried: &mut [Candidates],
+    ) -> io::Result<Batch<Share>> {
+        let mut left =
+            Batch::from_iter((0..puts.len()).filter(|place| can_move(&outcomes[*place])));
+        let mut shares = Batch::new();
         while let Some(&first) = left.first() {
             let mut nodes = self.candidates(&puts[first].key, true)?;
             let has_choice = nodes.len() > 1;
@@ -186,7 +191,7 @@ impl Client {
             let mut silent = nodes.clone();
             let chosen = self.choose(&mut nodes)?;
             silent.retain(|node| !nodes.contains(node) && Some(*node) != chosen);
-            left.iter().for_each(|place| tried[*place].extend(&silent));
+            left.iter().for_each(|place| tried[*place].extend_from_slice(&silent));
             let Some(node) = chosen else {
                 left.remove(0);
                 continue;
@@ -195,10 +200,11 @@ impl Client {
                 self.routing.as_ref().is_some_and(|it| it.owns(node, &puts[place].key, true))
             };
             let forwards = left.len() > 1 && !owns(first);
-            let fits = |place: &mut usize| {
+            let fits = |place: &usize| {
                 *place == first || (!tried[*place].contains(&node) && (forwards || owns(*place)))
             };
-            let places = Vec::from_iter(left.extract_if(.., fits));
+            let places;
+            (places, left) = left.into_iter().partition(fits);
             places.iter().for_each(|place| tried[*place].push(node));
             if self.is_too_old(node, true)? {
                 places.iter().for_each(|place| refuse([&mut outcomes[*place]], Refusal::NoLevels));
@@ -225,7 +231,7 @@ impl Client {
         while self.sessions.len() < puts.len() {
             self.sessions.push(self.sessions[0].fork());
         }
-        let mut sent = Vec::with_capacity(share.places.len());
+        let mut sent = Batch::with_capacity(share.places.len());
         for &place in &share.places {
             let Put { key, value, context, after } = puts[place];
             self.last = self.sessions[place].id_of_put(after);
@@ -250,7 +256,7 @@ impl Client {
     /// nodes to try. It then stops waiting for a node that has ignored pings for half of the timeout.
     fn await_puts(
         &mut self,
-        mut watches: Vec<Watch>,
+        watches: &mut Batch<Watch>,
         has_choice: bool,
         outcomes: &mut [Outcome],
         open: &mut Open,
@@ -264,7 +270,7 @@ impl Client {
             };
             let Some(until) = watches.iter().map(end).max() else { return Ok(()) };
             let is_open = |from, id| open.get(&id).is_some_and(|(node, _)| *node == from);
-            match self.listen(&mut watches, until, is_open)? {
+            match self.listen(watches, until, is_open)? {
                 Event::Reply(id, answer) => {
                     self.record(Some(&answer))?;
                     let Some((node, place)) = open.remove(&id) else { continue };

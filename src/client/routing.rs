@@ -9,6 +9,7 @@
 //!
 //! The layout only orders the nodes. Their addresses come from the address book of the polled node.
 
+use crate::Candidates;
 use crate::book::Addresses;
 use crate::wire::status::Status;
 use dynamo_protocol::ids::Key;
@@ -16,7 +17,7 @@ use dynamo_protocol::membership::{Membership, Phase, View};
 use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// Interval between requests for the layout (§6.4).
@@ -85,6 +86,16 @@ impl Known {
     }
 }
 
+/// The clients of a process share equal address books, which then stay in the processor's cache.
+fn shared(addresses: Addresses) -> Arc<Addresses> {
+    static LATEST: LazyLock<Mutex<Arc<Addresses>>> = LazyLock::new(Mutex::default);
+    let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+    if **latest != addresses {
+        *latest = Arc::new(addresses);
+    }
+    latest.clone()
+}
+
 impl Routing {
     /// Creates the routing state with no layout. The first poll for the layout is due at once.
     pub fn new(now: Instant) -> Routing {
@@ -109,7 +120,7 @@ impl Routing {
         others: &[SocketAddr],
         now: Instant,
     ) -> Vec<SocketAddr> {
-        self.order_from(None, (key, is_put), others, now)
+        self.order_from(None, (key, is_put), others, now).into_vec()
     }
 
     /// Like [`Routing::order`], but `preferred` is the first of the owners if it is one.
@@ -119,9 +130,9 @@ impl Routing {
         (key, is_put): (&Key, bool),
         others: &[SocketAddr],
         now: Instant,
-    ) -> Vec<SocketAddr> {
+    ) -> Candidates {
         let list = self.known.as_ref().map(|known| known.list(key, is_put));
-        let mut order = Vec::with_capacity(others.len());
+        let mut order = Candidates::with_capacity(others.len());
         for &owner in list.map_or(&[][..], PreferenceList::primaries) {
             order.extend(self.addresses.of(owner));
         }
@@ -220,7 +231,7 @@ impl Routing {
         self.refreshes += 1;
         if self.known.as_ref().is_none_or(|known| !membership.view().is_before(&known.view)) {
             self.known = Some(Known::new(membership.clone()));
-            self.addresses = Arc::new(Addresses::told_by(node, status));
+            self.addresses = shared(Addresses::told_by(node, status));
         }
     }
 

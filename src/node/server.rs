@@ -24,6 +24,7 @@ use dynamo_shell::wire::codec::Datagram;
 use mio::{Events, Interest, Poll, Token, Waker};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::SeedableRng as _;
+use std::cmp::Reverse;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -364,12 +365,16 @@ impl Driver for Server {
         self.clock.now()
     }
 
-    /// Also sends the other datagrams that are ready, so that they share system calls.
+    /// Also sends the other datagrams that are ready. Those for one receiver then share system calls.
+    /// Members come first, because one of their datagrams carries the work of many clients.
     fn send(&mut self, first: Datagram) {
-        let mut next = Some(first);
-        while let Some(datagram) = next {
+        let mut ready = vec![first];
+        ready.extend(std::iter::from_fn(|| self.shell.next_datagram()));
+        ready.sort_by_cached_key(|Datagram { to, .. }| {
+            Reverse(self.shell.trusts(*to).then_some(*to))
+        });
+        for datagram in ready {
             self.socket.queue(datagram, &mut self.shell);
-            next = self.shell.next_datagram();
         }
         self.socket.flush(self.shell.counters_mut());
     }

@@ -39,8 +39,9 @@ impl Socket {
     /// Opens the socket of a node, as `config` describes it.
     pub(super) fn listen(config: &NodeConfig) -> std::result::Result<Socket, NodeError> {
         let listen = config.listen()?;
-        let batches =
+        let mut batches =
             BatchSocket::bind(listen).map_err(|error| NodeError::Listen(listen, error))?;
+        batches.receive_batches();
         let mut wildcard = None;
         if listen.ip().is_unspecified() {
             batches.report_called_addresses()?;

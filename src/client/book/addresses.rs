@@ -9,7 +9,7 @@ use dynamo_shell::addresses::of_layouts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
     /// A member has two addresses while a change moves it, and none if the node cannot find it.
     members: BTreeMap<NodeId, BTreeSet<SocketAddr>>,

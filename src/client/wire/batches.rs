@@ -7,6 +7,7 @@
 //! The socket does not forbid IP fragmentation, as QUIC libraries do: a sealed datagram exceeds the
 //! MTU of 1,280 bytes that many tunnels have.
 
+use super::codec::MAX_DATAGRAM_BYTES;
 use super::seal::MAX_SEALED_BYTES;
 use super::socket::{Received, Socket, count_failure};
 use dynamo_shell::counters::Counters;
@@ -33,7 +34,10 @@ const INBOX_BYTES: usize = 1 << 16;
 #[derive(Debug)]
 pub struct BatchSocket {
     pub plain: Socket,
-    inbox: Inbox,
+    /// `None` while the socket reads single datagrams, which is cheaper for small requests.
+    inbox: Option<Inbox>,
+    /// The number of datagrams of full length that it has read so.
+    pieces: usize,
     outbox: Outbox,
     max_datagrams: usize,
 }
@@ -64,15 +68,19 @@ struct Outbox {
 impl BatchSocket {
     pub fn bind(address: SocketAddr) -> Result<BatchSocket> {
         let plain = Socket::bind(address)?;
-        let max_datagrams = if enable_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
-        let (bytes, control) = (vec![0; INBOX_BYTES], nix::cmsg_space!(in6_pktinfo, i32));
-        let inbox = Inbox { bytes, control, unread: 0..0, stride: 0, from: address, local: None };
+        let max_datagrams = if cuts_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
         let outbox = Outbox { bytes: Vec::new(), count: 0, stride: 0, to: address, source: None };
-        Ok(BatchSocket { plain, inbox, outbox, max_datagrams })
+        Ok(BatchSocket { plain, inbox: None, pieces: 0, outbox, max_datagrams })
+    }
+
+    /// Reads in batches from now on. The socket does so by itself once large frames arrive.
+    pub fn receive_batches(&mut self) {
+        self.inbox.get_or_insert_with(|| Inbox::of(&self.plain.udp));
     }
 
     /// Makes the kernel report the address for [`BatchSocket::called_address`].
-    pub fn report_called_addresses(&self) -> Result<()> {
+    pub fn report_called_addresses(&mut self) -> Result<()> {
+        self.receive_batches();
         let udp = &self.plain.udp;
         if udp.local_addr()?.is_ipv6() {
             Ok(setsockopt(udp, sockopt::Ipv6RecvPacketInfo, &true)?)
@@ -83,18 +91,25 @@ impl BatchSocket {
 
     /// The local address at which the last datagram arrived, in the socket's address family.
     pub fn called_address(&self) -> Option<IpAddr> {
-        self.inbox.local
+        self.inbox.as_ref()?.local
     }
 
     /// Whether datagrams wait that `poll` does not report.
     pub(crate) fn has_unread(&self) -> bool {
-        !self.inbox.unread.is_empty()
+        self.inbox.as_ref().is_some_and(|inbox| !inbox.unread.is_empty())
     }
 
     /// Puts the next datagram into the buffer of `plain`.
     pub fn receive(&mut self) -> Result<Received> {
+        let Some(inbox) = &mut self.inbox else {
+            let received = self.plain.receive()?;
+            self.pieces += usize::from(matches!(received, Received::From(_, MAX_DATAGRAM_BYTES..)));
+            if self.pieces == MAX_DATAGRAMS {
+                self.receive_batches();
+            }
+            return Ok(received);
+        };
         self.plain.receive_with(|udp, buffer| {
-            let inbox = &mut self.inbox;
             if inbox.unread.is_empty() {
                 inbox.read(udp)?;
             }
@@ -148,6 +163,16 @@ impl BatchSocket {
 }
 
 impl Inbox {
+    #[cfg_attr(not(target_os = "linux"), expect(unused_variables))]
+    fn of(udp: &UdpSocket) -> Inbox {
+        #[cfg(target_os = "linux")]
+        if let Err(error) = setsockopt(udp, sockopt::UdpGroSegment, &true) {
+            tracing::debug!("the socket reads one datagram at a time: {error}");
+        }
+        let (bytes, control) = (vec![0; INBOX_BYTES], nix::cmsg_space!(in6_pktinfo, i32));
+        Inbox { bytes, control, unread: 0..0, stride: 0, from: ([0; 4], 0).into(), local: None }
+    }
+
     fn read(&mut self, udp: &UdpSocket) -> Result<()> {
         let (mut parts, control) =
             ([IoSliceMut::new(&mut self.bytes)], Some(&mut self.control[..]));
@@ -215,10 +240,7 @@ impl Outbox {
 
 /// Returns whether the kernel cuts batches. An old kernel would send a batch as one long datagram.
 #[cfg(target_os = "linux")]
-fn enable_batches(udp: &UdpSocket) -> bool {
-    if let Err(error) = setsockopt(udp, sockopt::UdpGroSegment, &true) {
-        tracing::debug!("the socket reads one datagram at a time: {error}");
-    }
+fn cuts_batches(udp: &UdpSocket) -> bool {
     nix::sys::socket::getsockopt(udp, sockopt::UdpGsoSegment).is_ok()
 }
 
@@ -228,7 +250,7 @@ fn cut_into(stride: &u16) -> Option<ControlMessage<'_>> {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn enable_batches(_: &UdpSocket) -> bool {
+fn cuts_batches(_: &UdpSocket) -> bool {
     false
 }
 
@@ -243,14 +265,16 @@ mod tests {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
     fn bind(address: &str) -> BatchSocket {
-        BatchSocket::bind(address.parse().unwrap()).unwrap()
+        let mut socket = BatchSocket::bind(address.parse().unwrap()).unwrap();
+        socket.receive_batches();
+        socket
     }
 
     /// Sends datagrams of these lengths, and checks that they arrive unchanged. Returns their sender,
     /// and whether any came in a batch.
     fn carry(
         mut sender: BatchSocket,
-        mut receiver: BatchSocket,
+        receiver: &mut BatchSocket,
         source: Option<IpAddr>,
         lengths: &[usize],
     ) -> (SocketAddr, bool) {
@@ -284,8 +308,18 @@ mod tests {
         for address in ["127.0.0.1:0", if has_ipv6 { "[::1]:0" } else { "127.0.0.1:0" }] {
             let sender = bind(address);
             let can_batch = sender.max_datagrams > 1;
-            assert_eq!(carry(sender, bind(address), None, &lengths).1, can_batch);
+            assert_eq!(carry(sender, &mut bind(address), None, &lengths).1, can_batch);
         }
+    }
+
+    #[test]
+    fn a_socket_reads_batches_once_large_frames_have_arrived() {
+        let mut receiver = BatchSocket::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let can_batch = receiver.max_datagrams > 1;
+        let are_batches = [20, MAX_DATAGRAM_BYTES, 20].map(|length| {
+            carry(bind("127.0.0.1:0"), &mut receiver, None, &[length; MAX_DATAGRAMS]).1
+        });
+        assert_eq!(are_batches, [false, false, can_batch]);
     }
 
     #[cfg(target_os = "linux")]
@@ -293,15 +327,15 @@ mod tests {
     fn a_refused_batch_leaves_datagram_by_datagram() {
         // No kernel takes this many datagrams in one call.
         let sender = BatchSocket { max_datagrams: 200, ..bind("127.0.0.1:0") };
-        assert!(!carry(sender, bind("127.0.0.1:0"), None, &[20; 200]).1);
+        assert!(!carry(sender, &mut bind("127.0.0.1:0"), None, &[20; 200]).1);
     }
 
     #[cfg(target_os = "linux")]
     #[test]
     fn a_batch_has_the_chosen_source_if_the_machine_has_that_address() {
         for (source, seen) in [([127, 0, 0, 2], [127, 0, 0, 2]), ([192, 0, 2, 1], [127, 0, 0, 1])] {
-            let (sender, receiver) = (bind("0.0.0.0:0"), bind("127.0.0.1:0"));
-            let (from, _) = carry(sender, receiver, Some(source.into()), &[1200; 3]);
+            let (sender, mut receiver) = (bind("0.0.0.0:0"), bind("127.0.0.1:0"));
+            let (from, _) = carry(sender, &mut receiver, Some(source.into()), &[1200; 3]);
             assert_eq!(from.ip(), IpAddr::from(seen));
         }
     }

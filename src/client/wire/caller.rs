@@ -13,6 +13,7 @@ use dynamo_shell::internal::{self, Notice, PutBody};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
+use smallvec::SmallVec;
 use std::collections::VecDeque;
 use std::io::{Error, Result};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -300,7 +301,7 @@ impl Caller {
         }
         let left = work.min(deadline).saturating_duration_since(system::now());
         let sockets = self.sockets.iter().map(|(_, it)| PollFd::new(&it.plain.udp, PollFlags::IN));
-        match poll(&mut Vec::from_iter(sockets), left.try_into().ok().as_ref()) {
+        match poll(&mut SmallVec::<[_; 2]>::from_iter(sockets), left.try_into().ok().as_ref()) {
             Ok(_) | Err(Errno::INTR) => Ok(()),
             Err(error) => Err(error.into()),
         }

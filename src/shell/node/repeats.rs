@@ -53,7 +53,8 @@ pub(super) struct Repeats {
 /// The messages to one peer that have no answer yet.
 #[derive(Debug)]
 struct Link {
-    unanswered: BTreeMap<RequestId, Sent>,
+    /// Boxed, because each answer moves the entries behind its own.
+    unanswered: BTreeMap<RequestId, Box<Sent>>,
     round_trip: RoundTrip,
     /// When to look for late messages next.
     due: Duration,
@@ -127,7 +128,7 @@ impl Repeats {
             let late = now + link.round_trip.backoff(link.pings).min(self.interval);
             link.due = if link.unanswered.is_empty() { late } else { late.min(link.due) };
             let sent = Sent { frame, is_small: None, first: now, last: now, left: now, repeats: 0 };
-            link.unanswered.insert(id, sent);
+            link.unanswered.insert(id, Box::new(sent));
         }
     }
 
