@@ -17,10 +17,13 @@ use nix::sys::socket::{
     ControlMessage, ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, sendmsg, setsockopt,
     sockopt,
 };
+use rustix::net::{RecvFlags, SendFlags, recvfrom, sendto};
+use socket2::SockRef;
 use std::io::{ErrorKind, IoSlice, IoSliceMut, Result};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::os::fd::AsRawFd as _;
+use std::time::Duration;
 
 /// The most datagrams of one outgoing batch. Linux takes 64, and 65,507 bytes.
 const MAX_DATAGRAMS: usize = 48;
@@ -30,7 +33,10 @@ const _: () = assert!(MAX_DATAGRAMS * MAX_SEALED_BYTES <= 65_507);
 /// The kernel joins at most this many bytes.
 const INBOX_BYTES: usize = 1 << 16;
 
-/// A [`Socket`] with a batch in each direction. Do not read from `plain`: it would cut batches off.
+/// About the longest wait of [`BatchSocket::await_briefly`]. The kernel rounds its timeout up to a tick.
+pub(super) const BRIEF_WAIT: Duration = Duration::from_millis(10);
+
+/// A [`Socket`] with a batch in each direction. Do not read from `plain`: it would block, and cut batches off.
 #[derive(Debug)]
 pub struct BatchSocket {
     pub plain: Socket,
@@ -68,6 +74,9 @@ struct Outbox {
 impl BatchSocket {
     pub fn bind(address: SocketAddr) -> Result<BatchSocket> {
         let plain = Socket::bind(address)?;
+        // Each call says whether it may block.
+        SockRef::from(&plain.udp).set_nonblocking(false)?;
+        SockRef::from(&plain.udp).set_read_timeout(Some(BRIEF_WAIT / 2))?;
         let max_datagrams = if cuts_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
         let outbox = Outbox { bytes: Vec::new(), count: 0, stride: 0, to: address, source: None };
         Ok(BatchSocket { plain, inbox: None, pieces: 0, outbox, max_datagrams })
@@ -101,8 +110,20 @@ impl BatchSocket {
 
     /// Puts the next datagram into the buffer of `plain`.
     pub fn receive(&mut self) -> Result<Received> {
+        self.read(RecvFlags::DONTWAIT)
+    }
+
+    /// Like [`BatchSocket::receive`], but waits for a datagram. This saves the call of `poll`.
+    pub(super) fn await_briefly(&mut self) -> Result<Received> {
+        self.read(RecvFlags::empty())
+    }
+
+    fn read(&mut self, flags: RecvFlags) -> Result<Received> {
         let Some(inbox) = &mut self.inbox else {
-            let received = self.plain.receive()?;
+            let received = self.plain.receive_with(|udp, buffer| {
+                let (length, _, from) = recvfrom(udp, buffer, flags)?;
+                Ok((length, from.ok_or(ErrorKind::Interrupted)?.try_into()?))
+            })?;
             self.pieces += usize::from(matches!(received, Received::From(_, MAX_DATAGRAM_BYTES..)));
             if self.pieces == MAX_DATAGRAMS {
                 self.receive_batches();
@@ -111,7 +132,7 @@ impl BatchSocket {
         };
         self.plain.receive_with(|udp, buffer| {
             if inbox.unread.is_empty() {
-                inbox.read(udp)?;
+                inbox.read(udp, MsgFlags::from_bits_retain(flags.bits().cast_signed()))?;
             }
             let (start, length) = (inbox.unread.start, inbox.stride.min(inbox.unread.len()));
             inbox.unread.start += length;
@@ -173,11 +194,10 @@ impl Inbox {
         Inbox { bytes, control, unread: 0..0, stride: 0, from: ([0; 4], 0).into(), local: None }
     }
 
-    fn read(&mut self, udp: &UdpSocket) -> Result<()> {
+    fn read(&mut self, udp: &UdpSocket, flags: MsgFlags) -> Result<()> {
         let (mut parts, control) =
             ([IoSliceMut::new(&mut self.bytes)], Some(&mut self.control[..]));
-        let got =
-            recvmsg::<SockaddrStorage>(udp.as_raw_fd(), &mut parts, control, MsgFlags::empty())?;
+        let got = recvmsg::<SockaddrStorage>(udp.as_raw_fd(), &mut parts, control, flags)?;
         let v4 = got.address.and_then(|from| Some(SocketAddr::from(*from.as_sockaddr_in()?)));
         let v6 = || got.address.and_then(|from| Some(SocketAddr::from(*from.as_sockaddr_in6()?)));
         self.from = v4.or_else(v6).ok_or(ErrorKind::Interrupted)?;
@@ -231,10 +251,10 @@ impl Outbox {
         let cut = if bytes.len() > self.stride { cut_into(&stride) } else { None };
         let control = Vec::from_iter(source.into_iter().chain(cut));
         if control.is_empty() {
-            return udp.send_to(bytes, self.to);
+            return Ok(sendto(udp, bytes, SendFlags::DONTWAIT, &self.to)?);
         }
         let (parts, to) = ([IoSlice::new(bytes)], SockaddrStorage::from(self.to));
-        Ok(sendmsg(udp.as_raw_fd(), &parts, &control, MsgFlags::empty(), Some(&to))?)
+        Ok(sendmsg(udp.as_raw_fd(), &parts, &control, MsgFlags::MSG_DONTWAIT, Some(&to))?)
     }
 }
 

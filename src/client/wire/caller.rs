@@ -1,6 +1,6 @@
 //! The sockets of a client: sends requests to nodes, and waits for the answers.
 
-use super::batches::BatchSocket;
+use super::batches::{BRIEF_WAIT, BatchSocket};
 use super::codec::{Frame, Refused};
 use super::seal::{Seal, Secrets};
 use super::socket::Received;
@@ -261,10 +261,12 @@ impl Caller {
             if let Some(found) = self.frames.pop_front() {
                 return Ok(Some(found));
             }
-            if std::mem::take(&mut self.has_just_sent) {
+            let has_just_sent = std::mem::take(&mut self.has_just_sent);
+            let blocks = has_just_sent && self.may_block(deadline);
+            if has_just_sent && !blocks {
                 self.sleep(deadline)?;
             }
-            let received = self.read()?;
+            let received = self.read(blocks)?;
             if let Received::From(..) = received {
                 // Acknowledge the frame before returning it. The program may exit right after it
                 // has the frame, and the sender would then never get the acknowledgement.
@@ -278,6 +280,9 @@ impl Caller {
                 if read_late < MAX_READ_LATE {
                     continue;
                 }
+            } else if blocks {
+                // A pause of this process may have ended the wait, and the answer may be there by now.
+                continue;
             }
             self.flush();
             if system::now() >= deadline {
@@ -287,6 +292,13 @@ impl Caller {
                 self.sleep(deadline)?;
             }
         }
+    }
+
+    /// Whether the caller has nothing else to watch during [`BatchSocket::await_briefly`].
+    fn may_block(&self, deadline: Instant) -> bool {
+        self.sockets.len() == 1
+            && self.endpoint.next_deadline().is_none()
+            && system::now() + BRIEF_WAIT <= deadline
     }
 
     /// Blocks until a socket has a datagram, the endpoint has work, or `deadline`.
@@ -308,7 +320,7 @@ impl Caller {
     }
 
     /// Reads from the first socket that has a datagram, and keeps the frames that it completes.
-    fn read(&mut self) -> Result<Received> {
+    fn read(&mut self, blocks: bool) -> Result<Received> {
         let Caller { endpoint, sockets, simulated, started, frames, notices, .. } = self;
         let mut unpack = |from, datagram: &[u8]| {
             for frame in endpoint.receive(from, datagram, system::now() - *started) {
@@ -325,7 +337,8 @@ impl Caller {
             return Ok(arrived.map_or(Received::Drained, |(from, bytes)| unpack(from, &bytes)));
         }
         for (_, socket) in sockets {
-            match socket.receive()? {
+            let received = if blocks { socket.await_briefly() } else { socket.receive() };
+            match received? {
                 Received::Drained => {}
                 Received::Nothing => return Ok(Received::Nothing),
                 Received::From(from, length) => {
@@ -388,6 +401,22 @@ mod tests {
         let mut caller = Caller::towards(nobody).unwrap();
         assert_eq!(caller.ping(nobody, Duration::from_millis(1)).unwrap(), None);
         assert_eq!(caller.endpoint.counters.get("send-failed"), 1);
+    }
+
+    #[test]
+    fn an_answer_counts_although_it_comes_after_the_brief_wait() {
+        let mut node = Caller::bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let (address, timeout) = (node.address().unwrap(), Duration::from_secs(20));
+        std::thread::spawn(move || {
+            let Ok(Some((from, Frame::Ping { nonce }))) = node.receive(system::now() + timeout)
+            else {
+                return;
+            };
+            std::thread::sleep(5 * BRIEF_WAIT);
+            node.send(from, &Frame::Pong { nonce, node: NodeId(7), clock_ms: 1 }).unwrap();
+        });
+        let pong = Caller::towards(address).unwrap().ping(address, timeout).unwrap();
+        assert_eq!(pong, Some((NodeId(7), 1)));
     }
 
     #[test]
