@@ -156,7 +156,8 @@ fn no_mutated_checkpoint_or_journal_makes_its_reader_panic() {
         let read = |file| (fs::read(&file).unwrap(), file);
         let mut samples = Vec::from_iter(files(&folder.join(name)).into_iter().map(read));
         samples.retain(|(bytes, _)| bytes.len() > 8);
-        for seed in seeds(10, 500) {
+        // These seeds have found a time beyond the year 9999, and an unknown property.
+        for seed in seeds(10, 500).chain([19, 79]) {
             files(&folder.join(name)).iter().for_each(|file| fs::remove_file(file).unwrap());
             samples.iter().for_each(|(bytes, file)| fs::write(file, bytes).unwrap());
             let mut mutator = Mutator::new(seed);

@@ -1,7 +1,7 @@
 //! The file interface that a log uses, with a real or a simulated disk behind it.
 
 use std::collections::BTreeMap;
-use std::io::Result;
+use std::io::{Error, Result};
 
 /// The size of a disk page, the unit in which a read succeeds or fails.
 const PAGE_BYTES: usize = 4096;
@@ -59,7 +59,10 @@ pub(super) fn read_file<F: Files + ?Sized>(
         futile_rounds += usize::from(unread.len() == before);
     }
     if pages > 1 && unread.len() == pages {
-        return Err(error);
+        let what = format!(
+            "no page of log file {number} can be read ({error}); if that lasts, move the file away"
+        );
+        return Err(Error::new(error.kind(), what));
     }
     let is_whole = unread.is_empty();
     Ok((bytes, is_whole))

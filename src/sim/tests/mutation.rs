@@ -32,8 +32,7 @@ fn some_datagrams(mutator: &mut Mutator, datagram: &mut Vec<u8>) {
     }
 }
 
-/// Returns whether the node has noticed the damage.
-fn recovers_from(seed: u64, part: LogPart) -> bool {
+fn recovers_from(seed: u64, part: LogPart) {
     let outcome = run(seed, MutationTarget::Log, |mutator, file| mutator.log(file, part));
     let is_noticed = outcome.counts["damaged-records"] > 0;
     if is_noticed || part != LogPart::OtherRecord {
@@ -44,7 +43,12 @@ fn recovers_from(seed: u64, part: LogPart) -> bool {
             assert_eq!(outcome.violations.get(&property), None, "seed {seed}, {part:?}");
         }
     }
-    is_noticed
+}
+
+/// This seed makes an object ill-formed. Peers refuse it, so its holder must notice it too.
+#[test]
+fn an_ill_formed_object_does_not_keep_the_replicas_apart() {
+    recovers_from(38, LogPart::Object);
 }
 
 #[test]
