@@ -196,8 +196,9 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
     let wider = |extra: Extra| {
         let mut wider = scenario.clone();
         extra.add_to(&mut wider).ok().filter(|()| holds && ClusterModel::new(&wider).is_ok())?;
-        let is_large = Abstraction::refusal(&wider).is_some() || report.unique() > SMALL_STATES;
-        let flags = if is_large && !args.quick { narrowing(&wider).0 } else { bound.into() };
+        let is_concrete = Abstraction::refusal(&wider).is_some() || args.search.has_actors();
+        let is_large = (is_concrete || report.unique() > SMALL_STATES) && !args.quick;
+        let flags = if is_large { narrowing(&wider, is_concrete).0 } else { String::new() };
         Some(commands::by_default_and(&format!("--with {}{flags}", extra.name())))
     };
     let mut lines = match (is_calm, is_from_flags) {
@@ -220,17 +221,18 @@ pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<S
 }
 
 /// The flags that most often make `scenario` small enough, each after a space, and the runs that they leave.
-/// One of them alone ends far fewer checks.
-fn narrowing(scenario: &Scenario) -> (String, String) {
+/// Without `needs_bound`, fixed contacts are enough: the abstraction is then faster than a bounded search.
+fn narrowing(scenario: &Scenario, needs_bound: bool) -> (String, String) {
     let mut ways = Vec::new();
-    if scenario.parts().contains(&Part::Feature(Feature::AnyContact)) {
+    let has_free_contacts = scenario.parts().contains(&Part::Feature(Feature::AnyContact));
+    if has_free_contacts {
         ways.push((" --without any-contact", "fixed nodes for the clients"));
     }
     let has_placements = has_changes(scenario) || scenario.keys().len() > 1;
     if has_placements && !scenario.pins_keys() && !is_calm(&scenario.faults) {
         ways.push((" --with keys=pinned", "one placement"));
     }
-    if scenario.delays() != Some(1) {
+    if scenario.delays().map_or(needs_bound || !has_free_contacts, |delays| delays > 1) {
         ways.push((" --delays 1", "up to 1 delay"));
     }
     (ways.iter().map(|way| way.0).collect(), listed(ways.iter().map(|way| way.1), " and "))
@@ -250,7 +252,7 @@ fn to_an_end(args: &CheckArgs, report: &Report) -> Vec<String> {
     if is_stuck_within_bound(report) {
         return ways;
     }
-    let (flags, runs) = narrowing(report.model.scenario());
+    let (flags, runs) = narrowing(report.model.scenario(), true);
     if !flags.is_empty() {
         let lead = paragraph("", &format!("For a verdict on only the runs with {runs}:"));
         ways.push(format!("{lead}\n  {}", commands::unlimited_and(flags.trim_start())));

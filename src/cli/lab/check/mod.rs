@@ -416,3 +416,18 @@ impl CheckArgs {
         Ok(scenarios)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_quick_check_has_a_time_limit_unless_it_has_another_limit() {
+        let time = |quick, timeout, max_states| {
+            CheckArgs { quick, timeout, max_states, ..CheckArgs::default() }.limits(1, 1).time
+        };
+        assert_eq!(time(true, None, None), Some(QUICK_TIME));
+        assert_eq!(time(true, Some(Duration::MAX), None), Some(Duration::MAX));
+        assert_eq!((time(true, None, Some(9)), time(false, None, None)), (None, None));
+    }
+}

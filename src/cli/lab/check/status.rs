@@ -164,7 +164,8 @@ impl Status<'_> {
         if let Some(command) = commands::smaller_for_actors(self.args, &self.named.scenario) {
             lines.extend(self.once(format!("A smaller check: {command}")));
         } else if let Some(command) = commands::quick(self.args) {
-            lines.extend(self.once(format!("This ends within 30 s: {command}")));
+            let subject = if self.is_alone { "This" } else { "Each scenario" };
+            lines.extend(self.once(format!("{subject} ends within 30 s: {command}")));
         }
         Vec::from_iter(lines.iter().map(|line| format!("{stamp} {line}"))).join("\n")
     }
