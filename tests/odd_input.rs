@@ -124,7 +124,8 @@ fn deep_edn_and_growing_definitions_are_refused() {
         refusal(&with_file(&history, "audit --history f.toml"));
     }
     let chain = (0..40).map(|at| format!("relation p{} = p{at} & p{at}\n", at + 1));
-    let error = dynamo_proofs::Model::parse(&format!("relation p0\n{}", String::from_iter(chain)));
+    let error =
+        dynamo_proofs::Model::parse(&format!("relation p0 # note\r{}", String::from_iter(chain)));
     assert!(error.unwrap_err().to_string().contains("more than 100000 terms"));
 }
 

@@ -31,7 +31,7 @@ pub(super) struct Tokens<'a> {
 impl<'a> Tokens<'a> {
     pub(super) fn new(text: &'a str) -> Parsed<Tokens<'a>> {
         let (mut rest, mut comment) = (Vec::new(), Vec::new());
-        for (line, text) in (1..).zip(text.lines()) {
+        for (line, text) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
             let (code, remark) = text.split_once('#').unwrap_or((text, ""));
             let mut code = code.trim();
             match remark.strip_prefix(' ') {
