@@ -33,10 +33,10 @@ const _: () = assert!(MAX_DATAGRAMS * MAX_SEALED_BYTES <= 65_507);
 /// The kernel joins at most this many bytes.
 const INBOX_BYTES: usize = 1 << 16;
 
-/// About the longest wait of [`BatchSocket::await_briefly`]. The kernel rounds its timeout up to a tick.
-pub(super) const BRIEF_WAIT: Duration = Duration::from_millis(10);
+/// The least time for [`BatchSocket::receive_within`]. The kernel rounds a read's timeout up to a tick.
+pub(super) const MIN_WAIT: Duration = Duration::from_millis(10);
 
-/// A [`Socket`] with a batch in each direction. Do not read from `plain`: it would block, and cut batches off.
+/// A [`Socket`] with a batch in each direction. Do not read from `plain`: it could block, and cut batches off.
 #[derive(Debug)]
 pub struct BatchSocket {
     pub plain: Socket,
@@ -46,6 +46,7 @@ pub struct BatchSocket {
     pieces: usize,
     outbox: Outbox,
     max_datagrams: usize,
+    read_timeout: Duration,
 }
 
 /// The datagrams that the last call has read. They have one sender.
@@ -74,12 +75,16 @@ struct Outbox {
 impl BatchSocket {
     pub fn bind(address: SocketAddr) -> Result<BatchSocket> {
         let plain = Socket::bind(address)?;
-        // Each call says whether it may block.
-        SockRef::from(&plain.udp).set_nonblocking(false)?;
-        SockRef::from(&plain.udp).set_read_timeout(Some(BRIEF_WAIT / 2))?;
         let max_datagrams = if cuts_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
         let outbox = Outbox { bytes: Vec::new(), count: 0, stride: 0, to: address, source: None };
-        Ok(BatchSocket { plain, inbox: None, pieces: 0, outbox, max_datagrams })
+        Ok(BatchSocket {
+            plain,
+            inbox: None,
+            pieces: 0,
+            outbox,
+            max_datagrams,
+            read_timeout: Duration::ZERO,
+        })
     }
 
     /// Reads in batches from now on. The socket does so by itself once large frames arrive.
@@ -113,8 +118,18 @@ impl BatchSocket {
         self.read(RecvFlags::DONTWAIT)
     }
 
-    /// Like [`BatchSocket::receive`], but waits for a datagram. This saves the call of `poll`.
-    pub(super) fn await_briefly(&mut self) -> Result<Received> {
+    /// Like [`BatchSocket::receive`], but waits for most of `time`. This saves the call of `poll`.
+    pub(super) fn receive_within(&mut self, time: Duration) -> Result<Received> {
+        let wanted = time * 3 / 4;
+        if self.read_timeout.abs_diff(wanted) > time / 8 {
+            let socket = SockRef::from(&self.plain.udp);
+            socket.set_read_timeout(Some(wanted))?;
+            // All other calls pass `MSG_DONTWAIT`.
+            if self.read_timeout.is_zero() {
+                socket.set_nonblocking(false)?;
+            }
+            self.read_timeout = wanted;
+        }
         self.read(RecvFlags::empty())
     }
 

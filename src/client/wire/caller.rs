@@ -1,6 +1,6 @@
 //! The sockets of a client: sends requests to nodes, and waits for the answers.
 
-use super::batches::{BRIEF_WAIT, BatchSocket};
+use super::batches::{BatchSocket, MIN_WAIT};
 use super::codec::{Frame, Refused};
 use super::seal::{Seal, Secrets};
 use super::socket::Received;
@@ -261,12 +261,14 @@ impl Caller {
             if let Some(found) = self.frames.pop_front() {
                 return Ok(Some(found));
             }
-            let has_just_sent = std::mem::take(&mut self.has_just_sent);
-            let blocks = has_just_sent && self.may_block(deadline);
-            if has_just_sent && !blocks {
-                self.sleep(deadline)?;
+            let mut wait = None;
+            if std::mem::take(&mut self.has_just_sent) {
+                wait = self.time_to_block(deadline);
+                if wait.is_none() {
+                    self.sleep(deadline)?;
+                }
             }
-            let received = self.read(blocks)?;
+            let received = self.read(wait)?;
             if let Received::From(..) = received {
                 // Acknowledge the frame before returning it. The program may exit right after it
                 // has the frame, and the sender would then never get the acknowledgement.
@@ -280,7 +282,7 @@ impl Caller {
                 if read_late < MAX_READ_LATE {
                     continue;
                 }
-            } else if blocks {
+            } else if wait.is_some() {
                 // A pause of this process may have ended the wait, and the answer may be there by now.
                 continue;
             }
@@ -294,11 +296,11 @@ impl Caller {
         }
     }
 
-    /// Whether the caller has nothing else to watch during [`BatchSocket::await_briefly`].
-    fn may_block(&self, deadline: Instant) -> bool {
-        self.sockets.len() == 1
-            && self.endpoint.next_deadline().is_none()
-            && system::now() + BRIEF_WAIT <= deadline
+    /// How long a read may block. `None` if the caller must watch more than one socket, or a timer.
+    fn time_to_block(&self, deadline: Instant) -> Option<Duration> {
+        let left = deadline.saturating_duration_since(system::now());
+        let is_idle = self.sockets.len() == 1 && self.endpoint.next_deadline().is_none();
+        (is_idle && left >= MIN_WAIT).then_some(left)
     }
 
     /// Blocks until a socket has a datagram, the endpoint has work, or `deadline`.
@@ -320,7 +322,7 @@ impl Caller {
     }
 
     /// Reads from the first socket that has a datagram, and keeps the frames that it completes.
-    fn read(&mut self, blocks: bool) -> Result<Received> {
+    fn read(&mut self, wait: Option<Duration>) -> Result<Received> {
         let Caller { endpoint, sockets, simulated, started, frames, notices, .. } = self;
         let mut unpack = |from, datagram: &[u8]| {
             for frame in endpoint.receive(from, datagram, system::now() - *started) {
@@ -337,7 +339,10 @@ impl Caller {
             return Ok(arrived.map_or(Received::Drained, |(from, bytes)| unpack(from, &bytes)));
         }
         for (_, socket) in sockets {
-            let received = if blocks { socket.await_briefly() } else { socket.receive() };
+            let received = match wait {
+                Some(time) => socket.receive_within(time),
+                None => socket.receive(),
+            };
             match received? {
                 Received::Drained => {}
                 Received::Nothing => return Ok(Received::Nothing),
@@ -404,19 +409,13 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_although_it_comes_after_the_brief_wait() {
-        let mut node = Caller::bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
-        let (address, timeout) = (node.address().unwrap(), Duration::from_secs(20));
-        std::thread::spawn(move || {
-            let Ok(Some((from, Frame::Ping { nonce }))) = node.receive(system::now() + timeout)
-            else {
-                return;
-            };
-            std::thread::sleep(5 * BRIEF_WAIT);
-            node.send(from, &Frame::Pong { nonce, node: NodeId(7), clock_ms: 1 }).unwrap();
-        });
-        let pong = Caller::towards(address).unwrap().ping(address, timeout).unwrap();
-        assert_eq!(pong, Some((NodeId(7), 1)));
+    fn a_blocking_read_ends_and_leaves_later_reads_nonblocking() {
+        let silent = Caller::bind((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        let mut caller = Caller::towards(silent.address().unwrap()).unwrap();
+        assert_eq!(caller.ping(silent.address().unwrap(), 5 * MIN_WAIT).unwrap(), None);
+        caller.send(caller.address().unwrap(), &Frame::Ping { nonce: 1 }).unwrap();
+        assert!(caller.receive(system::now() + Duration::from_secs(3600)).unwrap().is_some());
+        assert!(caller.receive(system::now()).unwrap().is_none());
     }
 
     #[test]
