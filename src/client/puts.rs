@@ -183,7 +183,7 @@ impl Client {
     ) -> io::Result<Batch<Share>> {
         let mut left =
             Batch::from_iter((0..puts.len()).filter(|place| can_move(&outcomes[*place])));
-        let mut shares = Batch::new();
+        let mut shares = Batch::<Share>::new();
         while let Some(&first) = left.first() {
             let mut nodes = self.candidates(&puts[first].key, true)?;
             let has_choice = nodes.len() > 1;
@@ -209,6 +209,10 @@ impl Client {
             if self.is_too_old(node, true)? {
                 places.iter().for_each(|place| refuse([&mut outcomes[*place]], Refusal::NoLevels));
                 left.extend(places);
+            } else if let Some(share) = shares.iter_mut().find(|share| share.node == node) {
+                // A second watch of one node would get no pongs, and so never repeat its puts.
+                share.places.extend(places);
+                share.has_choice &= has_choice;
             } else {
                 let addressee = *self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
                 shares.push(Share { node, addressee, places, has_choice });

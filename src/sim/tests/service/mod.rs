@@ -27,7 +27,8 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 #[test]
 fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
-    for seed in seeds(24) {
+    // With the last seed, the first pings to both healthy owners of a key are lost.
+    for seed in seeds(24).chain([987]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
             wrong.push(format!("seed {seed}: {findings:?}"));
@@ -93,6 +94,26 @@ fn a_client_that_reaches_only_one_node_lets_it_forward() {
     };
     assert!(slowest(0..100) < SECOND * 3 / 10);
     assert!(slowest(100..200) < SECOND / 50);
+}
+
+/// The node owns some keys of each batch, and forwards the others.
+#[test]
+fn all_lost_puts_of_a_batch_are_repeated_to_the_only_node_within_reach() {
+    let story = Story::new(0, 5);
+    story.network().entrance = Some(0);
+    story.network().loss_per_mille = 20;
+    let mut client = story.client(0);
+    for batch in 0..100 {
+        let puts = [0, 1, 2, 3].map(|number| dynamo_client::Put {
+            key: format!("{batch}-{number}").as_str().into(),
+            value: Some("new".into()),
+            context: None,
+            after: Vec::new(),
+        });
+        for (_, result) in client.put_all(&puts.each_ref()) {
+            assert!(result.is_ok(), "batch {batch}: {result:?}");
+        }
+    }
 }
 
 #[test]
