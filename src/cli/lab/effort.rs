@@ -8,7 +8,7 @@ use std::time::Duration;
 
 #[derive(clap::Args)]
 pub(super) struct Effort {
-    /// End after a fixed effort, with all that is known by then
+    /// End after a fixed effort, or after 25 s unless --timeout or --max-states is given
     #[arg(long)]
     pub(super) quick: bool,
     /// Stop the search after about this many states
@@ -26,6 +26,12 @@ impl Effort {
     pub(super) fn limits(&self, time: Option<Duration>) -> Limits {
         let process =
             self.max_memory.map(ProcessMemory::limited_to).or_else(ProcessMemory::by_default);
+        let time = time.or(quick_time(self.quick, self.max_states));
         Limits { states: self.max_states, time, process, threads: self.threads, ..interruptible() }
     }
+}
+
+/// The time limit of `--quick`. The cost of a state varies a hundredfold, so a fixed effort alone can take minutes.
+pub(super) fn quick_time(is_quick: bool, max_states: Option<u64>) -> Option<Duration> {
+    (is_quick && max_states.is_none()).then_some(Duration::from_secs(25))
 }

@@ -35,6 +35,7 @@ pub(super) use json::merged;
 pub(super) use parallel::check_all;
 
 use super::colour::say_findings;
+use super::effort::quick_time;
 use super::shards;
 use super::{cores, heed_interruptions, interruptible, is_interrupted, judged, say, scenarios};
 use anyhow::Context as _;
@@ -55,9 +56,6 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 use surprises::Surprises;
-
-/// The cost of a state varies a hundredfold, so a fixed effort alone can take minutes.
-const QUICK_TIME: Duration = Duration::from_secs(25);
 
 /// Check whether a cluster's properties hold in every possible run.
 ///
@@ -324,7 +322,7 @@ impl CheckArgs {
         Limits {
             states: self.max_states,
             process: self.memory().map(|memory| ProcessMemory { explorations: jobs, ..memory }),
-            time: self.timeout.or((self.quick && self.max_states.is_none()).then_some(QUICK_TIME)),
+            time: self.timeout.or(quick_time(self.quick, self.max_states)),
             threads: NonZero::new(threads.div_ceil(sharing)),
             ..interruptible()
         }
@@ -426,7 +424,7 @@ mod tests {
         let time = |quick, timeout, max_states| {
             CheckArgs { quick, timeout, max_states, ..CheckArgs::default() }.limits(1, 1).time
         };
-        assert_eq!(time(true, None, None), Some(QUICK_TIME));
+        assert_eq!(time(true, None, None), Some(Duration::from_secs(25)));
         assert_eq!(time(true, Some(Duration::MAX), None), Some(Duration::MAX));
         assert_eq!((time(true, None, Some(9)), time(false, None, None)), (None, None));
     }
