@@ -52,24 +52,28 @@ impl LogFiles {
 
     /// Rewrites the last log file. This is needed if a sync may have failed: the kernel may then treat
     /// cached pages as written although they are not on disk.
-    pub(super) fn renew_last(&mut self) -> Result<()> {
-        let Some((&last, file)) = self.open.last_key_value() else { return Ok(()) };
+    ///
+    /// Returns false, and changes nothing, unless two reads give the same whole file. Zeros would hide an
+    /// unreadable page from the repair, and a wrong read would replace sound bytes.
+    pub(super) fn renew_last(&mut self) -> Result<bool> {
+        let Some((&last, file)) = self.open.last_key_value() else { return Ok(true) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
-        let (bytes, is_whole) = self.read_what_is_readable(last, file.metadata()?.len() as usize);
-        if !is_whole {
-            // Zeros would hide the unreadable page from the repair, which writes a new store.
-            return Ok(());
+        let length = file.metadata()?.len() as usize;
+        let (bytes, is_whole) = self.read_what_is_readable(last, length);
+        if !is_whole || self.read_what_is_readable(last, length).0 != bytes {
+            return Ok(false);
         }
         if fs::write(&new, &bytes).is_err() {
             // There is no room for a second file, so rewrite the original file in place.
             let _ = fs::remove_file(new);
-            return file.write_all_at(&bytes, 0).and_then(|()| file.sync_all());
+            return file.write_all_at(&bytes, 0).and_then(|()| file.sync_all()).map(|()| true);
         }
         let file = File::options().read(true).write(true).open(&new)?;
         file.sync_all()?;
         fs::rename(new, old)?;
         self.open.insert(last, file);
-        sync_folder(&self.folder)
+        sync_folder(&self.folder)?;
+        Ok(true)
     }
 
     fn file(&self, number: u64) -> Result<&File> {

@@ -1,7 +1,8 @@
 //! Saves a cluster's initial (*founding*) settings in the file `founding.toml` of each node's data
 //! folder.
 //!
-//! The file exists only to improve one error message. The core refuses a disk whose founding
+//! The file improves one error message, and keeps a repair from trusting a changed configuration.
+//! The core refuses a disk whose founding
 //! settings differ from the configuration. But it stores only their hash (`Record::Founding`), so
 //! it cannot say which setting has changed. A node can start without the file.
 
@@ -37,8 +38,7 @@ type Settings = BTreeMap<String, String>;
 pub(super) fn keep(config: &NodeConfig, is_born: bool) {
     let file = config.data.join(FILE);
     if is_born || !file.exists() {
-        // Ignore a write error. The file is used only to say which settings have changed when the
-        // node refuses to start.
+        // Ignore a write error. The node can start without the file.
         let text = toml::to_string(&settings(config)).unwrap_or_default();
         let _ = fs::write(file, HEAD.to_owned() + &text);
     }

@@ -69,9 +69,10 @@ fn attempt(
     latest: ClientId,
 ) -> Result<(Node<RecordedDisk>, Effects)> {
     let (named, folder) = (config.me()?.id.map(NodeId), config.data.display());
+    // A mistake in the file must not condemn the objects, even if the store has lost its identity.
+    let versioning = founding::changes(config).is_empty().then(|| protocol.versioning());
     #[cfg_attr(not(feature = "museum"), expect(unused_mut))]
-    let mut disk =
-        Disk::open_for_node(&config.data, config.reserve_mib, Some(protocol.versioning()))?;
+    let mut disk = Disk::open_for_node(&config.data, config.reserve_mib, versioning)?;
     #[cfg(feature = "museum")]
     disk.sabotage(config.faults.as_ref().and_then(|faults| faults.sabotage));
     let is_empty = disk.next(None).is_none();

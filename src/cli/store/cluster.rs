@@ -24,7 +24,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 ///
 /// Ctrl-C stops it. With --data, the next start continues the same cluster, with the same nodes,
 /// quorums and versioning scheme. Nodes that joined later are not restarted: start them with
-/// `dynamo node`. Without --data the data is removed on exit.
+/// `dynamo node`. Without --data the data is removed on exit, unless a second Ctrl-C forces the exit.
 #[derive(clap::Args)]
 #[command(after_help = "\
 Exit codes: 0 stopped by Ctrl-C, 1 the nodes do not start or all have exited, 64 bad usage or input.

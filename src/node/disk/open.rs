@@ -12,6 +12,7 @@ use dynamo_shell::internal::open_log;
 use dynamo_shell::log::{Generation, Opened};
 use std::cell::{Cell, RefCell};
 use std::fs;
+use std::io::Error;
 use std::path::Path;
 
 const LOCK: &str = "lock";
@@ -45,13 +46,18 @@ impl Disk {
             migrate(folder)?;
         }
         let mut files = LogFiles::open(&store).map_err(io)?;
-        if fs::remove_file(folder.join(CLOSED)).is_err() {
-            files.renew_last().map_err(io)?;
-        }
+        let is_on_disk =
+            fs::remove_file(folder.join(CLOSED)).is_ok() || files.renew_last().map_err(io)?;
         let watermark = Watermark::read(folder).map_err(io)?;
         let Opened { mut log, last, has_gap, is_foreign } =
             open_log(files, watermark.answered(), versioning)
                 .map_err(|error| failed(folder, error))?;
+        if !is_on_disk && !has_gap {
+            return Err(DiskError::Failed(
+                folder.into(),
+                Error::other("two reads of its last file differ"),
+            ));
+        }
         // If the file `format` has this version's number, a record that cannot be decoded is damaged.
         if is_of_earlier_version {
             if is_foreign {

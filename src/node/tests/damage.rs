@@ -109,6 +109,20 @@ fn a_running_node_names_a_record_that_peers_would_refuse() {
 }
 
 #[test]
+fn a_wrong_versioning_condemns_no_object_of_a_store_that_has_lost_its_identity() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut config = filled(folder.path());
+    let log = config.data.join("store").join(LOG);
+    let mut bytes = fs::read(&log).unwrap();
+    bytes[0] ^= 1;
+    fs::write(log, bytes).unwrap();
+    config.cluster.versioning = Versioning::LastWriterWins;
+    let node = start(&config, false).unwrap();
+    assert!(config.data.join("store.damaged-1").exists());
+    assert!(names().iter().all(|name| node.store().get(name).is_some()));
+}
+
+#[test]
 fn a_wrong_versioning_in_the_file_condemns_no_object() {
     let folder = tempfile::tempdir().unwrap();
     let mut config = filled(folder.path());

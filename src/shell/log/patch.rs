@@ -2,7 +2,8 @@
 //!
 //! Each lost commit is replaced by an empty batch with the same number, written over the damaged
 //! bytes. A batch with unreadable records is written again without them. No intact batch is moved or
-//! changed. So it is safe to interrupt the repair: the next start finds the rest of the gap.
+//! changed. After an interruption, the next start finds the rest of the gap. A power cut can tear a
+//! batch that is being rewritten, so the node first saves its bytes.
 
 use super::batch::{self, Commit, HEAD_BYTES};
 use super::files::Files;
