@@ -111,7 +111,13 @@ pub fn brief_line(cluster: &Cluster, nodes: &str) -> String {
     // The ring only decides the owners, which the answer names if they matter.
     let ring = ["strategy", "partitions", "tokens", "placement"];
     for (setting, value) in cluster.settings.entries().filter(|it| !ring.contains(&it.0.key)) {
-        if !usual.entries().any(|it| it.0.key == setting.key && it.1 == value) {
+        if usual.entries().any(|it| it.0.key == setting.key && it.1 == value) {
+            continue;
+        }
+        // A value such as `last-writer-wins` names its setting.
+        if setting.key == "versioning" {
+            line += &format!(", {value}");
+        } else {
             line += &format!(", {} {value}", setting.key);
         }
     }
