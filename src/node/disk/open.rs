@@ -39,32 +39,7 @@ impl Disk {
         create_private(folder).map_err(io)?;
         let lock = Lock::take(&folder.join(LOCK)).map_err(io)?;
         let lock = lock.ok_or_else(|| DiskError::InUse(folder.into()))?;
-        let store = folder.join(STORE);
-        let is_of_earlier_version = format::check(folder)?;
-        replace::finish(folder).map_err(io)?;
-        if is_of_earlier_version {
-            migrate(folder)?;
-        }
-        let mut files = LogFiles::open(&store).map_err(io)?;
-        let is_on_disk =
-            fs::remove_file(folder.join(CLOSED)).is_ok() || files.renew_last().map_err(io)?;
-        let watermark = Watermark::read(folder).map_err(io)?;
-        let Opened { mut log, last, has_gap, is_foreign } =
-            open_log(files, watermark.answered(), versioning)
-                .map_err(|error| failed(folder, error))?;
-        if !is_on_disk && !has_gap {
-            return Err(DiskError::Failed(
-                folder.into(),
-                Error::other("two reads of its last file differ"),
-            ));
-        }
-        // If the file `format` has this version's number, a record that cannot be decoded is damaged.
-        if is_of_earlier_version {
-            if is_foreign {
-                return Err(DiskError::OtherVersion(folder.into()));
-            }
-            format::write(folder, format::FORMAT).map_err(io)?;
-        }
+        let (Opened { mut log, last, has_gap, .. }, watermark) = read_store(folder, versioning)?;
         let damaged_records = if has_gap { repair::report(folder, &log) } else { 0 };
         let is_older = has_gap || watermark.exceeds(last);
         let mut watermark_file = WatermarkFile::open(folder).map_err(io)?;
@@ -118,4 +93,38 @@ impl Drop for Disk {
             let _ = fs::write(self.folder.join(CLOSED), "");
         }
     }
+}
+
+/// Reads the log and the watermark of a locked folder. Converts the store of an earlier version.
+fn read_store(
+    folder: &Path,
+    versioning: Option<Versioning>,
+) -> Result<(Opened<LogFiles>, Watermark), DiskError> {
+    let io = |error| DiskError::io(folder, error);
+    let store = folder.join(STORE);
+    let is_of_earlier_version = format::check(folder)?;
+    replace::finish(folder).map_err(io)?;
+    if is_of_earlier_version {
+        migrate(folder)?;
+    }
+    let mut files = LogFiles::open(&store).map_err(io)?;
+    let is_on_disk =
+        fs::remove_file(folder.join(CLOSED)).is_ok() || files.renew_last().map_err(io)?;
+    let watermark = Watermark::read(folder).map_err(io)?;
+    let opened =
+        open_log(files, watermark.answered(), versioning).map_err(|error| failed(folder, error))?;
+    if !is_on_disk && !opened.has_gap {
+        return Err(DiskError::Failed(
+            folder.into(),
+            Error::other("two reads of its last file differ"),
+        ));
+    }
+    // If the file `format` has this version's number, a record that cannot be decoded is damaged.
+    if is_of_earlier_version {
+        if opened.is_foreign {
+            return Err(DiskError::OtherVersion(folder.into()));
+        }
+        format::write(folder, format::FORMAT).map_err(io)?;
+    }
+    Ok((opened, watermark))
 }
