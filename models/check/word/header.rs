@@ -96,7 +96,8 @@ impl Report {
             text.extend((!is_brief).then(|| format!(" ({})", joined(setup, ", "))));
         }
         if past > 0 {
-            text += &format!(", after {}", counted(past, "earlier write"));
+            text += if is_brief && !setup.is_empty() { " and " } else { ", after " };
+            text += &counted(past, "earlier write");
         }
         text
     }
