@@ -186,6 +186,14 @@ pub(super) fn full(turn: &Turn<'_>) -> Option<Plan> {
     if states * growth > budget { None } else { turn.plan(Delays(bound + 1), budget) }
 }
 
+/// Gives an open availability a bound. Its probes are dear, so it follows the searches that can decide.
+pub(super) fn probes(turn: &Turn<'_>) -> Option<Plan> {
+    if turn.goal.class() != Availability {
+        return None;
+    }
+    turn.plan_if_it_fits(turn.next_bound(Delays)?, turn.budget)
+}
+
 pub(super) fn livelocks(turn: &Turn<'_>) -> Option<Plan> {
     if turn.goal.class() != Convergence {
         return None;

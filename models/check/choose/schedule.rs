@@ -44,6 +44,7 @@ const TABLE: &[Row] = &[
     ("extra-coarse",     Covered, &[Rounds, Last],          &[Usual],                           rows::extra_coarse),
     ("full",             Open,    &[Rounds, Last],          &[Usual, Suite, Saved, Unreduced, OtherEngine], rows::full),
     ("extra-samples",    Covered, &[Rounds, Last],          ALL_MODES,                          |turn| extra::samples(turn.task, turn.goal)),
+    ("probes",           Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::probes),
     ("livelocks",        Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::livelocks),
     ("races",            Open,    &[Rounds],                &[Usual, Suite, Saved],             rows::races),
 ];
