@@ -158,7 +158,9 @@ impl Model {
     /// under `=` or `<->` is listed twice, once with each flag.
     pub(crate) fn reads(&self, expr: &Expr) -> BTreeSet<(SymbolId, bool)> {
         let negated = |expr| self.reads(expr).into_iter().map(|(symbol, sign)| (symbol, !sign));
-        let both = |expr| self.reads(expr).into_iter().chain(negated(expr));
+        let both = |expr| {
+            self.reads(expr).into_iter().flat_map(|(symbol, _)| [(symbol, true), (symbol, false)])
+        };
         match expr {
             Expr::Bool(_) | Expr::Variable(_) => BTreeSet::new(),
             Expr::Apply(symbol, terms) => {
