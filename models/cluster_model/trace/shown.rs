@@ -19,7 +19,7 @@ impl Trace {
     }
 
     /// The state in the result keeps the model's numbers.
-    pub(super) fn shown_step(&self, step: &Step) -> Step {
+    pub(crate) fn shown_step(&self, step: &Step) -> Step {
         let numbering = self.model.numbering();
         let mut action = numbering.action(&step.action);
         if let Action::Call { client, what, .. } | Action::LoseAnswer { client, what, .. } =

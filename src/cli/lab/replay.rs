@@ -4,7 +4,8 @@ use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
 use dynamo_lab::replay::{Venue, replay};
-use dynamo_models::cluster_model::{Action, ClusterModel, internal::old_rules};
+use dynamo_models::cluster_model::internal::{old_rules, shown_step};
+use dynamo_models::cluster_model::{Action, ClusterModel};
 use dynamo_models::scenario::{Batches, Scenario};
 use dynamo_models::trace::json::FORMAT;
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
@@ -290,7 +291,7 @@ impl Replayed {
 
 /// Prints a step that matched the model, and waits for Enter in interactive use.
 fn show(trace: &Trace, venue: Venue, step: usize) {
-    let taken = &trace.steps[step - 1];
+    let taken = shown_step(trace, &trace.steps[step - 1]);
     tell(format_args!("{step}  {}", taken.text));
     taken.events.iter().for_each(|event| tell(format_args!("       {event}")));
     tell(format_args!("       {}: all {} nodes are as in the model", venue.name(), trace.nodes()));
