@@ -1,9 +1,9 @@
 //! Ordinary input is taken, a doubt about it is named, and impossible input is refused.
 #![cfg(feature = "lab")]
 
-use crate::support::{Cluster, dynamo, dynamo_in, out, patient, printed, refusal};
+use crate::support::{Cluster, DYNAMO, dynamo, dynamo_in, out, patient, printed, refusal};
 use serde_json::{Value, json};
-use std::process::Output;
+use std::process::{Command, Output};
 
 /// Runs a command in a folder whose file `f.toml` has `text`.
 fn with_file(text: &str, words: &str) -> Output {
@@ -114,6 +114,55 @@ fn a_trace_has_the_users_keys_and_the_users_nodes() {
             );
         }
     }
+}
+
+#[test]
+fn a_bare_cr_ends_a_line() {
+    let folder = tempfile::tempdir().unwrap();
+    for (text, words) in [
+        (format!("# note\n{}", node_file(&["a", "b", "c"])), "promises --config f.txt"),
+        ("2.5\n3.1\n".repeat(20), "pbs --samples 1000 --distribution f.txt"),
+    ] {
+        let answer = |end| {
+            std::fs::write(folder.path().join("f.txt"), text.replace('\n', end)).unwrap();
+            printed(&dynamo_in(folder.path(), words), 0)
+        };
+        assert_eq!(answer("\r"), answer("\r\n"));
+    }
+}
+
+#[test]
+fn a_comment_with_a_bare_cr_hides_no_operation() {
+    let history = "0 :invoke :write 1\n0 :ok :write 1\n# note\r0 :invoke :write 2\r0 :ok :write 2\n1 :invoke :read nil\n1 :ok :read 1\n";
+    assert!(printed(&with_file(history, "audit --history f.toml"), 1).contains("3 operations"));
+}
+
+#[test]
+fn a_replay_gives_a_request_one_name() {
+    let scenario = "format = 1
+        title = 't'
+        expect.read-your-writes = 'holds'
+        cluster = { nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict', anti-entropy = 'off' }
+        client = [{ steps = ['put k', 'get k', 'get k', 'get k'] }]
+        faults = { crashes = 2, timeouts = 2 }";
+    let output = with_file(scenario, "replay f.toml --runs 9 --steps 30 --on sim --step");
+    let text = out(&output) + &String::from_utf8_lossy(&output.stderr);
+    // In the model, the second session of c0 has the id 16.
+    assert!(text.contains("for c0.2") && !text.contains("c16"), "{text}");
+}
+
+/// Each equivalence reads its sides with both signs, which must not double the work.
+#[test]
+#[ignore = "needs z3"]
+fn installed_z3_refutes_a_long_chain_of_equivalences() {
+    let chain =
+        String::from_iter((0..40).map(|at| format!("relation p{} = p{at} <-> q\n", at + 1)));
+    let folder = tempfile::tempdir().unwrap();
+    let model = format!("relation q\nrelation p0\n{chain}invariant [i] p40\n");
+    std::fs::write(folder.path().join("f.ivy"), model).unwrap();
+    let mut prove = Command::new("sh");
+    prove.args(["-c", "ulimit -t 60; exec \"$0\" prove f.ivy", DYNAMO]).current_dir(&folder);
+    assert!(printed(&prove.output().unwrap(), 1).contains("leaves `i` false"));
 }
 
 #[test]

@@ -159,6 +159,7 @@ fn a_bad_list_of_workers_is_one_sentence() {
         ("localhost slots=4", "--worker 0", "line 1 is not an address"),
         ("localhost\nlocalhost:7500", "--worker 0", "line 2 repeats localhost:7500"),
         ("localhost\nlocalhost", "--worker 2", "the workers are 0 to 1"),
+        ("localhost # first\rlocalhost", "--worker 2", "the workers are 0 to 1"),
         ("localhost\nlocalhost", "--table", "cannot be used"),
         ("localhost\nlocalhost", "--all", "--worker I"),
     ] {

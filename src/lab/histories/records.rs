@@ -41,7 +41,6 @@ fn is_between(c: char) -> bool {
 
 impl Records {
     pub(super) fn new(text: String) -> Result<Records> {
-        let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
         let first = text.trim_start_matches(is_between);
         let lines = if first.starts_with('{') { None } else { Lines::of(&text) };
         let format = match first.strip_prefix('{').map(str::trim_start) {
@@ -187,7 +186,7 @@ impl Records {
                 return;
             }
             let left = &self.text[self.read..];
-            self.go_on(left.find(['\n', '\r']).unwrap_or(left.len()));
+            self.go_on(left.find('\n').unwrap_or(left.len()));
         }
     }
 
@@ -285,7 +284,7 @@ fn token(text: &str) -> &str {
     };
     let length = match text.as_bytes() {
         [b'#', b'_' | b'{', ..] => 2,
-        [b';', ..] => until(1, &mut |it| it == '\n' || it == '\r'),
+        [b';', ..] => until(1, &mut |it| it == '\n'),
         [b'"', ..] => text.len().min(1 + until(1, &mut closes)),
         [b'\\', ..] => until(2, &mut is_sign),
         _ if text.starts_with(is_sign) => until(1, &mut |_| true),
