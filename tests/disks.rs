@@ -383,3 +383,24 @@ fn a_damaged_object_is_named_counted_and_fetched_again() {
     wait_until("the refill ends", || cluster.counter(0, "refilled") > 0);
     assert_eq!(cluster.values(0, "cart"), ["milk"]);
 }
+
+/// After a crash, a start rewrites the last file of the log.
+#[test]
+#[ignore = "needs strace"]
+fn installed_strace_falsifies_one_read_and_the_log_stays_sound() {
+    let mut cluster = Cluster::start(1, 1, 1, 1);
+    cluster.succeeds("put k v");
+    cluster.kill(0);
+    let files = fs::read_dir(cluster.configs[0].data.join("store")).unwrap();
+    let log = files.map(|file| file.unwrap().path()).max().unwrap();
+    let before = fs::read(&log).unwrap();
+    let mut strace = Command::new("strace");
+    strace.args(["-fo", "/dev/null", "-e", "inject=pread64:poke_exit=@arg2=deadbeef:when=1", "-P"]);
+    strace.arg(&log).args(["timeout", "60"]).arg(&cluster.program).args(["node", "--config"]);
+    let output = strace.arg(cluster.write_config(&cluster.configs[0])).output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("two reads"), "{output:?}");
+    let after = fs::read(&log).unwrap();
+    assert!(!after.is_empty() && before.starts_with(&after));
+    cluster.restart(0);
+    assert_eq!(cluster.values(0, "k"), ["v"]);
+}
