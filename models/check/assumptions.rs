@@ -1,4 +1,4 @@
-//! What a "holds" assumes about clocks and clients. Unlike a [`Gap`](super::Gap), it depends on the goal.
+//! The assumptions of a "holds" about clocks and clients. Unlike a [`Gap`](super::Gap), each depends on the goal.
 
 use super::Report;
 use crate::scenario::internal::{Down, names_request, sought_line};

@@ -271,9 +271,9 @@ impl<'a> Check<'a> {
         }
         let mut report =
             Report { outcomes, own: question.own_results(), ..question.report(&placed) };
-        let (tries_other_owners, progress) = (!self.keeps_placement, &mut self.progress);
+        let (varies_scenario, progress) = (!self.keeps_placement, &mut self.progress);
         if !self.is_part {
-            FollowUp { question: &question, tries_other_owners, progress }.complete(&mut report);
+            FollowUp { question: &question, varies_scenario, progress }.complete(&mut report);
         }
         Ok(report)
     }
@@ -306,7 +306,7 @@ impl<'a> Check<'a> {
             let Some(run) = finding.trace else {
                 let is_complete = finding.status == Status::Unreachable && placed.missed == 0;
                 let (question, progress) = (&question, &mut self.progress);
-                FollowUp { question, tries_other_owners: false, progress }
+                FollowUp { question, varies_scenario: false, progress }
                     .complete(&mut search.report);
                 return Ok(OutcomeList { outcomes, is_complete, search });
             };

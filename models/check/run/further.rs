@@ -49,7 +49,8 @@ pub(crate) struct Further {
 
 pub(crate) struct FollowUp<'a> {
     pub(crate) question: &'a Question<'a>,
-    pub(crate) tries_other_owners: bool,
+    /// Whether to try other owners and skewed clocks.
+    pub(crate) varies_scenario: bool,
     pub(crate) progress: &'a mut dyn FnMut(&Progress) -> bool,
 }
 
@@ -109,7 +110,7 @@ impl FollowUp<'_> {
     }
 
     fn other_owners(&mut self, report: &mut Report) -> Option<()> {
-        let is_cheap = self.tries_other_owners && own_states(report) <= CHEAP_STATES;
+        let is_cheap = self.varies_scenario && own_states(report) <= CHEAP_STATES;
         // The reason for an empty verdict is that of one placement.
         let asked = Vec::from_iter(holding(report).filter(|one| report.why_empty(*one).is_none()));
         if !is_cheap || asked.is_empty() || !has_untried_placements(report.model.scenario()) {
@@ -135,7 +136,7 @@ impl FollowUp<'_> {
     fn skewed_clocks(&mut self, report: &mut Report) -> Option<()> {
         let asked = Vec::from_iter(holding(report));
         let is_assumed = !asked.is_empty() && assumes_equal_clocks(report.model.scenario());
-        if !self.tries_other_owners || !is_assumed {
+        if !self.varies_scenario || !is_assumed {
             return None;
         }
         let mut scenario = asking(report, &asked);
