@@ -87,7 +87,7 @@ impl Actor for NodeActor {
     fn on_start(&self, _: Id, disk: &Option<Disk>, out: &mut Out<Self>) -> NodeState {
         let node = Node::new(self.config.clone(), self.id, disk.clone().unwrap_or_default());
         let mut state = NodeState::of(node);
-        self.handle(&mut state, [Input::Start(self.machine.start(disk.is_some()))], out);
+        self.handle(&mut state, vec![Input::Start(self.machine.start(disk.is_some()))], out);
         state
     }
 
@@ -103,7 +103,7 @@ impl Actor for NodeActor {
             }
             (Msg::Peer(..), None) | (Msg::Answer(..), _) => return,
         };
-        self.handle(state.to_mut(), [input], out);
+        self.handle(state.to_mut(), vec![input], out);
     }
 
     fn on_timeout(
@@ -115,7 +115,7 @@ impl Actor for NodeActor {
     ) {
         let state = state.to_mut();
         if !state.cancelled.remove(&timer.1) {
-            self.handle(state, [Input::Timer(timer.1)], out);
+            self.handle(state, vec![Input::Timer(timer.1)], out);
         }
     }
 
@@ -183,12 +183,7 @@ impl NodeActor {
         (0..nodes.len() as u64).map(actor).collect()
     }
 
-    fn handle(
-        &self,
-        state: &mut NodeState,
-        inputs: impl IntoIterator<Item = Input>,
-        out: &mut Out<Self>,
-    ) {
+    fn handle(&self, state: &mut NodeState, inputs: Vec<Input>, out: &mut Out<Self>) {
         let NodeState { node, callers, effects, cancelled } = state;
         let before = node.store().clone();
         effects.0 = inputs.into_iter().flat_map(|input| self.variant.handle(node, input)).collect();

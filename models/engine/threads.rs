@@ -23,27 +23,28 @@ impl Threads {
     /// Applies `work` to every piece. The results are in the order of the pieces.
     pub fn share<T: Send, R: Send>(self, pieces: Vec<T>, work: impl Fn(T) -> R + Sync) -> Vec<R> {
         let threads = self.0.min(pieces.len());
-        if threads <= 1 {
-            return pieces.into_iter().map(work).collect();
-        }
-        let left = Mutex::new(pieces.into_iter().enumerate());
+        let mut results = Vec::from_iter(pieces.iter().map(|_| None));
+        let left = Mutex::new(pieces.into_iter().zip(&mut results));
         let take = || left.lock().unwrap_or_else(PoisonError::into_inner).next();
-        let work = || {
-            let taken = std::iter::from_fn(take);
-            taken.map(|(place, piece)| (place, work(piece))).collect::<Vec<_>>()
-        };
-        let mut done = thread::scope(|scope| {
-            let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
-            let mut done = work();
-            for other in others {
-                match other.join() {
-                    Ok(more) => done.extend(more),
-                    Err(panic) => std::panic::resume_unwind(panic),
-                }
+        run_on(threads, &|| {
+            while let Some((piece, result)) = take() {
+                *result = Some(work(piece));
             }
-            done
         });
-        done.sort_unstable_by_key(|(place, _)| *place);
-        done.into_iter().map(|(_, result)| result).collect()
+        results.into_iter().flatten().collect()
     }
+}
+
+/// Runs `work` once on each thread. It is not generic, so the code that starts threads is compiled once.
+fn run_on(threads: usize, work: &(dyn Fn() + Sync)) {
+    if threads <= 1 {
+        return work();
+    }
+    thread::scope(|scope| {
+        let others = Vec::from_iter((1..threads).map(|_| scope.spawn(work)));
+        work();
+        for other in others {
+            other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        }
+    });
 }

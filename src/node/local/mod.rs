@@ -91,6 +91,7 @@ impl Plan {
     /// Returns the nodes' configurations with ports that are free now, and sockets that reserve
     /// those ports. Drop each socket only just before its node starts, or another process could
     /// take the port.
+    #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn on_free_ports(&self, folder: &Path) -> Result<(Vec<NodeConfig>, Vec<UdpSocket>)> {
         let mut configs = self.configs(folder)?;
         let bind = |_| UdpSocket::bind((Ipv4Addr::LOCALHOST, rand::random_range(PORTS))).ok();

@@ -118,13 +118,16 @@ impl CatchUp {
         for range in &self.ranges {
             nodes.extend(self.ring.preference_list_of(*range)?.primaries());
         }
-        let pages =
-            ask(nodes.iter().map(|&node| (node, self.horizons.wrap(node, inquiry))).collect());
-        let answer = |node| {
+        let mut inquiries = BTreeMap::new();
+        for &node in &nodes {
+            inquiries.insert(node, self.horizons.wrap(node, inquiry));
+        }
+        let (pages, mut answers) = (ask(inquiries), BTreeMap::new());
+        for node in nodes {
             let page = pages.get(&node).filter(|page| page.view == self.view && !page.lacks)?;
-            Some((node, content(self.horizons.open(page)?)?))
-        };
-        nodes.into_iter().map(answer).collect()
+            answers.insert(node, content(self.horizons.open(page)?)?);
+        }
+        Some(answers)
     }
 
     /// Selects the answers of the owners of `range`.
