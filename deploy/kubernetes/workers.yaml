@@ -47,7 +47,7 @@ spec:
       subdomain: dynamo-workers
       containers:
         - name: worker
-          image: dynamo-lab:0.1.5
+          image: dynamo-lab:0.1.6
           imagePullPolicy: IfNotPresent
           # Exit code 1 (unexpected verdict) is a result, not a failure of the job.
           # The shell passes SIGTERM on. It then fails, so that the Job repeats an evicted pod.
