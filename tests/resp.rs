@@ -80,6 +80,14 @@ fn a_key_whose_owners_are_down_is_in_doubt_and_can_be_set() {
 }
 
 #[test]
+fn a_cr_does_not_shorten_the_password() {
+    let cluster = Cluster::start(1, 1, 1, 1);
+    fs::write(cluster.folder().join("long"), "open\rsesame\n").unwrap();
+    let (_gateway, address) = gateway(&cluster, "--password-file long");
+    assert!(Line::to(address).ask("AUTH open").starts_with("WRONGPASS"));
+}
+
+#[test]
 fn commands_answer_as_those_of_redis_or_say_that_they_do_not() {
     let cluster = Cluster::start_changed(&patient(3), &Cluster::seal);
     let (_gateway, address) =

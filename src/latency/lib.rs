@@ -173,7 +173,7 @@ fn from_file(path: &Path) -> Result<Legs> {
 
 /// Reads a text file. Error messages include the file's path.
 pub fn read(path: &Path) -> Result<String> {
-    dynamo_text::read(path, dynamo_text::MAX_BYTES)
+    dynamo_text::internal::read_lines(path, dynamo_text::MAX_BYTES)
 }
 
 /// The latency of messages, as written in a configuration file.

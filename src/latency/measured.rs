@@ -45,7 +45,7 @@ struct Sample<'a> {
 
 /// Parses the delays in `text`. Error messages are worded to be appended to the file name.
 fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
-    let text = text.replace("\r\n", "\n");
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let layout = Layout::of(&text, column)?;
     aggregates::refuse(&text, &layout, column.is_some())?;
     let (mut samples, sections) = samples(&text, &layout)?;
@@ -210,6 +210,7 @@ mod tests {
     fn tables_and_units_are_read() {
         for (text, column, expected) in [
             ("2.5\n\n3.1\n", None, [2.5, 3.1]),
+            ("2.5\r3.1\r", None, [2.5, 3.1]),
             ("2,5\n3,1\n", None, [2.5, 3.1]),
             ("latency (s)\n0.5\n1\n", None, [500.0, 1000.0]),
             ("Latency, s\n0,5\n1,5\n", None, [500.0, 1500.0]),

@@ -25,7 +25,7 @@ impl ConfigFile {
     /// Asks no name server. With `remote`, acts as if the file had `allow-remote = true`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path, remote: bool) -> Result<ConfigFile, BadFile> {
-        let text = dynamo_text::read(file, dynamo_text::MAX_BYTES)
+        let text = dynamo_text::internal::read_lines(file, dynamo_text::MAX_BYTES)
             .map_err(|error| bad(file, format!("{}; check --config", error.root_cause())))?;
         let fits = |config: &NodeConfig| config.cluster.check(&config.founders());
         let (text, names) = host_names::take(&with_plain_ids(&text));

@@ -5,7 +5,15 @@ use dynamo_protocol::names::Problem;
 use dynamo_protocol::settings::{Given, SETTINGS};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::path::Path;
 use toml::de::{DeTable, DeValue};
+
+/// Like [`crate::read`], but a bare CR becomes LF, so that no comment hides the next line.
+/// Do not use it for a file in which a CR can be data, such as a password.
+pub fn read_lines(path: &Path, most: u64) -> anyhow::Result<String> {
+    let text = crate::read(path, most)?;
+    Ok(Vec::from_iter(text.split("\r\n").map(|part| part.replace('\r', "\n"))).join("\r\n"))
+}
 
 /// Rewrites the ordinary spellings in a table: capitals and `_` in its keys, and each single value
 /// with `rewrite`, which gets the value's key. Everything keeps its position, for errors.

@@ -1,4 +1,4 @@
-//! Reads text files. Handles byte order marks, UTF-16 and line ends, and refuses files that are too large.
+//! Reads text files. Handles byte order marks and UTF-16, and refuses files that are too large.
 
 #[doc(hidden)]
 pub mod internal;
@@ -25,7 +25,7 @@ pub fn read(path: &Path, most: u64) -> Result<String> {
     decode(bytes).with_context(about)
 }
 
-/// Decodes `bytes` as UTF-8 or UTF-16, and drops the byte order mark. A bare CR becomes LF.
+/// Decodes `bytes` as UTF-8 or UTF-16, and drops the byte order mark.
 ///
 /// # Errors
 /// The bytes are not valid text.
@@ -35,20 +35,12 @@ pub fn decode(bytes: Vec<u8>) -> Result<String> {
         let text: Result<String, _> = char::decode_utf16(units).collect();
         text.context("it is not UTF-16 text")
     };
-    let text = match bytes[..] {
+    match bytes[..] {
         [0xFF, 0xFE, ..] => wide(u16::from_le_bytes),
         [0xFE, 0xFF, ..] => wide(u16::from_be_bytes),
         _ => {
             let text = String::from_utf8(bytes).context("it is not UTF-8 text")?;
             Ok(text.strip_prefix('\u{feff}').map(Into::into).unwrap_or(text))
         }
-    };
-    text.map(without_bare_cr)
-}
-
-fn without_bare_cr(text: String) -> String {
-    if !text.contains('\r') {
-        return text;
     }
-    Vec::from_iter(text.split("\r\n").map(|part| part.replace('\r', "\n"))).join("\r\n")
 }

@@ -35,7 +35,7 @@ impl Hosts {
     /// Reads the workers' addresses from `file`. Each line is `HOST` or `HOST:PORT`, and `#` begins
     /// a comment.
     pub fn read(file: &Path) -> anyhow::Result<Hosts> {
-        let text = dynamo_text::read(file, 1 << 20)?;
+        let text = dynamo_text::internal::read_lines(file, 1 << 20)?;
         Hosts::parse(&text).with_context(|| file.display().to_string())
     }
 

@@ -68,6 +68,19 @@ impl Lines {
     }
 }
 
+/// Turns each bare CR before an event into LF, so that no comment or message hides the event.
+/// Other CRs stay, because they can be part of a value.
+pub(super) fn with_events_on_new_lines(text: &str) -> String {
+    let mut pieces = text.split('\r');
+    let mut lines = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let is_event = piece.lines().next().and_then(columns).is_some();
+        lines.push(if is_event { '\n' } else { '\r' });
+        lines += piece;
+    }
+    lines
+}
+
 pub(super) fn is_remark(line: &str) -> bool {
     line.trim().is_empty() || line.starts_with([';', '#'])
 }

@@ -3,7 +3,7 @@
 
 use super::caveats::{Cause, Caveats};
 use super::data::{Data, Scalar};
-use super::lines::{Lines, columns, is_remark};
+use super::lines::{Lines, columns, is_remark, with_events_on_new_lines};
 use anyhow::{Result, anyhow, bail};
 use clojure_reader::edn;
 use clojure_reader::error::Code;
@@ -41,8 +41,10 @@ fn is_between(c: char) -> bool {
 
 impl Records {
     pub(super) fn new(text: String) -> Result<Records> {
+        let text = if text.contains('\n') { text } else { text.replace('\r', "\n") };
         let first = text.trim_start_matches(is_between);
-        let lines = if first.starts_with('{') { None } else { Lines::of(&text) };
+        let events = (!first.starts_with('{')).then(|| with_events_on_new_lines(&text));
+        let lines = events.as_deref().and_then(Lines::of);
         let format = match first.strip_prefix('{').map(str::trim_start) {
             Some(inner) if inner.starts_with(['"', '}']) => Format::Json,
             Some(_) => Format::Edn,
@@ -57,7 +59,7 @@ impl Records {
             }
         };
         Ok(Records {
-            text,
+            text: if format == Format::Text { events.unwrap_or(text) } else { text },
             read: 0,
             line: 1,
             format,
@@ -186,7 +188,7 @@ impl Records {
                 return;
             }
             let left = &self.text[self.read..];
-            self.go_on(left.find('\n').unwrap_or(left.len()));
+            self.go_on(left.find(['\n', '\r']).unwrap_or(left.len()));
         }
     }
 
@@ -284,7 +286,7 @@ fn token(text: &str) -> &str {
     };
     let length = match text.as_bytes() {
         [b'#', b'_' | b'{', ..] => 2,
-        [b';', ..] => until(1, &mut |it| it == '\n'),
+        [b';', ..] => until(1, &mut |it| it == '\n' || it == '\r'),
         [b'"', ..] => text.len().min(1 + until(1, &mut closes)),
         [b'\\', ..] => until(2, &mut is_sign),
         _ if text.starts_with(is_sign) => until(1, &mut |_| true),

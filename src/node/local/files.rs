@@ -48,14 +48,14 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
 /// Whether the user has changed `[cluster]` in the file of `config`.
 #[inline]
 pub(super) fn has_other_settings(file: &Path, config: &NodeConfig) -> bool {
-    let text = dynamo_text::read(file, dynamo_text::MAX_BYTES).unwrap_or_default();
+    let text = dynamo_text::internal::read_lines(file, dynamo_text::MAX_BYTES).unwrap_or_default();
     dynamo_shell::file::parse::<NodeConfig>(file, &text, |_| Ok(()))
         .is_ok_and(|it| it.cluster != config.cluster)
 }
 
 #[inline]
 fn edited(file: &Path, before: &NodeConfig, after: &NodeConfig) -> Result<String> {
-    let text = dynamo_text::read(file, dynamo_text::MAX_BYTES)?;
+    let text = dynamo_text::internal::read_lines(file, dynamo_text::MAX_BYTES)?;
     let (before, after) = (Table::try_from(before)?, Table::try_from(after)?);
     if before == after {
         return Ok(text);

@@ -63,7 +63,8 @@ impl Secrets {
     }
 
     pub fn read(file: &Path) -> Result<Secrets> {
-        let secrets = Secrets::parse(&dynamo_text::read(file, dynamo_text::MAX_BYTES)?);
+        let secrets =
+            Secrets::parse(&dynamo_text::internal::read_lines(file, dynamo_text::MAX_BYTES)?);
         secrets.with_context(|| format!("{} is not a file of `dynamo secrets`", file.display()))
     }
 
