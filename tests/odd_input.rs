@@ -41,7 +41,10 @@ fn zones_that_look_alike_are_named() {
     assert!(warns("", "promises --n 3 --zones a,A,b"));
     assert!(warns("", "ring --node x:1:a y:1:A z:1:b"));
     let zones = "nodes = 2, zones = ['a', 'A']";
-    assert!(warns(&scenario(zones, "client = [{ steps = ['put k'] }]"), "check f.toml"));
+    let file = scenario(zones, "client = [{ steps = ['put k'] }]");
+    for words in ["check f.toml", "trace f.toml --outcome c0.1=stored", "replay f.toml --on sim"] {
+        assert!(warns(&file, words), "{words}");
+    }
     let simulation = scenario(zones, "load.duration-ms = 10").replace("format = 1", "nodes = 2");
     assert!(warns(&simulation, "simulate f.toml"));
 }
@@ -135,6 +138,35 @@ fn a_bare_cr_ends_a_line() {
 fn a_comment_with_a_bare_cr_hides_no_operation() {
     let history = "0 :invoke :write 1\n0 :ok :write 1\n# note\r0 :invoke :write 2\r0 :ok :write 2\n1 :invoke :read nil\n1 :ok :read 1\n";
     assert!(printed(&with_file(history, "audit --history f.toml"), 1).contains("3 operations"));
+}
+
+#[test]
+fn a_cr_in_a_value_of_a_history_stays() {
+    let edn = |kind, f, value| format!("{{:process 0 :type :{kind} :f :{f} :value {value}}}\n");
+    let text = |kind, f, value| format!("0 :{kind} :{f} {value}\n");
+    for (read, code) in [(r#""a\rb""#, 0), (r#""a\nb""#, 1)] {
+        let written = "\"a\rb\"";
+        let events = [
+            ("invoke", "write", written),
+            ("ok", "write", written),
+            ("invoke", "read", "nil"),
+            ("ok", "read", read),
+        ];
+        for history in [
+            events.map(|(kind, f, value)| edn(kind, f, value)).concat(),
+            events.map(|(kind, f, value)| text(kind, f, value)).concat(),
+        ] {
+            printed(&with_file(&history, "audit --history f.toml"), code);
+        }
+    }
+}
+
+#[test]
+fn the_command_that_repeats_a_replay_finds_its_file() {
+    let file = scenario("nodes = 2", "client = [{ steps = ['put k'] }]");
+    let answer = printed(&with_file(&file, "replay f.toml --on sim --runs 1"), 0);
+    let (_, again) = answer.split_once("again: dynamo ").unwrap();
+    assert_eq!(printed(&with_file(&file, &format!("{} --on sim", again.trim())), 0), answer);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! `dynamo replay`: replays a trace of the model in the simulator and on real nodes.
 
+use super::check::commands::quoted;
 use super::{heed_interruptions, is_interrupted, judged, say, scenarios, tell};
 use crate::table;
 use anyhow::{Context as _, bail};
@@ -147,9 +148,16 @@ impl ReplayArgs {
             return Ok(read(path)?.into_iter().map(saved).collect());
         }
         let mut runs = Vec::new();
-        for path in scenarios::files(path)? {
-            let model = ClusterModel::new(&scenarios::load(&path)?)?;
-            let (name, steps) = (Scenario::name_of(&path), self.steps);
+        for file in scenarios::files(path)? {
+            let model = ClusterModel::new(&scenarios::load(&file)?)?;
+            crate::warn_of_zones(&model.scenario().placement.zones);
+            // Only a built-in scenario is found by its name.
+            let name = if path.exists() {
+                quoted(&file.to_string_lossy())
+            } else {
+                Scenario::name_of(&file)
+            };
+            let steps = self.steps;
             runs.extend((self.seed..self.seed + self.runs).map(|seed| -> Run {
                 let model = model.clone();
                 let random = move || {

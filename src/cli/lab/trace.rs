@@ -13,7 +13,7 @@ use clap::{Args, ValueEnum};
 use dynamo_models::check::Status;
 use dynamo_models::check::internal::{Finder, caveats};
 use dynamo_models::cluster_model::ModelError;
-use dynamo_models::scenario::internal::remark_on_nodes;
+use dynamo_models::scenario::internal::remarks;
 use dynamo_models::scenario::{ClientOutcome, Fault, Mechanism, Property, Scenario};
 use dynamo_models::search::Progress;
 use dynamo_models::trace::{self, Found, TraceFile, replay_on_core};
@@ -262,7 +262,7 @@ impl TraceArgs {
             Found::Holds => return Ok(ExitCode::FAILURE),
             Found::Inconclusive => return Ok(INCONCLUSIVE.into()),
         };
-        remark_on_nodes(run.model.scenario()).iter().for_each(|it| eprintln!("{it}"));
+        remarks(run.model.scenario()).iter().for_each(|remark| eprintln!("{remark}"));
         if run.may_be_longer {
             eprintln!("This run is from a part of the model: a shorter one may exist.");
         }
