@@ -144,6 +144,7 @@ fn a_remedy_that_ends_the_overlap_of_quorums_has_a_warning() {
         ("put k, get k", "n=3", true),
         ("put k, get k", "w=1", true),
         ("put k w=all, get k", "c0.1=one", true),
+        ("put k, get k, put k w=one", "w=1", true),
         ("put k, get k r=all", "n=3", false),
     ] {
         let all = reasons(&scenario(&format!("{PAIR}, w=2"), steps, rest), None);

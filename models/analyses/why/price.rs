@@ -65,27 +65,35 @@ fn as_asked_by(step: &Step, mut cluster: Cluster) -> Cluster {
     cluster
 }
 
-/// Says that the quorums of a get and a put no longer overlap.
+/// Says that the quorums of some get and some put no longer overlap.
 pub(super) fn lost_overlap(before: &Scenario, after: &Scenario) -> Option<String> {
-    let overlaps = |cluster: Cluster| cluster.r + cluster.w > cluster.n;
-    let (old, new) = (with_smallest_quorums(before)?, with_smallest_quorums(after)?);
-    (overlaps(old) && !overlaps(new))
-        .then(|| "It ends R + W > N, so a get can miss an acknowledged write.".into())
+    let overlaps = |get: &Cluster, put: &Cluster| get.r + put.w > get.n;
+    for (old_get, new_get) in &quorums(before, after, false) {
+        for (old_put, new_put) in &quorums(before, after, true) {
+            if overlaps(old_get, old_put) && !overlaps(new_get, new_put) {
+                return Some("It ends R + W > N, so a get can miss an acknowledged write.".into());
+            }
+        }
+    }
+    None
 }
 
-/// The cluster whose R and W are the smallest that a request asks for. `None` if zones count.
-fn with_smallest_quorums(scenario: &Scenario) -> Option<Cluster> {
-    if scenario.levels().any(|level| level.has_zones()) {
-        return None;
+/// The cluster as each put, or else each get, asks it before and after. Omits the requests that count zones.
+fn quorums(before: &Scenario, after: &Scenario, of_puts: bool) -> Vec<(Cluster, Cluster)> {
+    let has_zones =
+        |step: &Step| step.quorum.and_then(Quorum::level).is_some_and(|level| level.has_zones());
+    let steps = before.clients.iter().flatten().zip(after.clients.iter().flatten());
+    let steps = Vec::from_iter(steps.filter(|(old, _)| old.is_put() == of_puts));
+    if steps.is_empty() {
+        return vec![(before.cluster, after.cluster)];
     }
-    let asked = |is_put| {
-        let steps = scenario.clients.iter().flatten().filter(move |step| step.is_put() == is_put);
-        steps.map(|step| as_asked_by(step, scenario.cluster))
-    };
-    let mut cluster = scenario.cluster;
-    cluster.r = asked(false).map(|get| get.r).min().unwrap_or(cluster.r);
-    cluster.w = asked(true).map(|put| put.w).min().unwrap_or(cluster.w);
-    Some(cluster)
+    let mut pairs = Vec::new();
+    for (old, new) in steps {
+        if !has_zones(old) && !has_zones(new) {
+            pairs.push((as_asked_by(old, before.cluster), as_asked_by(new, after.cluster)));
+        }
+    }
+    pairs
 }
 
 /// Says that fewer nodes may be down, unless fallbacks can take their place.
