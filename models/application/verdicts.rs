@@ -58,7 +58,11 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
 
     let mut start =
         conditions.iter().find_map(|condition| Some(condition.run.as_ref()?.0.model.clone()));
-    if !is_limited && conditions.iter().any(|it| it.run.is_none() && !it.is_wanted) {
+    // After a limit, only a condition that holds is worth a further search.
+    let needs_witness = |condition: &Condition| {
+        condition.run.is_none() && !condition.is_wanted && (condition.open.is_none() || !is_limited)
+    };
+    if conditions.iter().any(needs_witness) {
         match witness(&mut searches, &plan.setting, listing.successes)? {
             Ok(run) => _ = start.get_or_insert(confirm(program, None, run)?.0.model),
             Err(why) => conditions.iter_mut().for_each(|it| it.empty = Some(why.into())),

@@ -186,6 +186,19 @@ fn a_verdict_is_empty_if_no_run_succeeds() {
 }
 
 #[test]
+fn a_verdict_beside_an_open_one_can_be_empty() {
+    let report = tiny("faults = { down = 1 }")
+        .client(put_and_get)
+        .always("it reads", |all| all[0] != Ok(Vec::new()))
+        .always("true", |_| true)
+        .limits(Limits { time: Some(std::time::Duration::ZERO), ..Limits::default() })
+        .run()
+        .unwrap();
+    assert_eq!(status(&report, "it reads"), Status::Inconclusive);
+    demand_text(&report, "true: holds, but an incomplete search has found no run");
+}
+
+#[test]
 fn not_applied_and_maybe_applied_are_told_apart() {
     let check = |faults, kind| {
         let application = tiny(faults).client(|store| store.put("k", "x"));
