@@ -309,6 +309,7 @@ fn with_buffered_writes_only_a_crash_adds_an_actor() {
 /// A node must detect an outdated disk, and must not mistake a current disk for an outdated one.
 /// File times and the node's clock must not affect the result.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn only_an_old_disk_counts_as_old_whatever_the_clocks_show() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
     const HOUR_MS: i64 = 3_600_000;

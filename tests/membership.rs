@@ -190,6 +190,7 @@ fn grow_and_shrink(cluster: &mut Cluster, joiners: &[usize]) {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_cluster_grows_and_shrinks_under_load_and_loses_nothing() {
     let mut cluster = Cluster::start(3, 3, 2, 2);
     load_ballast(&cluster, 3);

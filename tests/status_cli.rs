@@ -44,6 +44,7 @@ fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_pipe_and_ctrl_c_get_a_short_status_and_a_command_that_ends() {
     let (status, answer) = interrupted("status.toml", &[]);
     assert!(status.split("Ctrl-C").all(|block| block.matches('\n').count() <= 3), "{status}");
@@ -90,6 +91,7 @@ fn fail_fast_stops_a_long_check() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_status_leaves_json_alone_which_has_the_theorem() {
     let (_, json) = interrupted("status-json.toml", &["--json"]);
     let properties = &serde_json::from_str::<Value>(&json).unwrap()["properties"];

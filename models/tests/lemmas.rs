@@ -65,6 +65,7 @@ fn a_never_follows_from_regular_only_if_that_holds() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_lemma_within_a_bound_gives_a_bounded_never() {
     let rest = format!("faults = {{ crashes = 1 }}\nsearch = {{ delays = 2 }}\n{READ_BACK}");
     let cluster = "nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict'";

@@ -138,6 +138,7 @@ fn run(links: &[(u64, Link)], short_bytes: u64, dice: Dice) -> (f64, f64) {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_calm_link_is_filled_whatever_came_before() {
     let seeds: u64 = std::env::var("RUNS").map_or(60, |runs| runs.parse().unwrap());
     let mut failures = Vec::new();

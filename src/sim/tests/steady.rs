@@ -82,6 +82,7 @@ fn background_work_ends_while_clients_write() {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn pages_that_omit_new_keys_follow_the_proved_models() {
     let change =
         EXAMPLE.replace("nodes = 3", "nodes = 4\nchanges = { spares = 1, every-ms = 1000 }");
@@ -153,6 +154,7 @@ fn draw_two_sizes(seed: u64) -> (String, f64) {
 }
 
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_load_below_capacity_fills_no_queue() {
     for seed in 0..crate::sample(8, 40) {
         let (text, _) = draw_two_sizes(seed);
@@ -164,6 +166,7 @@ fn a_load_below_capacity_fills_no_queue() {
 
 /// A refill keeps the queue of background work full, so `queue-full` may count a repair here.
 #[test]
+#[ignore = "slow: `.ci/run slow` runs it"]
 fn a_refill_beside_puts_uses_a_quarter_of_its_link() {
     for seed in 0..crate::sample(4, 40) {
         let (mut text, share_of_puts) = draw_two_sizes(seed);
