@@ -394,14 +394,16 @@ fn installed_strace_falsifies_one_read_and_the_log_stays_sound() {
     cluster.kill(0);
     let files = fs::read_dir(cluster.configs[0].data.join("store")).unwrap();
     let log = files.map(|file| file.unwrap().path()).max().unwrap();
-    let before = fs::read(&log).unwrap();
+    let mut committed = fs::read(&log).unwrap();
+    // The file ends in reserved space, which the next start uses.
+    while committed.pop_if(|byte| *byte == 0).is_some() {}
     let mut strace = Command::new("strace");
     strace.args(["-fo", "/dev/null", "-e", "inject=pread64:poke_exit=@arg2=deadbeef:when=1", "-P"]);
-    strace.arg(&log).args(["timeout", "60"]).arg(&cluster.program).args(["node", "--config"]);
+    strace.arg(&log).arg(&cluster.program).args(["node", "--until-stdin-ends", "--config"]);
     let output = strace.arg(cluster.write_config(&cluster.configs[0])).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("two reads"), "{output:?}");
-    let after = fs::read(&log).unwrap();
-    assert!(!after.is_empty() && before.starts_with(&after));
+    assert!(output.status.success(), "{output:?}");
+    assert!(!committed.is_empty() && fs::read(&log).unwrap().starts_with(&committed));
     cluster.restart(0);
     assert_eq!(cluster.values(0, "k"), ["v"]);
 }

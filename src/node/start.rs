@@ -54,7 +54,7 @@ pub fn start(
     let attempt = || attempt(config, protocol, bootstrap, incarnation, latest);
     attempt().or_else(|error| match error.downcast_ref() {
         Some(DiskError::Damaged { .. } | DiskError::Failed(..)) => {
-            tracing::warn!("{error}");
+            tracing::warn!("the node tries once more by itself, after this error: {error}");
             attempt()
         }
         _ => Err(error),
