@@ -141,6 +141,13 @@ fn a_comment_with_a_bare_cr_hides_no_operation() {
 }
 
 #[test]
+fn a_comment_with_a_bare_cr_hides_no_damaged_event() {
+    let history =
+        "0 :invoke :write 1\n0 :ok :write 1\n1 :invoke :read nil\n# note\r1 :okk :read 7\n";
+    assert!(refusal(&with_file(history, "audit --history f.toml")).contains("an event has"));
+}
+
+#[test]
 fn a_cr_in_a_value_of_a_history_stays() {
     let edn = |kind, f, value| format!("{{:process 0 :type :{kind} :f :{f} :value {value}}}\n");
     let text = |kind, f, value| format!("0 :{kind} :{f} {value}\n");

@@ -68,13 +68,15 @@ impl Lines {
     }
 }
 
-/// Turns each bare CR before an event into LF, so that no comment or message hides the event.
+/// Turns each bare CR before an event, sound or damaged, into LF, so that no comment or message hides the event.
 /// Other CRs stay, because they can be part of a value.
 pub(super) fn with_events_on_new_lines(text: &str) -> String {
     let mut pieces = text.split('\r');
     let mut lines = pieces.next().unwrap_or_default().to_owned();
     for piece in pieces {
-        let is_event = piece.lines().next().and_then(columns).is_some();
+        let line = piece.lines().next().unwrap_or_default();
+        let is_event =
+            columns(line).is_some() || Lines::default().is_like_event(logged(line).unwrap_or(line));
         lines.push(if is_event { '\n' } else { '\r' });
         lines += piece;
     }
