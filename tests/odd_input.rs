@@ -50,6 +50,18 @@ fn zones_that_look_alike_are_named() {
 }
 
 #[test]
+fn a_trace_beside_verdicts_names_similar_zones_once() {
+    let file = scenario(
+        "nodes = 2, zones = ['a', 'A']",
+        "client = [{ steps = ['put k'] }, { steps = ['put k'] }]\n\
+         reaches = ['siblings']\nexpect.no-lost-write = 'holds'",
+    );
+    let said = String::from_utf8(with_file(&file, "trace f.toml").stderr).unwrap();
+    assert!(said.contains("no-lost-write: holds"), "{said}");
+    assert_eq!(said.matches("count as two zones").count(), 1, "{said}");
+}
+
+#[test]
 fn a_cluster_with_zones_that_look_alike_starts_and_warns() {
     let cluster = Cluster::start_changed(&patient(3), &|cluster| {
         for config in &mut cluster.configs {

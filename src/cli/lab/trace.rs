@@ -159,6 +159,12 @@ pub(crate) fn run(mut args: TraceArgs) -> anyhow::Result<ExitCode> {
     for caveat in caveats(&verdicts) {
         eprintln!("{}", paragraph("", &caveat));
     }
+    // The caveats of a verdict include the remarks.
+    if verdicts.is_empty()
+        && let Found::Trace(run) = &found
+    {
+        remarks(run.model.scenario()).iter().for_each(|remark| eprintln!("{remark}"));
+    }
     if verdicts.iter().any(|it| it.status == Status::Inconclusive && it.delays.is_none())
         && !is_saved
     {
@@ -262,7 +268,6 @@ impl TraceArgs {
             Found::Holds => return Ok(ExitCode::FAILURE),
             Found::Inconclusive => return Ok(INCONCLUSIVE.into()),
         };
-        remarks(run.model.scenario()).iter().for_each(|remark| eprintln!("{remark}"));
         if run.may_be_longer {
             eprintln!("This run is from a part of the model: a shorter one may exist.");
         }
