@@ -399,7 +399,8 @@ fn installed_strace_falsifies_one_read_and_the_log_stays_sound() {
     while committed.pop_if(|byte| *byte == 0).is_some() {}
     let mut strace = Command::new("strace");
     strace.args(["-fo", "/dev/null", "-e", "inject=pread64:poke_exit=@arg2=deadbeef:when=1", "-P"]);
-    strace.arg(&log).arg(&cluster.program).args(["node", "--until-stdin-ends", "--config"]);
+    strace.arg(&log).args(["timeout", "60"]).arg(&cluster.program);
+    strace.args(["node", "--until-stdin-ends", "--config"]);
     let output = strace.arg(cluster.write_config(&cluster.configs[0])).output().unwrap();
     assert!(String::from_utf8_lossy(&output.stderr).contains("two reads"), "{output:?}");
     assert!(output.status.success(), "{output:?}");

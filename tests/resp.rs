@@ -85,6 +85,7 @@ fn a_cr_does_not_shorten_the_password() {
     fs::write(cluster.folder().join("long"), "open\rsesame\n").unwrap();
     let (_gateway, address) = gateway(&cluster, "--password-file long");
     assert!(Line::to(address).ask("AUTH open").starts_with("WRONGPASS"));
+    assert_eq!(Line::to(address).ask("*2\r\n$4\r\nAUTH\r\n$11\r\nopen\rsesame"), "OK");
 }
 
 #[test]
