@@ -153,18 +153,23 @@ fn a_comment_with_a_bare_cr_hides_no_operation() {
 }
 
 #[test]
-fn a_comment_with_a_bare_cr_hides_no_damaged_event() {
-    let history =
-        "0 :invoke :write 1\n0 :ok :write 1\n1 :invoke :read nil\n# note\r1 :okk :read 7\n";
-    assert!(refusal(&with_file(history, "audit --history f.toml")).contains("an event has"));
+fn a_bare_cr_hides_no_damaged_event() {
+    for event in ["1 :okk :read 7", "1 okk :read 7", "b :okk :read 7"] {
+        let history = format!("0 :invoke :write 1\r\n# one\r\n0 :ok :write 1\n # two\r{event}\n");
+        let said = refusal(&with_file(&history, "audit --history f.toml"));
+        assert!(said.contains("line 5: an event has"), "{said}");
+    }
+    let events = ["0 :invoke :write 1", "0 :ok :write 1", "1 :invoke :read nil", "1\r:ok :read 7"];
+    let log = events.map(|event| format!("INFO jepsen.util - {event}\n")).concat();
+    assert!(printed(&with_file(&log, "audit --history f.toml"), 1).contains("refuted"));
 }
 
 #[test]
 fn a_cr_in_a_value_of_a_history_stays() {
     let edn = |kind, f, value| format!("{{:process 0 :type :{kind} :f :{f} :value {value}}}\n");
     let text = |kind, f, value| format!("0 :{kind} :{f} {value}\n");
-    for (read, code) in [(r#""a\rb""#, 0), (r#""a\nb""#, 1)] {
-        let written = "\"a\rb\"";
+    for (read, code) in [(r#""a\r1 :b""#, 0), (r#""a\n1 :b""#, 1)] {
+        let written = "\"a\r1 :b\"";
         let events = [
             ("invoke", "write", written),
             ("ok", "write", written),

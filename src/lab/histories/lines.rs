@@ -68,16 +68,25 @@ impl Lines {
     }
 }
 
-/// Turns each bare CR before an event, sound or damaged, into LF, so that no comment or message hides the event.
+/// Turns a bare CR into LF if it ends a comment or precedes an event, so that nothing hides an event.
 /// Other CRs stay, because they can be part of a value.
 pub(super) fn with_events_on_new_lines(text: &str) -> String {
-    let mut pieces = text.split('\r');
-    let mut lines = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
-        let line = piece.lines().next().unwrap_or_default();
-        let is_event =
-            columns(line).is_some() || Lines::default().is_like_event(logged(line).unwrap_or(line));
-        lines.push(if is_event { '\n' } else { '\r' });
+    let mut lines = String::new();
+    let mut line_start = 0;
+    for (number, piece) in text.split('\r').enumerate() {
+        if number > 0 {
+            let is_bare = !piece.starts_with('\n');
+            let ends_comment = is_bare && is_remark(lines[line_start..].trim_start());
+            if ends_comment || piece.lines().next().and_then(columns).is_some() {
+                lines.push('\n');
+                line_start = lines.len();
+            } else {
+                lines.push('\r');
+            }
+        }
+        if let Some(end) = piece.rfind('\n') {
+            line_start = lines.len() + end + 1;
+        }
         lines += piece;
     }
     lines
