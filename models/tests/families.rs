@@ -65,7 +65,8 @@ fn the_small_scenarios_refute_nothing() {
     assert_eq!(small.len(), 146);
     for draw in small.iter().step_by(if crate::is_thorough() { 1 } else { 9 }) {
         let sample = draw.sample();
-        assert!(sample.refuted.is_none() && sample.steps > 5 * sample.runs, "{}", draw.name());
+        assert!(sample.refuted.is_none(), "{} refutes a property", draw.name());
+        assert!(sample.steps > 5 * sample.runs, "{} has only short runs", draw.name());
     }
 }
 

@@ -147,7 +147,7 @@ pub(super) const KINDS: &[Kind] = &[
             "join J@A,down C@A",
         ],
         setups: &["call 0,call 0,order 0,order 0,settled"],
-        scripts: &[&["put K,put L,get K"]],
+        scripts: &[&["put K,put L,get K,get L"]],
         extras: &["faults.down = [C]", "faults.down = [C]\nbatches = 'small'"],
         may_fail: true,
         ..USUAL
