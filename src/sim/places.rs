@@ -142,6 +142,10 @@ impl World {
             Some(_) => self.counters.add("link-bytes", bytes),
             None => self.counters.count("link-overflows"),
         }
+        // Unlike the library, a simulated client does not repeat a request whose answer is lost.
+        if passed.is_none() && matches!(ends.1, Place::Client(_)) {
+            self.counters.count("link-overflows-to-clients");
+        }
         passed
     }
 

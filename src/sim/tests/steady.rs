@@ -138,7 +138,7 @@ fn a_steady_load_must_be_able_to_go_on() {
 }
 
 /// Puts of two sizes on links that change. Also returns the share of a link that one copy of the puts takes.
-fn draw_two_sizes(seed: u64) -> (String, f64) {
+fn draw_two_sizes(seed: u64, duration_ms: u32) -> (String, f64) {
     let random = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
     let mut pick = |all: &[u32]| all[random.random_range(0..all.len())];
     let (one_way_ms, mbit, commit_ms) = (pick(&[10, 20]), pick(&[45, 50]), pick(&[1, 2, 5]));
@@ -146,7 +146,7 @@ fn draw_two_sizes(seed: u64) -> (String, f64) {
     let text = format!(
         "nodes = 3\nsettle-ms = 30000\ncluster = {{ n = 3, r = 2, w = 2 }}\nmachines.commit.constant = {commit_ms}\n\
          network = {{ latency.constant = {one_way_ms}, mbit = {mbit} }}\n\
-         load = {{ clients = 400, rate = 120, value-bytes = {small}, keys = 5000, duration-ms = 6000, contact.node = 0 }}\n\
+         load = {{ clients = 400, rate = 120, value-bytes = {small}, keys = 5000, duration-ms = {duration_ms}, contact.node = 0 }}\n\
          steady.writes = 'rising'\nsteady.large = {{ bytes = {large}, one-in = 40 }}\n\
          steady.links = {{ every-ms = 500, max-latency-ms = 20, max-slowdown-percent = 40, max-loss-percent = 1, max-late-percent = 5 }}\n"
     );
@@ -156,11 +156,15 @@ fn draw_two_sizes(seed: u64) -> (String, f64) {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_load_below_capacity_fills_no_queue() {
-    for seed in 0..crate::sample(8, 40) {
-        let (text, _) = draw_two_sizes(seed);
+    // With seed 22, a link drops the answer to a put.
+    for seed in (0..crate::sample(8, 40)).chain([22]) {
+        let (text, _) = draw_two_sizes(seed, 6_000);
         let outcome = read(&text).unwrap().run(seed).unwrap();
-        let counts = ["queue-full", "puts-stored"].map(|name| count(&outcome, name));
-        assert_eq!(counts, [0, outcome.requests], "seed {seed}:\n{text}");
+        let [full, stored, given_up, dropped] =
+            ["queue-full", "puts-stored", "given-up", "link-overflows-to-clients"]
+                .map(|name| count(&outcome, name));
+        assert_eq!([full, stored + given_up], [0, outcome.requests], "seed {seed}:\n{text}");
+        assert!(given_up <= dropped, "{given_up} puts have no answer with seed {seed}:\n{text}");
     }
 }
 
@@ -169,13 +173,14 @@ fn a_load_below_capacity_fills_no_queue() {
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_refill_beside_puts_uses_a_quarter_of_its_link() {
     for seed in 0..crate::sample(4, 40) {
-        let (mut text, share_of_puts) = draw_two_sizes(seed);
-        text += "faults.events = [{ erase = 2, at-ms = 5900, for-ms = 100 }]";
+        // With fewer puts, the node's start and the timer of anti-entropy would decide the time.
+        let (mut text, share_of_puts) = draw_two_sizes(seed, 11_000);
+        text += "faults.events = [{ erase = 2, at-ms = 10900, for-ms = 100 }]";
         let outcome = read(&text).unwrap().run(seed).unwrap();
         assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}:\n{text}");
-        // The load ends with the refill. By then, the node has received all puts since the start.
+        // The load ends with the refill and the repair. By then, the node has received all puts since the start.
         let seconds = outcome.load_ns as f64 / 1e9;
-        let share = share_of_puts * seconds / (seconds - 6.0);
+        let share = share_of_puts * seconds / (seconds - 11.0);
         assert!(share >= 0.25, "a share of {share:.2} with seed {seed}:\n{text}");
     }
 }
