@@ -4,7 +4,7 @@
 
 use super::{abstraction, passes, random};
 use crate::false_holds::scenario;
-use crate::{is_thorough, is_whole};
+use crate::{is_thorough, is_whole, museum};
 use dynamo_models::cluster_model::Abstraction;
 use dynamo_models::scenario::{Scenario, Sought};
 use dynamo_models::search::{Exhaust as _, Limits};
@@ -128,6 +128,14 @@ fn a_hint_is_released_while_another_fills_the_batch() {
         setup = ['crash 0', 'call 0', 'call 0', 'recover 0']
         faults.crashes = 1";
     assert_covered("nodes=2, n=1, r=1, w=1", "put k@1, put k@1, put b@1, get k@1, get k@1", rest);
+}
+
+/// With museum bug D1 the handoff timer changes its node, so the timer and the delivery are two steps.
+#[test]
+fn a_hint_that_is_released_on_send_is_on_no_disk_until_it_arrives() {
+    let exhibit = museum::short().into_iter().find(|it| it.bug == "D1").expect("it is there");
+    let (observations, _) = abstraction::cover(&exhibit.broken, 500_000).expect("it is small");
+    assert!(observations > 1);
 }
 
 #[test]
