@@ -253,7 +253,7 @@ impl Store for Disk {
         self.visible
             .range::<RecordKey, _>((from, Unbounded))
             .next()
-            .map(|(name, _)| (name.clone(), None))
+            .map(|(name, _)| (self.reads.name(name), None))
     }
 
     fn fix_horizon(&mut self, reader: NodeId) {
@@ -267,7 +267,8 @@ impl Store for Disk {
     ) -> Option<(RecordKey, Option<Record>)> {
         let new = self.beyond_horizon.get(&reader);
         let mut names = self.visible.range::<RecordKey, _>((from, Unbounded)).map(|(name, _)| name);
-        Some((names.find(|name| !new.is_some_and(|new| new.contains(name)))?.clone(), None))
+        let name = names.find(|name| !new.is_some_and(|new| new.contains(name)))?;
+        Some((self.reads.name(name), None))
     }
 
     fn put(&mut self, key: RecordKey, record: Record, durability: Durability) {

@@ -1,9 +1,9 @@
-//! Counts the copies that one step of the core reads. A step that grows with the data stalls a real node.
+//! Counts the copies and names that one step of the core reads. A step that grows with the data stalls a real node.
 
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::limits::{MAX_PAGE_RECORDS, MAX_VOTE};
 use dynamo_protocol::message::{Message, SameLayout};
-use dynamo_protocol::store::Record;
+use dynamo_protocol::store::{Record, RecordKey};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The longest scan is that for a page of a refill.
@@ -19,7 +19,9 @@ const MERGES: usize = 8;
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     /// Atomic, because the public `Stepped` is `Sync`.
-    count: AtomicUsize,
+    copies: AtomicUsize,
+    /// A scan can read the names of all records, and none of the copies.
+    names: AtomicUsize,
     limit: usize,
     bytes: AtomicUsize,
     largest: AtomicUsize,
@@ -30,16 +32,16 @@ pub(super) struct Reads {
 
 impl Clone for Reads {
     fn clone(&self) -> Reads {
-        let [count, bytes, largest] =
-            [&self.count, &self.bytes, &self.largest].map(|it| it.load(Relaxed).into());
-        Reads { count, bytes, largest, ..*self }
+        let counters = [&self.copies, &self.names, &self.bytes, &self.largest];
+        let [copies, names, bytes, largest] = counters.map(|it| it.load(Relaxed).into());
+        Reads { copies, names, bytes, largest, ..*self }
     }
 }
 
 impl Reads {
     pub(super) fn begin(&mut self, input: &Input) {
         use SameLayout::{Reap, ReapAsk, RefillAsk};
-        (self.count, self.bytes, self.largest) = Default::default();
+        (self.copies, self.names, self.bytes, self.largest) = Default::default();
         self.is_scan = matches!(
             input,
             Input::Timer(Timer::Settle)
@@ -56,15 +58,20 @@ impl Reads {
 
     pub(super) fn of(&self, record: &Record) -> Record {
         if let Record::Object(object) = record {
-            self.count.fetch_add(1, Relaxed);
+            self.copies.fetch_add(1, Relaxed);
             self.bytes.fetch_add(object.value_bytes(), Relaxed);
             self.largest.fetch_max(object.value_bytes(), Relaxed);
         }
         record.clone()
     }
 
+    pub(super) fn name(&self, name: &RecordKey) -> RecordKey {
+        self.names.fetch_add(1, Relaxed);
+        name.clone()
+    }
+
     pub(super) fn end(&mut self) {
-        let count = self.count.load(Relaxed);
+        let count = self.copies.load(Relaxed).max(self.names.load(Relaxed));
         let bytes = self.bytes.load(Relaxed).saturating_sub(MERGES * self.largest.load(Relaxed));
         if count > self.limit || (self.is_scan && bytes > MAX_BYTES) {
             self.excess.get_or_insert(count);
@@ -75,16 +82,30 @@ impl Reads {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::Disk;
+    use dynamo_protocol::door::Effects;
+    use dynamo_protocol::ids::{Key, NodeId};
+    use dynamo_protocol::store::{Durability, Store};
+    use dynamo_protocol::versions::Versioning;
+    use std::ops::Bound::Unbounded;
 
     #[test]
     fn one_read_past_the_limit_is_an_excess() {
-        let copy = Record::Object(dynamo_protocol::versions::Versioning::Dotted.empty_object());
-        let mut reads = Reads::default();
-        for (count, excess) in [(MAX_READS, None), (MAX_READS + 1, Some(MAX_READS + 1))] {
-            reads.begin(&Input::Mark);
-            (0..count).for_each(|_| _ = reads.of(&copy));
-            reads.end();
-            assert_eq!(reads.excess, excess);
+        let reads: [fn(&Disk); 3] = [
+            |disk| _ = disk.next(None),
+            |disk| _ = disk.skim(Unbounded),
+            |disk| _ = disk.skim_old(Unbounded, NodeId(1)),
+        ];
+        for read in reads {
+            let mut disk = Disk::new(false);
+            let copy = Record::Object(Versioning::Dotted.empty_object());
+            disk.put(RecordKey::Object(Key::from("k")), copy, Durability::Durable);
+            for (count, excess) in [(MAX_READS, None), (MAX_READS + 1, Some(MAX_READS + 1))] {
+                disk.begins(&Input::Mark);
+                (0..count).for_each(|_| read(&disk));
+                disk.ends(&Effects::default());
+                assert_eq!(disk.reads.excess, excess);
+            }
         }
     }
 }

@@ -282,6 +282,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &[
             "a-rehomed-hint-always-goes",
             "a-cleanup-forgets-what-it-has-put-off",
+            "a-cleanup-ends-in-one-step",
             "a-withdrawal-does-not-wait-for-members-declared-down",
             "a-down-member-starts-to-move-beside-a-rival",
             "the-two-quorum-sizes-are-swapped",
