@@ -134,8 +134,10 @@ fn a_hint_is_released_while_another_fills_the_batch() {
 #[test]
 fn a_hint_that_is_released_on_send_is_on_no_disk_until_it_arrives() {
     let exhibit = museum::short().into_iter().find(|it| it.bug == "D1").expect("it is there");
-    let (observations, _) = abstraction::cover(&exhibit.broken, 500_000).expect("it is small");
+    let (observations, premises) =
+        abstraction::cover(&exhibit.broken, 500_000).expect("it is small");
     assert!(observations > 1);
+    assert_eq!(premises, Ok(()));
 }
 
 #[test]
