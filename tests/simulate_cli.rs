@@ -221,6 +221,31 @@ fn the_table_of_changes_is_checked_and_goes_with_the_results() {
 }
 
 #[test]
+fn the_table_of_the_library_is_checked_and_goes_with_the_results() {
+    let folder = folder();
+    let write = |name: &str, text: &str| fs::write(folder.path().join(name), text).unwrap();
+    let head = "nodes = 3\ncluster = { n = 3, r = 2, w = 2 }\nload.duration-ms = 200\n";
+    for (rest, problem) in [
+        ("[library]\nclients = 2", "s.toml:5: unknown field `clients`"),
+        ("sealed = true\n[library]", "remove `sealed`"),
+        ("load.contact = 'first'\n[library]", "remove load.contact"),
+        ("load.probes-ms = [1]\n[library]", "remove load.probes-ms"),
+        ("load.rate = 1\nload.keys = 500\nsteady.writes = 'hot'\n[library]", "remove [steady]"),
+    ] {
+        write("s.toml", &format!("{head}{rest}"));
+        let said = refusal(folder.path(), "simulate s.toml");
+        assert!(said.contains(problem), "{said}");
+    }
+    for (name, table, shard) in [("a", "[library]", 0), ("b", "[library]", 1), ("c", "", 1)] {
+        write("s.toml", &format!("{head}{table}"));
+        let command = format!("simulate s.toml --runs 2 --json --shard {shard}/2");
+        write(name, &text(folder.path(), &command, 0));
+    }
+    assert!(text(folder.path(), "merge a b --json", 0).contains(r#""library":{}"#));
+    assert!(refusal(folder.path(), "merge a c").contains("only one of the files has [library]"));
+}
+
+#[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn every_step_of_a_changing_cluster_is_compared_with_the_models() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/models/simulations/changes.toml");

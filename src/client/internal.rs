@@ -3,7 +3,7 @@
 pub use crate::book::{Addresses, Answers, Book, Identity, STRAGGLERS, ask, ask_until, unwanted};
 pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_address};
 pub use crate::routing::Routing;
-pub use crate::system::{SimulatedSystem, simulate};
+pub use crate::system::{SimulatedSystem, SimulationGuard, simulate};
 pub use crate::wire::batches::BatchSocket;
 pub use dynamo_shell::internal::Horizons;
 

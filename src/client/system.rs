@@ -35,9 +35,20 @@ thread_local! {
     static SIMULATED: RefCell<Option<Rc<RefCell<dyn SimulatedSystem>>>> = const { RefCell::new(None) };
 }
 
-/// Makes the clients that this thread creates from now on use `system`.
-pub fn simulate(system: Rc<RefCell<dyn SimulatedSystem>>) {
+/// Returns its thread to the real system when it is dropped. Drop the simulated clients first.
+#[must_use]
+pub struct SimulationGuard(());
+
+impl Drop for SimulationGuard {
+    fn drop(&mut self) {
+        SIMULATED.set(None);
+    }
+}
+
+/// Makes the clients of this thread use `system`, until the guard is dropped.
+pub fn simulate(system: Rc<RefCell<dyn SimulatedSystem>>) -> SimulationGuard {
     SIMULATED.set(Some(system));
+    SimulationGuard(())
 }
 
 /// Calls the simulated system. Returns `None` if this thread uses the real one.

@@ -26,9 +26,10 @@ impl Setup {
     /// Reads and checks a setup file.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(path: &Path) -> Result<Setup> {
-        let Simulation { setup, changes, steady } = Simulation::read(path)?;
+        let Simulation { setup, changes, steady, library } = Simulation::read(path)?;
         ensure!(changes.is_none(), "{} has [changes]; use `Simulation::read`", path.display());
         ensure!(steady.is_none(), "{} has [steady]; use `Simulation::read`", path.display());
+        ensure!(library.is_none(), "{} has [library]; use `Simulation::read`", path.display());
         Ok(setup)
     }
 

@@ -1,5 +1,6 @@
 //! Simulated clients. Each has one request at a time, and remembers what it read and wrote, so that
-//! its answers can be checked.
+//! its answers can be checked. A client sends its request once, to one node. With `[library]`, it
+//! passes the request to the client library instead.
 
 use super::judge::{Version, name_of};
 use super::load::Task;
@@ -141,9 +142,27 @@ impl World {
         let name = name_of(key);
         let node = self.load.contact(&self.ring, &name, &mut self.random.load);
         let request = Request { id, key: name, operation, quorum: self.draw_level() };
+        if let Some(sockets) = &mut self.sockets {
+            return sockets.calls.push_back((client, request));
+        }
         self.send_to_node(client, node, &Frame::Request(request));
         let latest = self.now.after_ms(self.setup.load.timeout_ms as f64);
         self.queue.push_in_line(latest, Happening::GiveUp { id });
+    }
+
+    /// Records that the library takes the request of `client` now, so that the wait for its turn
+    /// does not count as latency. Returns the write if the request is a put.
+    pub(super) fn begin_call(&mut self, client: u32) -> Option<Write> {
+        let waiting = self.clients[client as usize].waiting.as_mut()?;
+        (waiting.called, waiting.acknowledged) =
+            (self.now, self.acknowledged[waiting.key as usize]);
+        match &mut waiting.asks {
+            Asks::Put(write) => Some(*write),
+            Asks::Get(begun) => {
+                *begun = self.judge.history.begin(waiting.key);
+                None
+            }
+        }
     }
 
     /// Draws a consistency level for half of the requests, if the setup lists any.

@@ -26,6 +26,7 @@ use dynamo_shell::node::{About, Now};
 use dynamo_shell::trees::WithTrees;
 use dynamo_shell::wire::codec::Frame;
 use dynamo_shell::wire::endpoint::QUEUE_BYTES;
+use dynamo_shell::wire::last_session_of;
 use dynamo_shell::wire::seal::Role;
 use dynamo_shell::wire::status::{Digests, Status};
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -123,8 +124,7 @@ impl Host {
 impl World {
     /// Creates a machine with an empty disk, and starts its node for the first time.
     pub(super) fn bootstrap(&mut self, node: u32) {
-        let most = self.setup.machines.clock_skew_ms as f64 * 1000.0;
-        let skew = (most * (2.0 * uniform(&mut self.random.nodes) - 1.0)) as i64;
+        let skew = self.draw_skew();
         let incarnation = Incarnation(self.give());
         let start = Start::Bootstrap { incarnation };
         let shell = self.start(node, 0, skew, Disk::default(), start);
@@ -152,8 +152,11 @@ impl World {
 
     /// Restarts a node that was down. If its disk was lost, the node starts with an empty one.
     pub(super) fn restart(&mut self, node: u32) {
-        let (latest, incarnation) =
-            (ClientId(self.sessions.len() as u64), Incarnation(self.give()));
+        // The library takes its session ids from clocks, so a clock that jumps is a fault for it.
+        if self.sockets.is_some() && !self.has_ended {
+            self.hosts[node as usize].skew = self.draw_skew();
+        }
+        let (latest, incarnation) = (self.latest_session(node), Incarnation(self.give()));
         let host = &mut self.hosts[node as usize];
         let (disk, process, skew) = (std::mem::take(host.disk_mut()), host.process, host.skew);
         let start = match disk.is_empty() {
@@ -205,7 +208,7 @@ impl World {
     /// Makes the node ask its neighbours whether its disk is an old backup. A node does this after
     /// every start.
     fn verify(&mut self, node: u32, incarnation: Incarnation) {
-        let latest = ClientId(self.sessions.len() as u64);
+        let latest = self.latest_session(node);
         self.order(node, [Input::Verify { life: incarnation, latest }]);
     }
 
@@ -216,6 +219,21 @@ impl World {
             inputs.into_iter().for_each(|input| machine.shell().step(input));
             Ok(())
         });
+    }
+
+    /// Returns the highest id that `node` expects a client's session to have by now. The library
+    /// takes its ids from clocks, and the simulator's own clients count them.
+    pub(super) fn latest_session(&self, node: u32) -> ClientId {
+        if self.sockets.is_none() {
+            return ClientId(self.sessions.len() as u64);
+        }
+        last_session_of(self.clock(self.hosts[node as usize].skew).clock_us / 1000)
+    }
+
+    /// Draws how far a machine's clock is ahead of the true time, in microseconds.
+    pub(super) fn draw_skew(&mut self) -> i64 {
+        let most = self.setup.machines.clock_skew_ms as f64 * 1000.0;
+        (most * (2.0 * uniform(&mut self.random.nodes) - 1.0)) as i64
     }
 
     fn give(&mut self) -> u64 {

@@ -9,17 +9,21 @@
 //! | `no-lost-write` | a write is acknowledged, or a copy disappears | a write of the frontier is covered by no copy, hint or removed tombstone |
 //! | `unique-dots` | a version appears on a disk, or in an answer | its dot has named another write before, or no client has sent the answer's version |
 //! | `no-false-concurrency` | an object has siblings | one covers another, or is there twice |
+//! | `no-false-concurrency` | a put of the library appears on a disk | the put has another version already (`attempts.rs`) |
+//! | `no-false-failure` | then, or when the library says "not applied" | both have happened |
 //! | `no-resurrection` | a copy changes while overwritten writes are still on some disk | the merge of all copies contains an overwritten write that it did not contain before |
 //! | `converges` | all faults have ended | see `mending.rs` |
 //! | `no-false-failure` | then | a node does not answer a put or a get |
 //! | `read-your-writes`, `monotonic-reads`, `regular` | a get is answered | its result does not cover the session's own writes, its previous read, or the frontier at its beginning |
 
+use super::attempts::{Attempts, Breach};
 use super::disk::Change;
 use super::outcome::Violation;
 use super::queue::Time;
 use super::setup::Property;
 use dynamo_judge::long::{Begun, History, Write};
 use dynamo_protocol::ids::{ClientId, Key, RequestId, Value};
+use dynamo_protocol::message::{Operation, Request};
 use dynamo_protocol::versions::{Dot, Object, Written};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -74,8 +78,7 @@ pub(super) struct Version {
 
 impl Version {
     pub(super) fn new(by: RequestId, value: Option<&Value>) -> Version {
-        let hasher = BuildHasherDefault::<DefaultHasher>::default();
-        Version { by, value: value.map(|it| hasher.hash_one(it)) }
+        Version { by, value: value.map(hash_of) }
     }
 
     pub(super) fn of(written: &Written) -> Version {
@@ -85,6 +88,10 @@ impl Version {
     pub(super) fn tombstone(by: RequestId) -> Version {
         Version { by, value: None }
     }
+}
+
+fn hash_of(value: &Value) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 /// A write as its client has sent it.
@@ -101,6 +108,8 @@ pub(super) struct Judge {
     /// The write that each request made, if any. The outer index is the request's session, and the
     /// inner index is its position in that session. Session and sequence numbers count from 1.
     writes: Vec<Vec<Option<Sent>>>,
+    /// The ids under which the client library has sent these writes.
+    attempts: Attempts,
     /// Maps (key, dot) to the first write seen with that dot (write id). Never iterate over this
     /// map: its order is random, and runs must be deterministic.
     dots: HashMap<(u32, Dot), RequestId>,
@@ -115,6 +124,7 @@ impl Judge {
         Judge {
             history: History::new(keys as usize),
             writes: Vec::new(),
+            attempts: Attempts::default(),
             dots: HashMap::new(),
             is_register,
             wrongs: BTreeMap::new(),
@@ -139,6 +149,53 @@ impl Judge {
         write
     }
 
+    /// Records that a user passes `write` to the client library, which chooses its request ids.
+    pub(super) fn pass_to_library(&mut self, write: Write, key: u32, value: Option<&Value>) {
+        self.attempts.called(write, (key, value.map(hash_of)));
+    }
+
+    /// Records a request that the client library has put on the network.
+    pub(super) fn library_sends(&mut self, request: &Request) {
+        if let Operation::Put { value, .. } = &request.operation
+            && let Some(key) = number_of(&request.key)
+        {
+            self.attempts.sent(request.id, (key, value.as_ref().map(hash_of)));
+        }
+    }
+
+    /// Records that the client library reports `write` as not applied.
+    pub(super) fn library_refuses(&mut self, write: Write, now: Time) {
+        if let Some(breach) = self.attempts.refused(write) {
+            self.report(breach, now);
+        }
+    }
+
+    fn look_at_attempts(&mut self, change: &Change, now: Time) {
+        let mut new = Vec::from_iter(change.dots.iter().map(|(dot, id)| (*id, Some(*dot))));
+        if new.is_empty() {
+            let added = change.after.iter().filter(|version| !change.before.contains(version));
+            new.extend(added.map(|version| (version.by, None)));
+        }
+        for (id, dot) in new {
+            if let Some(breach) = self.attempts.stored(id, dot) {
+                self.report(breach, now);
+            }
+        }
+    }
+
+    fn report(&mut self, breach: Breach, now: Time) {
+        match breach {
+            Breach::AppliedTwice(first, second) => {
+                let what = format!("one put is applied twice, as {first} and as {second}");
+                self.wrong(Property::NoFalseConcurrency, now, what);
+            }
+            Breach::RefusedButApplied(id) => {
+                let what = format!("the put {id} is applied, but its client hears \"not applied\"");
+                self.wrong(Property::NoFalseFailure, now, what);
+            }
+        }
+    }
+
     pub(super) fn acknowledge(&mut self, key: u32, write: Write, now: Time) {
         self.history.acknowledge(write);
         self.look_for_losses(key, now);
@@ -158,6 +215,9 @@ impl Judge {
     }
 
     fn write(&self, key: u32, version: Version) -> Option<Write> {
+        if let Some(write) = self.attempts.write(version.by, (key, version.value)) {
+            return Some(write);
+        }
         let RequestId { client: ClientId(session), sequence } = version.by;
         let session = self.writes.get(session as usize)?;
         let sent = (*session.get(sequence.checked_sub(1)? as usize)?)?;
@@ -198,6 +258,9 @@ impl Judge {
             }
         }
         self.look_at_dots(key, change, now);
+        if !self.attempts.is_empty() {
+            self.look_at_attempts(change, now);
+        }
         let new = self.writes_beyond(key, &change.before, &change.after);
         new.iter().for_each(|write| self.history.hold(*write));
         let gone = self.writes_beyond(key, &change.after, &change.before);

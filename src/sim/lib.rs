@@ -13,6 +13,7 @@
 //! | `host`, `driver`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
 //! | `network`, `bandwidth`, `unsteady`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
+//! | `library`, `sockets`, `attempts` | the shipped client library, and the check that it applies a put once |
 //! | `faults`, `mending` | when faults happen, what they do, and how convergence is checked |
 //! | `mutation` | a fault for tests: changed datagrams and logs with right checksums |
 //! | `operator` | joins, leaves, replacements, and changes of N, R and W |
@@ -28,6 +29,7 @@
 
 #![warn(missing_docs)]
 
+mod attempts;
 mod backlog;
 mod bandwidth;
 mod check;
@@ -40,6 +42,8 @@ mod ending;
 mod faults;
 mod host;
 mod judge;
+#[cfg(unix)]
+mod library;
 #[doc(hidden)]
 pub mod live;
 mod load;
@@ -60,6 +64,7 @@ pub mod scripted;
 mod setup;
 mod shrink;
 mod simulation;
+mod sockets;
 mod steady;
 #[doc(hidden)]
 pub mod stepped;
@@ -75,7 +80,7 @@ pub use procedures::Procedure;
 pub use refinement::{Deviation, Refine, Refinement};
 pub use setup::*;
 pub use shrink::shrink;
-pub use simulation::{Changes, Simulation};
+pub use simulation::{Changes, Library, Simulation};
 pub use steady::{Steady, WritePattern};
 pub use sum::{FORMAT, Sum};
 pub use sweep::{MAX_RUNS, Seeds, Shard, sweep, sweep_refining};

@@ -120,6 +120,13 @@ impl Network {
         [first, second.filter(|_| first.is_some())]
     }
 
+    /// Draws how many copies of a datagram arrive between a node and a client: 0, 1 or 2.
+    pub(super) fn copies(&self, random: &mut Xoshiro256PlusPlus) -> u8 {
+        let is_lost = uniform(random) < self.usual.loss;
+        let is_duplicated = uniform(random) < self.duplicate;
+        if is_lost { 0 } else { 1 + u8::from(is_duplicated) }
+    }
+
     pub(super) fn is_cut(&self, from: u32, to: u32) -> bool {
         self.cuts.iter().any(|cut| match (cut.far[from as usize], cut.far[to as usize]) {
             (true, false) => cut.out,

@@ -92,7 +92,12 @@ impl World {
     /// appended to [`World::by_hand`].
     pub(super) fn ask_by_hand(&mut self, node: u32, key: Key, operation: Operation) -> RequestId {
         self.sessions.push(NO_CLIENT);
-        let id = RequestId { client: ClientId(self.sessions.len() as u64), sequence: 1 };
+        let mut client = ClientId(self.sessions.len() as u64);
+        if self.sockets.is_some() {
+            // A lower id would look older than the sessions that the nodes have forgotten.
+            client.0 += self.latest_session(node).0;
+        }
+        let id = RequestId { client, sequence: 1 };
         let request = Request { id, key, operation, quorum: None };
         self.send_to_node(NO_CLIENT, node, &Frame::Request(request));
         id
@@ -100,6 +105,11 @@ impl World {
 
     /// Delivers a datagram to a simulated client.
     pub(super) fn arrive_at_client(&mut self, client: u32, from: SocketAddr, datagram: &[u8]) {
+        if let Some(sockets) = &mut self.sockets
+            && client != NO_CLIENT
+        {
+            return sockets.inbox(client).push_back((from, datagram.into()));
+        }
         let now = self.now.since_start();
         let frames = self.line(client).endpoint.receive(from, datagram, now);
         self.send_from(client);
@@ -160,7 +170,12 @@ impl World {
                 self.outcome.packets += 1;
                 self.network.arrivals((from, to), leg, passed, random)
             }
-            _ => [Some(passed.after_ms(self.client_link.next(&mut self.random.load))), None],
+            _ => {
+                // Only the library repeats a request, so only its links are unreliable.
+                let copies = if self.sockets.is_some() { self.network.copies(random) } else { 1 };
+                let mut arrival = || passed.after_ms(self.client_link.next(&mut self.random.load));
+                [(copies > 0).then(&mut arrival), (copies > 1).then(arrival)]
+            }
         };
         for arrival in arrivals.into_iter().flatten() {
             let (from, bytes) = (self.address(from), bytes.clone());

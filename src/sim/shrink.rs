@@ -29,7 +29,7 @@ pub fn shrink(
 }
 
 impl Simulation {
-    /// Like [`shrink`], for a cluster that may change. `[changes]` and `[steady]` stay as they are.
+    /// Like [`shrink`], for a cluster that may change. The other tables stay as they are.
     pub fn shrink(
         &self,
         seed: u64,

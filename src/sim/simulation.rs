@@ -1,10 +1,10 @@
-//! A whole setup file: the [`Setup`], and the tables `[changes]` and `[steady]`.
+//! A whole setup file: the [`Setup`], and the tables `[changes]`, `[steady]` and `[library]`.
 //! `models/simulations/changes.toml` is an example.
 
 use super::check::within;
 use super::outcome::Outcome;
 use super::procedures::Procedure;
-use super::setup::{MAX_MS, Setup};
+use super::setup::{Contact, MAX_MS, Setup};
 use super::steady::Steady;
 use super::world::Prepared;
 use anyhow::{Context as _, Result, anyhow, ensure};
@@ -29,13 +29,23 @@ pub struct Simulation {
     /// Writes that go on after the last fault; `None` if the clients stop then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub steady: Option<Steady>,
+    /// Selects the shipped client library; `None` if the simulator's own clients send the requests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub library: Option<Library>,
 }
 
 #[derive(Deserialize)]
 struct ExtraTables {
     changes: Option<Changes>,
     steady: Option<Steady>,
+    library: Option<Library>,
 }
+
+/// The table `[library]`, which has no keys. With it, each client is the `Client` of the library.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Library {}
 
 /// Changes of the members and of the quorums.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -64,7 +74,7 @@ pub struct Changes {
 
 impl From<Setup> for Simulation {
     fn from(setup: Setup) -> Simulation {
-        Simulation { setup, changes: None, steady: None }
+        Simulation { setup, changes: None, steady: None, library: None }
     }
 }
 
@@ -74,10 +84,10 @@ impl Simulation {
     pub fn read(path: &Path) -> Result<Simulation> {
         let text = dynamo_latency::read(path)?;
         let fits = |setup: &Setup| setup.cluster.check(&setup.members());
-        let (mut setup, ExtraTables { changes, steady }) =
-            parse_with_extras(path, &text, &["changes", "steady"], fits)?;
+        let (mut setup, ExtraTables { changes, steady, library }) =
+            parse_with_extras(path, &text, &["changes", "steady", "library"], fits)?;
         setup.folder = path.parent().unwrap_or(Path::new("")).into();
-        let simulation = Simulation { setup, changes, steady };
+        let simulation = Simulation { setup, changes, steady, library };
         simulation.check().with_context(|| path.display().to_string())?;
         Ok(simulation)
     }
@@ -104,7 +114,25 @@ impl Simulation {
         if let Some(steady) = self.steady {
             steady.check(&self.setup)?;
         }
+        self.check_library()?;
         self.config().and(self.levels()).map(drop)
+    }
+
+    /// Refuses the settings that the clients of `[library]` cannot follow.
+    pub(super) fn check_library(&self) -> Result<()> {
+        if self.library.is_none() {
+            return Ok(());
+        }
+        let load = &self.setup.load;
+        ensure!(cfg!(unix), "[library] needs a Unix system; remove the table");
+        ensure!(!self.setup.sealed, "[library] cannot check sealed requests; remove `sealed`");
+        ensure!(self.steady.is_none(), "[library] cannot keep up a load; remove [steady]");
+        ensure!(load.probes_ms.is_empty(), "[library] cannot time a get; remove load.probes-ms");
+        ensure!(
+            load.contact == Contact::Random,
+            "[library] chooses the nodes itself; remove load.contact"
+        );
+        Ok(())
     }
 
     /// Returns the configuration with which the cluster is founded.

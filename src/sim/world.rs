@@ -16,6 +16,7 @@ use super::queue::{Queue, Time};
 use super::refinement::{Deviation, Refiner};
 use super::setup::{Event, Property, Setup};
 use super::simulation::{Changes, Simulation};
+use super::sockets::Sockets;
 use super::steady::Writers;
 use anyhow::Result;
 use dynamo_latency::{Draws, stream};
@@ -53,6 +54,7 @@ pub(super) struct Prepared {
     lengths: faults::Lengths,
     changes: Changes,
     levels: Vec<Level>,
+    has_library: bool,
 }
 
 pub(super) struct World {
@@ -76,6 +78,8 @@ pub(super) struct World {
     pub(super) network: Network,
     pub(super) bandwidth: Option<Bandwidth>,
     pub(super) clients: Vec<Client>,
+    /// `Some` if the clients send their requests through the client library.
+    pub(super) sockets: Option<Sockets>,
     /// The client of each session. Sessions are numbered from 1.
     pub(super) sessions: Vec<u32>,
     /// The idle clients. With a fixed request rate, they wait until the next request is due. With
@@ -206,11 +210,13 @@ impl Happening {
 impl Prepared {
     pub(super) fn new(simulation: &Simulation) -> Result<Prepared> {
         let setup = &simulation.setup;
+        simulation.check_library()?;
         Ok(Prepared {
             setup: Arc::new(setup.clone()),
             config: Arc::new(simulation.config()?),
             changes: simulation.changes.clone().unwrap_or_default(),
             levels: simulation.levels()?,
+            has_library: simulation.library.is_some(),
             network: Network::new(setup, simulation.steady.and_then(|steady| steady.links))?,
             load: Load::new(setup)?,
             writers: simulation.steady.map(|steady| Writers::new(steady, setup)).transpose()?,
@@ -246,14 +252,16 @@ impl Prepared {
         steps: u64,
         interrupted: &AtomicBool,
     ) -> Option<(Outcome, Tally<Deviation>)> {
+        let world = World::refining(self, seed, steps);
+        #[cfg(unix)]
+        if self.has_library {
+            return super::library::run(world, interrupted);
+        }
         let mut control = None;
         if self.writers.is_some() {
             control = Some(World::new(self, seed).run_faults(interrupted)?.work_off(None));
         }
-        let world = World::refining(self, seed, steps).run_faults(interrupted)?;
-        let (mut outcome, tally) = world.run(control);
-        outcome.violations.values_mut().for_each(|violation| violation.seed = seed);
-        Some((outcome, tally))
+        Some(world.run_faults(interrupted)?.run(control))
     }
 
     pub(super) fn plan(&self, seed: u64) -> Vec<Event> {
@@ -291,6 +299,7 @@ impl World {
             network: network.clone(),
             bandwidth: setup.network.mbit.map(|mbit| Bandwidth::new(mbit, setup.nodes)),
             clients: (0..asks.clients).map(|_| Client::default()).collect(),
+            sockets: prepared.has_library.then(Sockets::default),
             sessions: Vec::new(),
             idle: Vec::new(),
             load: load.clone(),
@@ -354,11 +363,18 @@ impl World {
                 return None;
             }
         }
-        self.now = if self.has_ended { self.now } else { end };
+        self.end_load(begin, end);
+        Some(self)
+    }
+
+    /// Stops the clients, which began at `begin` and had time until `end`, and ends all faults.
+    pub(super) fn end_load(&mut self, begin: Time, end: Time) {
+        if !self.has_ended {
+            self.now = self.now.max(end);
+        }
         self.has_ended = true;
         self.outcome.load_ns = self.now.0 - begin.0;
         self.mend();
-        Some(self)
     }
 
     /// Runs from the last fault to the end. `control` is the result of the control run of a steady load.
@@ -377,7 +393,7 @@ impl World {
         self.finish()
     }
 
-    pub(super) fn finish(mut self) -> (Outcome, Tally<Deviation>) {
+    pub(super) fn finish(&mut self) -> (Outcome, Tally<Deviation>) {
         self.outcome.runs = 1;
         self.outcome.requests = self.asked;
         self.hosts.iter().for_each(|host| self.counters.add_all(host.shell.counters()));
@@ -387,8 +403,9 @@ impl World {
         for procedure in &self.operator.changes.procedures {
             self.outcome.add(procedure.name(), 0);
         }
-        self.outcome.violations = self.judge.wrongs;
-        (self.outcome, self.refiner.tally)
+        self.outcome.violations = std::mem::take(&mut self.judge.wrongs);
+        self.outcome.violations.values_mut().for_each(|violation| violation.seed = self.seed);
+        (std::mem::take(&mut self.outcome), std::mem::take(&mut self.refiner.tally))
     }
 
     /// Handles the next event. Returns false if no event is due at or before `end`.

@@ -1,29 +1,11 @@
 //! Tests simulated clusters whose members and quorums change.
 
-use crate::sample;
+use crate::{read, safe_runs, sample};
 use dynamo_protocol::policy::Policy;
 use dynamo_sim::{Event, Faults, Mix, Outcome, Procedure, Property, Simulation};
-use std::path::Path;
 
 fn changing() -> Simulation {
     read("changes.toml")
-}
-
-fn read(name: &str) -> Simulation {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
-    Simulation::read(&folder.join(name)).unwrap()
-}
-
-#[track_caller]
-fn safe_runs(simulation: &Simulation, seeds: std::ops::Range<u64>) -> Outcome {
-    let mut all = Outcome::default();
-    seeds.for_each(|seed| all.merge(&simulation.run(seed).unwrap()));
-    assert!(
-        !all.violations.keys().any(|it| simulation.setup.must_hold(*it)),
-        "{:?}",
-        all.violations
-    );
-    all
 }
 
 fn loses(simulation: &Simulation, seed: u64, choices: &[(&str, &str)]) -> bool {

@@ -2,6 +2,7 @@
 
 mod changes;
 mod copies;
+mod library;
 mod links;
 mod mutation;
 mod pbs;
@@ -11,9 +12,30 @@ mod simulate;
 mod steady;
 
 use dynamo_allocator as _;
+use dynamo_sim::{Outcome, Simulation};
+use std::path::Path;
 
 /// Returns the size of a slow test's sample: `thorough` in `.ci/thorough`, which sets `THOROUGH`, and
 /// otherwise `quick`.
 fn sample<T>(quick: T, thorough: T) -> T {
     if dynamo_sample::is_thorough() { thorough } else { quick }
+}
+
+/// Reads a file of `models/simulations/`.
+fn read(name: &str) -> Simulation {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
+    Simulation::read(&folder.join(name)).unwrap()
+}
+
+/// Simulates `seeds`, and demands that no run violates a property that must hold.
+#[track_caller]
+fn safe_runs(simulation: &Simulation, seeds: std::ops::Range<u64>) -> Outcome {
+    let mut all = Outcome::default();
+    seeds.for_each(|seed| all.merge(&simulation.run(seed).unwrap()));
+    assert!(
+        !all.violations.keys().any(|it| simulation.setup.must_hold(*it)),
+        "{:?}",
+        all.violations
+    );
+    all
 }

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use dynamo_sim::internal::sweep_until;
 use dynamo_sim::{
-    Changes, Outcome, Property, Refine, Seeds, Setup, Shard, Simulation, Steady, Sum,
+    Changes, Library, Outcome, Property, Refine, Seeds, Setup, Shard, Simulation, Steady, Sum,
 };
 use indicatif::ProgressBar;
 use std::num::NonZeroUsize;
@@ -92,8 +92,9 @@ pub(crate) fn run(args: SimulateArgs) -> anyhow::Result<ExitCode> {
     progress.finish_and_clear();
     let (outcome, refinement, is_complete) = swept?;
     let refinement = (args.refine != Refine::Off).then_some(refinement);
-    let sum = Sum { refinement, ..Sum::new(simulation.setup, seeds, outcome, is_complete) };
-    let results = Results { sum, changes: simulation.changes, steady: simulation.steady };
+    let Simulation { setup, changes, steady, library, .. } = simulation;
+    let sum = Sum { refinement, ..Sum::new(setup, seeds, outcome, is_complete) };
+    let results = Results { sum, changes, steady, library };
     tell(&results, args.file.as_deref(), args.json)?;
     Ok(code(&results.sum, is_complete))
 }
@@ -107,6 +108,8 @@ struct Results {
     changes: Option<Changes>,
     #[serde(skip_serializing_if = "Option::is_none")]
     steady: Option<Steady>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    library: Option<Library>,
 }
 
 impl Results {
@@ -114,7 +117,8 @@ impl Results {
         let mut object: serde_json::Map<_, _> = serde_json::from_str(text)?;
         let changes = object.remove("changes").map(serde_json::from_value).transpose()?;
         let steady = object.remove("steady").map(serde_json::from_value).transpose()?;
-        Ok(Results { sum: serde_json::from_value(object.into())?, changes, steady })
+        let library = object.remove("library").map(serde_json::from_value).transpose()?;
+        Ok(Results { sum: serde_json::from_value(object.into())?, changes, steady, library })
     }
 
     fn merge(&mut self, other: &Results) -> anyhow::Result<()> {
@@ -125,6 +129,10 @@ impl Results {
         ensure!(
             self.steady == other.steady,
             "it has another [steady]; merge only files of one sweep"
+        );
+        ensure!(
+            self.library == other.library,
+            "only one of the files has [library]; merge only files of one sweep"
         );
         self.sum.merge(&other.sum)
     }

@@ -49,7 +49,7 @@ impl Story {
     /// Starts a cluster without loss, and waits until its nodes have met.
     pub(super) fn new(seed: u64, nodes: usize) -> Story {
         let network = Rc::new(RefCell::new(Network::new(seed, nodes)));
-        simulate(network.clone());
+        std::mem::forget(simulate(network.clone()));
         network.borrow_mut().wait(Duration::from_secs(1));
         let (clients, fault, findings) = Default::default();
         Story { network, clients, fault, forwarders_know: true, findings }

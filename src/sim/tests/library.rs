@@ -1,0 +1,50 @@
+//! Tests runs whose clients are the shipped client library.
+
+use crate::{read, safe_runs, sample};
+use dynamo_client::Client;
+use dynamo_sim::{Library, Simulation};
+
+fn with_library(name: &str) -> Simulation {
+    let mut simulation = read(name);
+    simulation.library = Some(Library::default());
+    simulation
+}
+
+#[test]
+fn the_library_loses_no_write_under_faults_changes_and_procedures() {
+    for (file, happens) in [
+        ("faults.toml", "faults-lost-disks"),
+        ("changes.toml", "changes-ended"),
+        ("procedures.toml", "wipe-disk"),
+    ] {
+        let all = safe_runs(&with_library(file), 0..sample(6, 300));
+        for name in [happens, "puts-stored", "gets-found", "forwarded-puts"] {
+            assert!(all.counts[name] > 0, "{file}: {name}");
+        }
+    }
+}
+
+/// A put that the history checker does not recognise would violate `unique-dots` when it is read.
+#[test]
+fn the_history_checker_recognises_a_put_of_several_datagrams() {
+    let mut simulation = with_library("faults.toml");
+    (simulation.setup.load.value_bytes, simulation.setup.load.duration_ms) = (5_000, 5_000);
+    assert!(safe_runs(&simulation, 0..sample(2, 100)).counts["gets-found"] > 0);
+}
+
+#[test]
+fn a_seed_gives_the_same_run_again() {
+    let simulation = with_library("changes.toml");
+    assert_eq!(simulation.run(3).unwrap(), simulation.run(3).unwrap());
+}
+
+#[test]
+fn a_thread_has_real_sockets_again_after_a_run() {
+    let mut simulation = with_library("faults.toml");
+    simulation.setup.load.duration_ms = 1;
+    simulation.run(0).unwrap();
+    let node = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    node.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+    assert_eq!(Client::connect(&[node.local_addr().unwrap()]).unwrap().ping().unwrap(), None);
+    node.recv_from(&mut [0; 2048]).expect("the ping has arrived");
+}
