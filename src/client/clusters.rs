@@ -93,7 +93,7 @@ impl Client {
 
     fn follow(&mut self, cluster: Option<LayoutHash>) {
         self.caller.keep_to(cluster);
-        self.identities.clear();
+        self.aliases.clear();
         if let Some(routing) = &mut self.routing {
             routing.forget(system::now());
         }

@@ -109,8 +109,9 @@ pub struct Client {
     preferred: SocketAddr,
     /// When each node last answered. A node's entry is removed when a request to it times out.
     heard: BTreeMap<SocketAddr, Instant>,
-    /// The node that last answered a ping at each address. Behind a load balancer it can change.
-    identities: BTreeMap<SocketAddr, NodeId>,
+    /// The alias of the node that last answered at each address. It changes if the node loses its record
+    /// of puts, or if a load balancer leads to another node.
+    aliases: BTreeMap<SocketAddr, NodeId>,
     suspects: SharedSuspects,
     /// How long the latest ping took.
     round_trip: Duration,
@@ -156,7 +157,7 @@ impl Client {
             current: *first,
             preferred: *first,
             heard: BTreeMap::new(),
-            identities: BTreeMap::new(),
+            aliases: BTreeMap::new(),
             suspects: SharedSuspects::of_process(),
             round_trip: Duration::ZERO,
             usual: RoundTrip::new(watch::PING_AFTER),
@@ -274,7 +275,6 @@ impl Client {
         };
         self.suspects.lock().heard(node, system::now());
         self.heard(node, system::now());
-        self.identities.insert(node, id);
         self.compare_clocks(clock_ms);
         self.heed_notices();
         Ok(Some(id))

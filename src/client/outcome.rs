@@ -103,8 +103,8 @@ pub enum Doubt {
         /// The number of replicas that had to confirm the put (W).
         need: u8,
     },
-    /// The node forwarded the put to an owner, which did not answer in time. Or a load balancer
-    /// led the put to another node than the one that it was addressed to.
+    /// The node forwarded the put to an owner, which did not answer in time. Or the node has
+    /// restarted without its record of puts. Or a load balancer led the put to another node.
     #[error("its coordinator did not answer in time")]
     TimedOut,
     /// The node does not serve this client's session: it has forgotten the session, or the

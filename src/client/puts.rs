@@ -214,7 +214,7 @@ impl Client {
                 share.places.extend(places);
                 share.has_choice &= has_choice;
             } else {
-                let addressee = *self.identities.get(&node).ok_or(io::ErrorKind::NotConnected)?;
+                let addressee = *self.aliases.get(&node).ok_or(io::ErrorKind::NotConnected)?;
                 shares.push(Share { node, addressee, places, has_choice });
             }
         }
@@ -279,7 +279,7 @@ impl Client {
                     self.record(Some(&answer))?;
                     let Some((node, place)) = open.remove(&id) else { continue };
                     self.current = node;
-                    outcomes[place] = (id, self.result(place, answer));
+                    outcomes[place] = (id, self.result(place, id, answer));
                     if can_move(&outcomes[place]) {
                         self.turn_away();
                     }
@@ -297,7 +297,12 @@ impl Client {
         }
     }
 
-    fn result(&mut self, session: usize, answer: Answer) -> Result<Replicas, PutError> {
+    fn result(
+        &mut self,
+        session: usize,
+        id: RequestId,
+        answer: Answer,
+    ) -> Result<Replicas, PutError> {
         match PutResult::of(&answer) {
             PutResult::Stored(replicas) => return Ok(replicas.clone()),
             PutResult::Refused(refusal) => return Err(PutError::Refused(refusal)),
@@ -306,7 +311,7 @@ impl Client {
         let doubt = match answer {
             Answer::QuorumUnavailable { got, need } => Doubt::QuorumUnavailable { got, need },
             Answer::OtherSession { after } => {
-                self.sessions[session].renew_after(after);
+                self.sessions[session].renew_after(id.client, after);
                 Doubt::OtherSession
             }
             _ => Doubt::TimedOut,
@@ -317,7 +322,7 @@ impl Client {
     /// Handles a put whose outcome is unknown: the next put uses a new session and another node.
     fn doubt(&mut self, session: usize, doubt: Doubt) -> PutError {
         self.sessions[session].renew();
-        self.identities.remove(&self.current);
+        self.aliases.remove(&self.current);
         if let Some(routing) = &mut self.routing {
             routing.silent(self.current, crate::system::now());
         }

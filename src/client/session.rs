@@ -5,7 +5,8 @@
 //! put silently.
 //!
 //! A session's id is the time at which the session began, followed by random bits. A node that has
-//! lost its session records refuses all sessions that began before the loss.
+//! lost its session records refuses all sessions that began before the loss, by its own clock. That
+//! is not enough if clocks differ, so each put also names the node's alias (`watch.rs`).
 
 use crate::system;
 use crate::wire::{now_ms, now_us};
@@ -136,15 +137,16 @@ impl Session {
     /// Starts a new session if a node has forgotten this one, with all sessions up to `last`.
     pub(super) fn outlive(&mut self, last: ClientId) {
         if self.id.client <= last {
-            self.renew_after(last);
+            self.renew_after(self.id.client, last);
         }
     }
 
-    /// Starts a new session with an id above `after`, because a node has refused the current
-    /// session. Also corrects the client's clock if needed: with a wrong clock, the node would
+    /// Starts a new session with an id above `after`, because a node has refused the session
+    /// `refused`. Also corrects the client's clock if needed: with a wrong clock, the node would
     /// refuse the new session too, as too old or as starting in the future.
-    pub(super) fn renew_after(&mut self, after: ClientId) {
-        let was_in_the_future = self.id.client > after;
+    pub(super) fn renew_after(&mut self, refused: ClientId, after: ClientId) {
+        // The current session says nothing about the clock, because a notice may have renewed it.
+        let was_in_the_future = refused > after;
         if was_in_the_future || self.now_ms() <= session_started_ms(after) {
             self.begin_after(session_started_ms(after));
         } else {
@@ -188,7 +190,7 @@ mod tests {
         for node_ms in [now - 1000 * HOUR_MS, now + 1000 * HOUR_MS] {
             let mut session = Session::new();
             assert!(!is_served(&session, node_ms));
-            session.renew_after(last_session_of(node_ms));
+            session.renew_after(session.id.client, last_session_of(node_ms));
             assert!(is_served(&session, node_ms));
             session.renew();
             assert!(is_served(&session, node_ms), "later sessions go by it, too");
@@ -204,11 +206,23 @@ mod tests {
         let id = RequestId { client: beginning_at(now - HOUR_MS), sequence: 7 };
         let mut session = Session { id, correction_ms: 0 };
         // The node restarted a second ago and refuses sessions that began before.
-        session.renew_after(last_session_of(now - 1000));
+        session.renew_after(session.id.client, last_session_of(now - 1000));
         assert!((now..=now_ms()).contains(&started_ms(&session)));
         let before = session.id;
         session.compare_clocks(now_ms() + MAX_DIFFERENCE_MS);
         assert_eq!(session.id, before);
+    }
+
+    #[test]
+    fn a_refusal_after_its_notice_leaves_a_correct_clock() {
+        let (refused, forgotten) =
+            (beginning_at(now_ms() - 2000), last_session_of(now_ms() - 1000));
+        let mut session =
+            Session { id: RequestId { client: refused, sequence: 7 }, correction_ms: 0 };
+        session.outlive(forgotten);
+        session.renew_after(refused, forgotten);
+        assert!(session.id.client > forgotten);
+        assert_eq!(session.correction_ms, 0);
     }
 
     #[test]
@@ -255,7 +269,7 @@ mod tests {
         let after = last_session_of(now_ms() + HOUR_MS);
         let told = |_| {
             let mut session = Session::new();
-            session.renew_after(after);
+            session.renew_after(session.id.client, after);
             session.id.client
         };
         let all: std::collections::BTreeSet<ClientId> = (0..200).map(told).collect();

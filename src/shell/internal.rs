@@ -5,6 +5,7 @@ pub use crate::node::examine::name_cluster;
 pub use crate::node::hosts::{listen, resolve_host};
 pub use crate::round_trip::RoundTrip;
 pub use crate::sources::Sources;
+pub use crate::wire::alias::{PingFor, is_same_node};
 pub use crate::wire::cluster::Cluster;
 pub use crate::wire::inquiry::Horizons;
 pub use crate::wire::notice::Notice;

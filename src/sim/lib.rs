@@ -10,7 +10,7 @@
 //! |---|---|
 //! | `setup`, `simulation`, `check` | the file that describes what to simulate, and its checks |
 //! | `world`, `queue` | the state of a run, and its event loop |
-//! | `host`, `driver`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
+//! | `host`, `restarts`, `driver`, `disk`, `log` | machines: the node that ships, with a simulated clock and disk |
 //! | `network`, `bandwidth`, `unsteady`, `places` | links, addresses, and the datagrams on their way |
 //! | `load`, `clients` | what clients request, and what they remember |
 //! | `library`, `sockets`, `attempts` | the shipped client library, and the check that it applies a put once |
@@ -59,6 +59,7 @@ mod procedures;
 mod queue;
 mod reads;
 mod refinement;
+mod restarts;
 #[doc(hidden)]
 pub mod scripted;
 mod setup;

@@ -9,7 +9,7 @@ use crate::system;
 use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::membership::{Command, LayoutHash, View};
 use dynamo_protocol::message::{Answer, Request};
-use dynamo_shell::internal::{self, Notice, PutBody};
+use dynamo_shell::internal::{self, Notice, PingFor, PutBody};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use rustix::event::{PollFd, PollFlags, poll};
 use rustix::io::Errno;
@@ -126,7 +126,7 @@ impl Caller {
     /// Pings a node. Returns its id and its clock in milliseconds since 1970, or `None` if it does
     /// not answer in time.
     pub fn ping(&mut self, node: SocketAddr, timeout: Duration) -> Result<Option<(NodeId, u64)>> {
-        let asked: u64 = system::random();
+        let asked = PingFor::Id.nonce(system::random());
         self.send(node, &Frame::Ping { nonce: asked })?;
         self.wait(node, timeout, |frame| match frame {
             Frame::Pong { nonce, node, clock_ms } if nonce == asked => Some((node, clock_ms)),

@@ -1,5 +1,6 @@
 //! Tests of what the node sends and receives.
 
+mod aliases;
 mod changing_links;
 mod codec;
 mod damage;

@@ -82,7 +82,7 @@ impl Shell {
         (is_idle && is_quiet && self.closing.unaware.is_empty()) || self.now.at >= ends
     }
 
-    fn other_members(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub(super) fn other_members(&self) -> impl Iterator<Item = NodeId> + '_ {
         let members = self.node.membership().into_iter().flat_map(|known| known.members());
         members.map(|member| member.id).filter(|member| *member != self.node.id())
     }

@@ -1,12 +1,12 @@
-//! Carries out the effects that the protocol core returns: queues frames, sets timers, and counts
-//! the events that the core reports.
+//! Passes an input to the protocol core, and carries out the effects that it returns: queues frames,
+//! sets timers, and counts the events that the core reports.
 
 use super::Shell;
 use super::bulk::Era;
 use crate::counters;
 use crate::names::debugged;
 use crate::wire::codec::Frame;
-use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Note, Timer};
+use dynamo_protocol::door::{Delay, Effect, Effects, Ignored, Input, Note, Timer};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{AnyLayout, Message, SameLayout};
 use rand_xoshiro::Xoshiro256PlusPlus;
@@ -59,6 +59,26 @@ impl Shell {
         self.observed.reaped
     }
 
+    /// Passes one input to the core, and carries out the resulting effects.
+    pub fn step(&mut self, input: Input) {
+        self.inputs += 1;
+        self.charge_for_scan(&input);
+        let checks_disk = matches!(input, Input::Verify { .. }) || self.endpoint.alias.is_none();
+        let effects = self.node.handle(input);
+        if checks_disk {
+            self.renew_alias();
+        }
+        // Note new writes now: the driver may commit before the next input, resetting `has_news`.
+        self.marks.is_behind |= self.node.store().has_news();
+        self.follow_membership();
+        let done = self.offers.follow(&effects.0);
+        self.perform(effects);
+        for home in done {
+            self.admission.has_backlog();
+            self.timers.bring_forward(Timer::Handoff(home), self.now.at + self.admission.pause);
+        }
+    }
+
     pub(super) fn perform(&mut self, effects: Effects) {
         for effect in effects {
             match effect {
@@ -78,8 +98,8 @@ impl Shell {
                     self.watch_size(&message);
                     self.watch_outflow(to, &message);
                     let frame = self.frame_for(to, view, message);
-                    self.send(to, &frame);
-                    self.repeats.sent(to, frame, self.now.at);
+                    let addressee = self.send_first_copy(to, &frame);
+                    self.repeats.sent(to, addressee, frame, self.now.at);
                 }
                 Effect::Reply { id, answer } => self.reply(id, answer),
                 Effect::SetTimer { timer: Timer::Gossip(peer), .. } => self.gossip.add(peer),
@@ -101,6 +121,11 @@ impl Shell {
     }
 
     pub(super) fn send(&mut self, to: NodeId, frame: &Frame) {
+        self.send_addressed(to, to, frame);
+    }
+
+    /// Sends `frame` to the member `to`, and names it by `addressee`, which is its id or its alias.
+    pub(super) fn send_addressed(&mut self, to: NodeId, addressee: NodeId, frame: &Frame) {
         let addresses = self.book.of(to);
         if addresses.is_empty() {
             self.endpoint.counters.count("unsendable");
@@ -114,7 +139,7 @@ impl Shell {
             untried = [former, staged];
         }
         for address in addresses.iter().chain(untried.iter().flatten()) {
-            self.endpoint.queue_for((*address, Some(to)), frame, self.now.at);
+            self.endpoint.queue_for((*address, Some(addressee)), frame, self.now.at);
         }
     }
 
@@ -133,7 +158,10 @@ impl Shell {
             Note::Reaped => self.observed.reaped += 1,
             Note::Imported => self.observed.imported += 1,
             Note::Refilled(_) | Note::Dropped | Note::Rehomed(_) => self.observed.era = None,
-            Note::Suspects(node) => self.confirmations.take_back(node),
+            Note::Suspects(node) => {
+                self.confirmations.take_back(node);
+                self.aliases.forget(node);
+            }
             Note::Ignored(Ignored::OtherCluster) => self.observed.other_cluster = true,
             _ => {}
         }

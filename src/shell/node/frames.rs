@@ -4,6 +4,7 @@
 use super::Shell;
 use super::closing::FAREWELL;
 use super::repeats::Asker;
+use crate::wire::alias::INTRODUCTION;
 use crate::wire::codec::Frame;
 use dynamo_protocol::door::Input;
 use dynamo_protocol::ids::NodeId;
@@ -84,6 +85,7 @@ impl Shell {
         }
         if let Message::AnyLayout(AnyLayout::AskMark { .. }) = message {
             self.closing.restarted(from);
+            self.aliases.forget(from);
         }
         if let Message::SameLayout(SameLayout::Handoff { key, .. }) = &message {
             self.watch_handoff(key);
@@ -132,11 +134,13 @@ impl Shell {
             | Frame::Import { .. }
                 if self.node.is_verifying() => {}
             Frame::Ping { nonce } => {
-                let (node, clock_ms) = (self.node.id(), self.now.clock_us / 1000);
+                let (node, clock_ms) =
+                    (self.name_in_pong(address, nonce), self.now.clock_us / 1000);
                 self.notify(address);
                 self.send_to(address, &Frame::Pong { nonce, node, clock_ms });
             }
             Frame::Examine { nonce, digests } => self.examine(address, nonce, digests),
+            Frame::Pong { nonce: INTRODUCTION, node, .. } => self.learn_alias(address, node),
             Frame::Pong { nonce, node, .. } => self.pong(address, nonce, node),
             Frame::Command { nonce, command } => self.command(address, nonce, *command),
             Frame::Scan { nonce, scan } => {

@@ -4,6 +4,7 @@
 use super::Shell;
 use crate::wire::notice::Notice;
 use crate::wire::session_started_ms;
+use dynamo_protocol::ids::ClientId;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -25,13 +26,18 @@ impl Shell {
         }
     }
 
+    /// Returns the highest session that the node has forgotten, if a client may still use it.
+    pub(super) fn lately_forgotten(&self) -> Option<ClientId> {
+        let oldest_ms = (self.now.clock_us / 1000).saturating_sub(MAX_SESSION_AGE_MS);
+        self.node.forgotten_sessions().filter(|last| session_started_ms(*last) > oldest_ms)
+    }
+
     /// Queues the notices for a client. Call it just before a pong or a reply.
     pub(super) fn notify(&mut self, client: SocketAddr) {
-        let oldest_ms = (self.now.clock_us / 1000).saturating_sub(MAX_SESSION_AGE_MS);
-        let forgotten = self.node.forgotten_sessions();
-        let forgotten = forgotten.filter(|last| session_started_ms(*last) > oldest_ms);
+        let forgotten = self.lately_forgotten().map(Notice::Forgotten);
         let stalls = (self.now.at < self.warns_until).then_some(Notice::Stalls);
-        for notice in forgotten.map(Notice::Forgotten).into_iter().chain(stalls) {
+        let alias = self.alias_to_announce(client).map(Notice::Alias);
+        for notice in [forgotten, stalls, alias].into_iter().flatten() {
             if !self.trusts(client) && !self.is_replaying() {
                 self.send_to(client, &notice.into_frame(self.node.view()));
             }

@@ -12,6 +12,7 @@
 use super::Shell;
 use crate::delays::Lengths;
 use crate::round_trip::RoundTrip;
+use crate::wire::alias::INTRODUCTION;
 use crate::wire::codec::{self, Frame};
 use crate::wire::traffic::value_bytes;
 use dynamo_protocol::door::{Input, Timer};
@@ -68,6 +69,9 @@ struct Link {
 #[derive(Debug)]
 struct Sent {
     frame: Frame,
+    /// The id or alias that all copies of the frame name. `None` if a forwarded put still waits for the
+    /// alias. Never change it afterwards: the put could be applied under each alias once.
+    addressee: Option<NodeId>,
     /// Whether the frame fits one datagram. `None` until it is late.
     is_small: Option<bool>,
     first: Duration,
@@ -111,7 +115,13 @@ impl Repeats {
     }
 
     /// Keeps a frame that was sent to a peer, if it may have to be repeated.
-    pub(super) fn sent(&mut self, to: NodeId, frame: Frame, now: Duration) {
+    pub(super) fn sent(
+        &mut self,
+        to: NodeId,
+        addressee: Option<NodeId>,
+        frame: Frame,
+        now: Duration,
+    ) {
         let Frame::Peer { message, .. } = &frame else { return };
         let Some(id) = message.request() else { return };
         if matches!(message, Message::AnyLayout(AnyLayout::Forwarded { .. })) {
@@ -127,7 +137,15 @@ impl Repeats {
             });
             let late = now + link.round_trip.backoff(link.pings).min(self.interval);
             link.due = if link.unanswered.is_empty() { late } else { late.min(link.due) };
-            let sent = Sent { frame, is_small: None, first: now, last: now, left: now, repeats: 0 };
+            let sent = Sent {
+                frame,
+                addressee,
+                is_small: None,
+                first: now,
+                last: now,
+                left: now,
+                repeats: 0,
+            };
             link.unanswered.insert(id, Box::new(sent));
         }
     }
@@ -165,12 +183,10 @@ impl Repeats {
 impl Shell {
     /// Peers trust a restarted node before it has checked its disk, and the core ignores their puts
     /// until then. The forwarder's own repetitions may come too early, or not at all for a large put.
+    /// So the shell keeps these puts, and the pings with which a forwarder asks for the alias.
     pub(super) fn keep_early_forward(&mut self, from: SocketAddr, frame: &Frame) {
         if self.node.is_verifying()
-            && matches!(
-                frame,
-                Frame::Peer { message: Message::AnyLayout(AnyLayout::Forward(_)), .. }
-            )
+            && (frame.forwards_a_put() || *frame == Frame::Ping { nonce: INTRODUCTION })
             && self.trusts(from)
             && self.repeats.early.len() < MAX_EARLY
             && !self.is_replaying()
@@ -189,6 +205,26 @@ impl Shell {
                 self.frame(from, frame);
             }
         }
+    }
+
+    /// Sends the forwarded puts that have waited for the `alias` of `peer`. Ends those that were sent to
+    /// another alias as "maybe applied", because `peer` drops all their copies now.
+    pub(super) fn address_forwards(&mut self, peer: NodeId, alias: NodeId) {
+        let Some(mut link) = self.repeats.links.remove(&peer) else { return };
+        let now = self.now.at;
+        for (id, sent) in &mut link.unanswered {
+            if !sent.frame.forwards_a_put() || !self.is_awaited(*id, peer, sent) {
+                continue;
+            }
+            if sent.addressee.is_none() {
+                sent.addressee = self.send_first_copy(peer, &sent.frame);
+                (sent.last, sent.left, sent.repeats) = (now, now, 0);
+                link.due = link.due.min(now + link.round_trip.patience());
+            } else if sent.addressee != Some(alias) {
+                self.timers.bring_forward(Timer::Request(*id), now);
+            }
+        }
+        self.repeats.links.insert(peer, link);
     }
 
     /// Repeats the messages that are lost, and pings the peers whose answers are late.
@@ -222,12 +258,15 @@ impl Shell {
             };
             if self.began < late(sent).min(overdue) {
                 due = due.min(late(sent)).min(overdue);
-            } else if !self.may_repeat(peer, sent) {
+            } else if sent.addressee.is_some() && !self.may_repeat(peer, sent) {
                 sent.left = now + MIN_SLACK;
                 due = due.min(now + link.round_trip.patience());
             } else if link.confirmed >= late(sent).max(sent.left) || self.began >= overdue {
                 self.endpoint.counters.count("messages-repeated");
-                self.send(peer, &sent.frame);
+                match sent.addressee {
+                    Some(addressee) => self.send_addressed(peer, addressee, &sent.frame),
+                    None => sent.addressee = self.send_first_copy(peer, &sent.frame),
+                }
                 (sent.last, sent.left, sent.repeats) = (now, now, sent.repeats + 1);
                 due = due.min(late(sent));
             } else {

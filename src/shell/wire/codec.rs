@@ -182,6 +182,11 @@ impl Frame {
         )
     }
 
+    /// Whether this frame asks another node to coordinate a put.
+    pub(crate) fn forwards_a_put(&self) -> bool {
+        matches!(self, Frame::Peer { message: Message::AnyLayout(AnyLayout::Forward(_)), .. })
+    }
+
     pub fn leg(&self) -> Leg {
         match self {
             Frame::Peer { message, .. } => Leg::of(message),

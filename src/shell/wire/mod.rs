@@ -12,8 +12,10 @@
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
 //! | `notice` | a node's warnings to a client, beside a pong or a reply |
+//! | `alias` | the id that ties a put to the node's record of puts |
 //! | `inquiry` | requests inside a scan: pages without new keys, and parts of a comparison |
 
+pub(crate) mod alias;
 pub(crate) mod cluster;
 pub mod codec;
 pub mod endpoint;

@@ -4,9 +4,9 @@
 //! id that no request has, so clients of earlier releases ignore it.
 
 use super::codec::Frame;
-use dynamo_protocol::ids::{ClientId, RequestId};
+use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
 use dynamo_protocol::membership::View;
-use dynamo_protocol::message::{Answer, Refusal};
+use dynamo_protocol::message::{Answer, Refusal, Replicas};
 
 const NO_REQUEST: RequestId = RequestId { client: ClientId(u64::MAX), sequence: 0 };
 
@@ -17,6 +17,8 @@ pub enum Notice {
     Forgotten(ClientId),
     /// The node has stalled recently, and may do so again while it holds a put.
     Stalls,
+    /// The node has just started, and takes puts under this alias.
+    Alias(NodeId),
 }
 
 impl Notice {
@@ -25,6 +27,7 @@ impl Notice {
         match answer {
             Answer::OtherSession { after } => Some(Notice::Forgotten(*after)),
             Answer::Refused(Refusal::Busy) => Some(Notice::Stalls),
+            Answer::Stored { replicas } => replicas.primaries.first().copied().map(Notice::Alias),
             _ => None,
         }
     }
@@ -33,6 +36,9 @@ impl Notice {
         let answer = match self {
             Notice::Forgotten(after) => Answer::OtherSession { after },
             Notice::Stalls => Answer::Refused(Refusal::Busy),
+            Notice::Alias(alias) => Answer::Stored {
+                replicas: Replicas { primaries: vec![alias], fallbacks: Vec::new() },
+            },
         };
         Frame::Reply { id: NO_REQUEST, view, answer }
     }

@@ -85,7 +85,7 @@ fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
     (changes.every_ms, changes.replications) = (Some(1), Vec::new());
     changes.procedures =
         vec![Procedure::ReuseAddress, Procedure::BootRemoved, Procedure::MoveFounder];
-    let Outcome { violations, counts, .. } = simulation.run(219).unwrap();
+    let Outcome { violations, counts, .. } = simulation.run(81).unwrap();
     assert!(!violations.keys().any(|broken| simulation.setup.must_hold(*broken)), "{violations:?}");
     assert_eq!(counts["stranded"], 1);
 }

@@ -2,7 +2,8 @@
 
 use crate::{read, safe_runs, sample};
 use dynamo_client::Client;
-use dynamo_sim::{Library, Simulation};
+use dynamo_protocol::config::DurabilityMode;
+use dynamo_sim::{Library, MAX_SKEW_MS, Simulation};
 
 fn with_library(name: &str) -> Simulation {
     let mut simulation = read(name);
@@ -22,6 +23,27 @@ fn the_library_loses_no_write_under_faults_changes_and_procedures() {
             assert!(all.counts[name] > 0, "{file}: {name}");
         }
     }
+}
+
+#[test]
+fn a_put_is_applied_at_most_once_whatever_the_clocks_show() {
+    let mut simulation = read("library.toml");
+    for skew_ms in [0, 5_000, MAX_SKEW_MS] {
+        simulation.setup.machines.clock_skew_ms = skew_ms;
+        let all = safe_runs(&simulation, 0..sample(20, 1_000));
+        for name in ["faults-lost-disks", "puts-for-other-nodes", "messages-for-other-nodes"] {
+            assert!(all.counts[name] > 0, "{skew_ms} ms: {name}");
+        }
+    }
+}
+
+/// Such a node keeps its alias until it loses its disk.
+#[test]
+fn a_node_with_durable_writes_applies_a_put_at_most_once() {
+    let mut simulation = read("library.toml");
+    simulation.setup.cluster.settings.durability = DurabilityMode::Durable;
+    simulation.setup.may_fail.clear();
+    safe_runs(&simulation, 0..sample(20, 1_000));
 }
 
 /// A put that the history checker does not recognise would violate `unique-dots` when it is read.

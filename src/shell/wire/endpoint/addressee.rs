@@ -5,6 +5,9 @@
 //! only the duplicates of puts that it has seen itself. So the id of each frame names the node that
 //! may coordinate the put. Every other node answers "maybe applied".
 //!
+//! A put names its node by the alias (`wire/alias.rs`), so a node that has lost its record of puts
+//! counts as another node. Senders up to 0.1.6 name the node by its id, which it accepts too.
+//!
 //! An address can also pass from one node to another. The new node drops the messages for the old
 //! one. Otherwise it would store a rollback counter that was not meant for it, and later make the
 //! sender's disk look like a backup.
@@ -18,6 +21,7 @@
 //! 426f05fb ignore the tag.
 
 use super::Endpoint;
+use crate::wire::alias::INTRODUCTION;
 use crate::wire::codec::{Frame, OUTLINES, Refused, SHARES};
 use crate::wire::traffic::Traffic;
 use crate::wire::uploads::PutBody;
@@ -36,6 +40,11 @@ const TAGS: u64 = (1 << 29) - 3;
 
 /// An address, and the node that is meant there. `None` means any receiver.
 pub(crate) type Destination = (SocketAddr, Option<NodeId>);
+
+/// Whether the frame with this id names a receiver.
+pub(super) fn is_addressed(id: u64) -> bool {
+    id & ADDRESSED == ADDRESSED
+}
 
 /// Returns the id of the frame number `counter`.
 pub(super) fn frame_id(addressee: Option<&NodeId>, counter: u64) -> u64 {
@@ -71,7 +80,10 @@ impl Endpoint {
     }
 
     pub(super) fn is_for_other_node(&self, id: u64) -> bool {
-        id & ADDRESSED == ADDRESSED && frame_id(self.node.as_ref(), id) != id
+        let names = |me: &NodeId| frame_id(Some(me), id) == id;
+        is_addressed(id)
+            && self.node.as_ref().is_some_and(|node| !names(node))
+            && !self.alias.as_ref().is_some_and(names)
     }
 
     /// Removes the puts, imports and messages of peers from `frames`, and answers the puts. A refusal
@@ -91,6 +103,12 @@ impl Endpoint {
             } => true,
             Frame::Peer { .. } | Frame::Outline(_) | Frame::AskWhole { .. } => {
                 self.counters.count("messages-for-other-nodes");
+                // The forwarder learns the new alias, and then ends its put as "maybe applied".
+                if frame.forwards_a_put()
+                    && let Some(node) = self.alias
+                {
+                    self.queue(from, &Frame::Pong { nonce: INTRODUCTION, node, clock_ms: 0 }, now);
+                }
                 false
             }
             // Its answer names no node, and would count as that of the addressee.

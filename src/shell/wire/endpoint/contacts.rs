@@ -1,6 +1,7 @@
 //! The contacts of an endpoint: the identity and the wire features of the process at each address.
 
 use super::Endpoint;
+use super::addressee::is_addressed;
 use super::stamps::Identity;
 use crate::wire::codec::{OUTLINES, SHARES};
 use std::net::SocketAddr;
@@ -14,6 +15,8 @@ pub(super) struct Contact {
     pub(super) shares: bool,
     /// Whether it can read `Frame::Outline`.
     pub(super) reads_outlines: bool,
+    /// Whether it has ever addressed a frame to a node. A client does so from its first put on.
+    addresses_frames: bool,
     pub(super) identity: Identity,
 }
 
@@ -22,10 +25,16 @@ impl Contact {
     pub(super) fn learn(&mut self, message: u64) {
         self.shares = message & SHARES != 0;
         self.reads_outlines = self.shares && message & OUTLINES != 0;
+        self.addresses_frames |= is_addressed(message);
     }
 }
 
 impl Endpoint {
+    /// Whether the process at `address` has ever addressed a frame to a node.
+    pub(crate) fn is_addressed_from(&self, address: SocketAddr) -> bool {
+        self.contacts.get(&address).is_some_and(|contact| contact.addresses_frames)
+    }
+
     pub(super) fn contact(&mut self, address: SocketAddr) -> &mut Contact {
         if self.contacts.len() >= MAX_CONTACTS && !self.contacts.contains_key(&address) {
             self.contacts.retain(|at, _| self.trusted.as_ref().is_some_and(|it| it.contains(at)));

@@ -9,6 +9,7 @@
 mod addressee;
 mod contacts;
 mod links;
+mod sharing;
 mod stamps;
 
 use super::codec::{
@@ -25,6 +26,7 @@ use crate::leg::Leg;
 use addressee::{Destination, frame_id};
 use contacts::Contact;
 use dynamo_protocol::ids::NodeId;
+use sharing::Lane;
 use stamps::Stamps;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -89,6 +91,8 @@ pub struct Endpoint {
     pub trusted: Option<BTreeSet<SocketAddr>>,
     /// The node that this endpoint belongs to; `None` on a client.
     pub(crate) node: Option<NodeId>,
+    /// The alias under which the node takes puts; `None` on a client, and while a node checks its disk.
+    pub(crate) alias: Option<NodeId>,
     /// On a client, the node that may coordinate the puts to each address.
     addressees: BTreeMap<SocketAddr, NodeId>,
     /// The addresses of importing clients and of former members. Their frames may be as large as
@@ -111,7 +115,7 @@ pub struct Endpoint {
     queued: Vec<(Destination, Packed)>,
     /// For each receiver and kind of message, the index in `queued` of a datagram to which more
     /// frames can be added. Only receivers that support several frames per datagram have an entry.
-    open: BTreeMap<(SocketAddr, Leg), usize>,
+    open: BTreeMap<(SocketAddr, Lane), usize>,
     contacts: BTreeMap<SocketAddr, Contact>,
     stamps: Stamps,
     /// Datagrams that may be sent now.
@@ -133,6 +137,7 @@ impl Endpoint {
         Endpoint {
             trusted: None,
             node: None,
+            alias: None,
             addressees: BTreeMap::new(),
             guests: VecDeque::new(),
             seal: None,
@@ -283,7 +288,7 @@ impl Endpoint {
             }
         };
         if packed.count() == 1 {
-            self.queue_small(to, packed, shares);
+            self.queue_small(to, packed, Lane::of(frame), shares);
             return None;
         }
         self.queue_large(to, packed, Traffic::of(frame), now)
@@ -319,26 +324,6 @@ impl Endpoint {
         }
         self.counters.count(Refused::QueueFull.name());
         Some(Refused::QueueFull)
-    }
-
-    fn queue_small(&mut self, (to, node): Destination, packed: Packed, shares: bool) {
-        let way = (to, packed.leg());
-        if let Some(place) = self.open.get(&way)
-            && let ((_, addressee), datagram) = &mut self.queued[*place]
-            && addressee.zip(node).is_none_or(|(one, other)| one == other)
-            && datagram.share(&packed)
-        {
-            *addressee = addressee.or(node);
-            return;
-        }
-        // Let later frames share this datagram if the receiver can read shared datagrams. With
-        // encryption, assume that it can, because every release that encrypts also reads them.
-        // Without sharing, a first burst of frames could overflow the queue of datagrams that wait
-        // for the encryption handshake.
-        if self.seal.is_some() || shares {
-            self.open.insert(way, self.queued.len());
-        }
-        self.queued.push(((to, node), packed));
     }
 
     /// Whether to refuse a client's request because the send queues are too full. For a put, this

@@ -1,0 +1,49 @@
+//! Packs small frames for the same receiver into one datagram.
+
+use super::Endpoint;
+use super::addressee::Destination;
+use crate::leg::Leg;
+use crate::wire::codec::{Frame, Packed};
+
+/// Only frames of one lane share a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    /// Forwarded puts are addressed to an alias, and a datagram has only one addressee.
+    Forwards,
+    Others(Leg),
+}
+
+impl Lane {
+    pub(super) fn of(frame: &Frame) -> Lane {
+        if frame.forwards_a_put() { Lane::Forwards } else { Lane::Others(frame.leg()) }
+    }
+}
+
+impl Endpoint {
+    /// Queues a frame of one datagram. `shares` says whether the receiver can read several frames in one.
+    pub(super) fn queue_small(
+        &mut self,
+        (to, node): Destination,
+        packed: Packed,
+        lane: Lane,
+        shares: bool,
+    ) {
+        let way = (to, lane);
+        if let Some(place) = self.open.get(&way)
+            && let ((_, addressee), datagram) = &mut self.queued[*place]
+            && addressee.zip(node).is_none_or(|(one, other)| one == other)
+            && datagram.share(&packed)
+        {
+            *addressee = addressee.or(node);
+            return;
+        }
+        // Let later frames share this datagram if the receiver can read shared datagrams. With
+        // encryption, assume that it can, because every release that encrypts also reads them.
+        // Without sharing, a first burst of frames could overflow the queue of datagrams that wait
+        // for the encryption handshake.
+        if self.seal.is_some() || shares {
+            self.open.insert(way, self.queued.len());
+        }
+        self.queued.push(((to, node), packed));
+    }
+}
