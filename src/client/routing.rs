@@ -112,18 +112,8 @@ impl Routing {
     }
 
     /// Returns the nodes to ask for `key`: its owners, then `others`, then the rest of its preference
-    /// list. Nodes that recently failed to answer come last.
-    pub fn order(
-        &self,
-        key: &Key,
-        is_put: bool,
-        others: &[SocketAddr],
-        now: Instant,
-    ) -> Vec<SocketAddr> {
-        self.order_from(None, (key, is_put), others, now).into_vec()
-    }
-
-    /// Like [`Routing::order`], but `preferred` is the first of the owners if it is one.
+    /// list. `preferred` is the first of the owners if it is one. Nodes that recently failed to answer
+    /// come last.
     pub(super) fn order_from(
         &self,
         preferred: Option<SocketAddr>,
@@ -314,7 +304,8 @@ mod tests {
         let mut expected = list(&founding, &key);
         let given = [expected[0], other];
         expected.insert(1, other);
-        let order = |routing: &Routing, now| routing.order(&key, true, &given, now);
+        let order =
+            |routing: &Routing, now| routing.order_from(None, (&key, true), &given, now).into_vec();
         assert_eq!(order(&routing, now), expected);
         routing.silent(expected[0], now);
         let without: Vec<SocketAddr> = [&expected[1..], &expected[..1]].concat();
@@ -328,7 +319,10 @@ mod tests {
     fn without_a_layout_the_given_nodes_are_asked() {
         let now = Instant::now();
         let mut routing = Routing::new(now);
-        assert_eq!(routing.order(&Key::from("k"), false, &[at(2), at(1)], now), [at(2), at(1)]);
+        assert_eq!(
+            routing.order_from(None, (&Key::from("k"), false), &[at(2), at(1)], now)[..],
+            [at(2), at(1)]
+        );
         assert_eq!(routing.next_poll(&[at(2)], now, |_| 0), Some(at(2)));
         routing.polled(None, now);
         assert_eq!(routing.next_poll(&[at(2)], now, |_| 0), None, "not with every request");
@@ -339,7 +333,8 @@ mod tests {
     fn gets_and_puts_use_the_layout_of_their_phase() {
         let (now, old, new) = (Instant::now(), layout(&[0, 1, 2]), layout(&[0, 1, 2, 3]));
         let key = moved(&old, &new);
-        let first = |m: &Membership, is_put| routing(m, now).order(&key, is_put, &[], now)[0];
+        let first =
+            |m: &Membership, is_put| routing(m, now).order_from(None, (&key, is_put), &[], now)[0];
         let (of_old, of_new) = (list(&old, &key)[0], list(&new, &key)[0]);
         let mut membership = Membership::founding(old, &()).propose(new);
         for (stage, get, put) in [

@@ -26,6 +26,7 @@ use dynamo_shell::wire::status::{Digests, Status};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The maximum number of datagrams that one event-loop iteration handles, as in the real driver.
 const MAX_BATCH_DATAGRAMS: usize = 256;
@@ -61,9 +62,30 @@ pub(super) struct Host {
     pub(super) woken: Option<Time>,
     /// Additional processing time for each datagram, in milliseconds.
     pub(super) slowness: f64,
+    /// `Some` if the process stands still again and again.
+    pub(super) stalls: Option<Stalls>,
     /// How far this machine's clock is ahead of the true time, in microseconds.
     pub(super) skew: i64,
     pub(super) is_flushing: bool,
+}
+
+/// A fault: from `since` on, a process stands still for `length`, runs for 50 ms, and so on. Its socket
+/// keeps the datagrams that arrive meanwhile.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Stalls {
+    pub(super) since: Time,
+    pub(super) length: Duration,
+}
+
+impl Stalls {
+    const RUNS_FOR: Duration = Duration::from_millis(50);
+
+    /// Returns when the process runs again, if it stands still `now`.
+    fn end(self, now: Time) -> Option<Time> {
+        let period_ns = (self.length + Stalls::RUNS_FOR).as_nanos() as u64;
+        let end = Time(now.0 - (now.0 - self.since.0) % period_ns) + self.length;
+        (end > now).then_some(end)
+    }
 }
 
 /// The simulator adds this offset to all clocks, so that a slow clock never shows a negative time.
@@ -146,6 +168,12 @@ impl World {
     /// iteration is already in progress.
     fn begin_turn(&mut self, node: u32) {
         let host = &mut self.hosts[node as usize];
+        if let Some(end) = host.stalls.and_then(|stalls| stalls.end(self.now)) {
+            if host.woken.replace(end) != Some(end) {
+                self.queue.push(end, Happening::Wake { node, process: host.process });
+            }
+            return;
+        }
         if std::mem::replace(&mut host.is_busy, true) {
             return;
         }
@@ -199,6 +227,9 @@ impl World {
         self.check_old_disk(node);
         self.look_at_disk(node, self.hosts[node as usize].reaps);
         let host = &mut self.hosts[node as usize];
+        if let Some(sockets) = &mut self.sockets {
+            sockets.suspicions.extend(host.node().suspects().map(|peer| (node, peer.0 as u32)));
+        }
         if let Some(log) = &mut host.log {
             let disk = host.shell.node().store();
             log.commit(disk, disk.must_sync);

@@ -93,7 +93,10 @@ use world::Prepared;
 /// Items for the other crates of this project. They are not an API, and may change in any version.
 #[doc(hidden)]
 pub mod internal {
+    #[cfg(unix)]
+    pub use crate::library::cluster::{LibraryCluster, NodeFault};
     pub use crate::mutation::{MutationTarget, run_mutated};
+    pub use crate::sockets::SentDatagrams;
     pub use crate::sweep::sweep_until;
 }
 

@@ -154,9 +154,14 @@ impl Network {
         (self.bounds, self.conditions) = (None, None);
     }
 
+    /// Sets the loss of all links that have none of their own.
+    pub(super) fn set_loss(&mut self, loss: f64) {
+        self.usual.loss = loss;
+    }
+
     pub(super) fn become_reliable(&mut self) {
         self.duplicate = 0.0;
-        self.usual.loss = 0.0;
+        self.set_loss(0.0);
         self.others.iter_mut().for_each(|(_, class)| class.loss = 0.0);
     }
 }

@@ -162,6 +162,10 @@ impl World {
     /// Sends a datagram through the network, which delivers it once, twice or never.
     pub(super) fn carry(&mut self, from: Place, datagram: Datagram) {
         let Datagram { to, leg, bytes } = datagram;
+        let source = self.address(from);
+        if let Some(sockets) = &mut self.sockets {
+            sockets.count_sent(source, bytes.len());
+        }
         self.network.change_links(self.now, &mut self.random.network);
         let Some(passed) = self.pass_links((from, Place::of(to)), bytes.len()) else { return };
         let (sent, random) = (self.now, &mut self.random.network);
@@ -178,9 +182,8 @@ impl World {
             }
         };
         for arrival in arrivals.into_iter().flatten() {
-            let (from, bytes) = (self.address(from), bytes.clone());
-            let datagram = Datagram { to, leg, bytes };
-            self.queue.push(arrival, Happening::Datagram { from, sent, datagram });
+            let datagram = Datagram { to, leg, bytes: bytes.clone() };
+            self.queue.push(arrival, Happening::Datagram { from: source, sent, datagram });
         }
     }
 }

@@ -46,6 +46,7 @@ impl World {
             reaps: false,
             woken: None,
             slowness: 0.0,
+            stalls: None,
             skew,
             is_flushing: false,
         });

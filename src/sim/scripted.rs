@@ -169,7 +169,6 @@ impl Scripted {
 
     /// Returns a counter of the simulator or of the nodes, such as `suspects`.
     pub fn count(&self, name: &str) -> u64 {
-        let of_nodes = self.world.hosts.iter().map(|host| host.shell.counters().get(name));
-        self.world.counters.get(name) + of_nodes.sum::<u64>()
+        self.world.count(name)
     }
 }

@@ -4,7 +4,7 @@
 //! itself. It queues the call, and `library.rs` makes one call after another.
 
 use dynamo_protocol::message::Request;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 
 #[derive(Debug, Default)]
@@ -13,6 +13,19 @@ pub(super) struct Sockets {
     inboxes: Vec<VecDeque<(SocketAddr, Vec<u8>)>>,
     /// The requests that wait for their turn, each with the number of its client.
     pub(super) calls: VecDeque<(u32, Request)>,
+    /// What each node and each client has sent.
+    pub(super) sent: BTreeMap<SocketAddr, SentDatagrams>,
+    /// Each node that has ever suspected another, with that other.
+    pub(super) suspicions: BTreeSet<(u32, u32)>,
+}
+
+/// The datagrams that one socket has sent, including the lost ones.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SentDatagrams {
+    /// Their number.
+    pub count: u64,
+    /// Their total size.
+    pub bytes: usize,
 }
 
 impl Sockets {
@@ -20,6 +33,11 @@ impl Sockets {
     pub(super) fn open(&mut self) -> u32 {
         self.inboxes.push(VecDeque::new());
         self.inboxes.len() as u32 - 1
+    }
+
+    pub(super) fn count_sent(&mut self, from: SocketAddr, bytes: usize) {
+        let sent = self.sent.entry(from).or_default();
+        (sent.count, sent.bytes) = (sent.count + 1, sent.bytes + bytes);
     }
 
     pub(super) fn inbox(&mut self, socket: u32) -> &mut VecDeque<(SocketAddr, Vec<u8>)> {

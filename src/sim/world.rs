@@ -408,6 +408,12 @@ impl World {
         (std::mem::take(&mut self.outcome), std::mem::take(&mut self.refiner.tally))
     }
 
+    /// Returns a counter of the simulator, or the sum of a counter over all processes of all nodes.
+    pub(super) fn count(&self, name: &str) -> u64 {
+        let of_nodes = self.hosts.iter().map(|host| host.shell.counters().get(name));
+        self.counters.get(name) + of_nodes.sum::<u64>()
+    }
+
     /// Handles the next event. Returns false if no event is due at or before `end`.
     pub(super) fn step(&mut self, end: Time) -> bool {
         let Some((now, happening)) = self.queue.pop_until(end) else { return false };

@@ -7,7 +7,9 @@
 //! |---|---|
 //! | `system.rs` | the world as the library's clocks, random numbers and sockets |
 //! | `user.rs` | makes the requests of one client, and reports their results to the history checker |
+//! | `cluster.rs` | a cluster for tests that call the library themselves, and choose each fault |
 
+pub(super) mod cluster;
 mod system;
 mod user;
 
@@ -58,7 +60,7 @@ pub(super) fn run(world: World, interrupted: &AtomicBool) -> Option<(Outcome, Ta
 }
 
 fn next_call(shared: &SharedWorld) -> Option<(u32, Request)> {
-    shared.world().sockets.as_mut()?.calls.pop_front()
+    shared.world().sockets().calls.pop_front()
 }
 
 /// Ends the skew of the clocks, which is a fault too: a node refuses the sessions of a client whose

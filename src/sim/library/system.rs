@@ -12,6 +12,7 @@ use dynamo_shell::wire::codec::{Datagram, Frame};
 use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
 use rand_xoshiro::rand_core::Rng as _;
 use std::cell::{RefCell, RefMut};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Instant;
@@ -30,12 +31,15 @@ struct System {
     skew: i64,
     /// Gets a copy of each datagram that a client sends, and puts large requests together again.
     tap: Endpoint,
+    /// For each node's address, how many of the next datagrams from clients are lost on their way there.
+    losses: BTreeMap<SocketAddr, u64>,
 }
 
 impl SharedWorld {
     pub(super) fn new(world: World) -> SharedWorld {
         let (start, tap) = (Instant::now(), Endpoint::new(0, QUEUE_BYTES));
-        let system = Rc::new(RefCell::new(System { world, start, skew: 0, tap }));
+        let system =
+            Rc::new(RefCell::new(System { world, start, skew: 0, tap, losses: BTreeMap::new() }));
         SharedWorld { _guard: simulate(system.clone()), system }
     }
 
@@ -48,11 +52,16 @@ impl SharedWorld {
     pub(super) fn set_skew(&self, skew: i64) {
         self.system.borrow_mut().skew = skew;
     }
+
+    /// Loses the next `count` datagrams that clients send to `address`.
+    pub(super) fn lose(&self, address: SocketAddr, count: u64) {
+        self.system.borrow_mut().losses.insert(address, count);
+    }
 }
 
-impl System {
-    fn sockets(&mut self) -> &mut Sockets {
-        self.world.sockets.as_mut().expect("the simulation has [library]")
+impl World {
+    pub(super) fn sockets(&mut self) -> &mut Sockets {
+        self.sockets.as_mut().expect("the simulation has [library]")
     }
 }
 
@@ -75,7 +84,7 @@ impl SimulatedSystem for System {
     }
 
     fn bind(&mut self) -> SocketAddr {
-        Place::Client(self.sockets().open()).address()
+        Place::Client(self.world.sockets().open()).address()
     }
 
     fn send(&mut self, socket: SocketAddr, datagram: Datagram) {
@@ -87,16 +96,19 @@ impl SimulatedSystem for System {
         }
         // The tap's acknowledgements go nowhere. Taking them also drops its incomplete frames.
         while self.tap.next(now).is_some() {}
-        self.world.carry(Place::of(socket), datagram);
+        match self.losses.get_mut(&datagram.to) {
+            Some(left) if *left > 0 => *left -= 1,
+            _ => self.world.carry(Place::of(socket), datagram),
+        }
     }
 
     fn receive(&mut self, socket: SocketAddr) -> Option<(SocketAddr, Vec<u8>)> {
-        self.sockets().inbox(number_of(socket)).pop_front()
+        self.world.sockets().inbox(number_of(socket)).pop_front()
     }
 
     fn sleep(&mut self, socket: SocketAddr, deadline: Instant) {
         let end = Time::after_start(deadline - self.start).max(self.world.now);
-        while self.sockets().inbox(number_of(socket)).is_empty() {
+        while self.world.sockets().inbox(number_of(socket)).is_empty() {
             if !self.world.step(end) {
                 self.world.now = end;
                 return;

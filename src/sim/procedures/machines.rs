@@ -24,7 +24,7 @@ impl World {
         }
     }
 
-    pub(super) fn kill(&mut self, node: u32) {
+    pub(crate) fn kill(&mut self, node: u32) {
         if !std::mem::replace(&mut self.hosts[node as usize].is_stopped, true) {
             self.crash(node, false);
         }
@@ -59,7 +59,7 @@ impl World {
     }
 
     /// Empties the disk of a stopped node.
-    pub(super) fn erase(&mut self, node: u32) {
+    pub(crate) fn erase(&mut self, node: u32) {
         self.crash(node, true);
         let host = &mut self.hosts[node as usize];
         (host.faults, host.is_restored) = (host.faults - 1, false);

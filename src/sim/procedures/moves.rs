@@ -52,10 +52,11 @@ impl World {
         all
     }
 
-    /// If nodes will move, gives the founding layout its addresses, as a real file does.
+    /// Gives the founding layout its addresses, as a real file does. Only nodes that move need them, and
+    /// the client library, which routes by the layout.
     pub(crate) fn write_addresses(&mut self) {
         let moves = |it: &Procedure| matches!(it, Procedure::MoveFounder | Procedure::MoveAll);
-        if self.operator.changes.procedures.iter().any(moves) {
+        if self.sockets.is_some() || self.operator.changes.procedures.iter().any(moves) {
             self.founders_in_files().into_iter().for_each(|(node, at)| self.edit_files(node, at));
             self.follow_files();
         }

@@ -1,54 +1,120 @@
-//! Partition-aware clients of a cluster and of its copy, while members join and leave.
+//! Clients of a cluster and of its copy, while members join and leave. They are the library's `Client`.
 
 use super::network::{Flag, Network};
-use super::{for_seeds, grow, history};
-use dynamo_protocol::membership::Step;
+use super::{history, seeds, with_library};
+use dynamo_client::{Client, Key, Value};
+use dynamo_protocol::membership::{Command, Step};
+use std::cell::RefCell;
 
-/// A member other than `contact` leaves.
-fn shrink(network: &mut Network, contact: usize) {
-    let known = network.members(contact).unwrap();
-    let others = known.membership.members().map(|it| it.id).filter(|it| *it != known.me.id);
-    let others = Vec::from_iter(others);
-    let leaver = others[network.draw(others.len())];
-    network.change(contact, Step::Leave(leaver));
+/// A cluster gets this many rounds of puts to reach a state.
+const MAX_ROUNDS: usize = 2_000;
+
+/// A client that puts new keys, one at a time.
+struct Writer {
+    client: Client,
+    /// A machine of the client's cluster.
+    contact: usize,
+    /// The keys of the acknowledged puts.
+    stored: Vec<Key>,
 }
 
-/// The client must go on storing puts by the present layout, and its cluster must have them.
-fn check(network: &mut Network, client: usize, contact: usize) {
-    let view = network.members(contact).unwrap().membership.view();
-    let before = network.library(client).stored.len();
-    let has_followed = (0..300).any(|_| {
-        network.wait(100);
-        let library = network.library(client);
-        library.stored.len() > before && library.routing.view() == Some(view)
-    });
-    assert!(has_followed, "the client does not follow its cluster");
-    let stored = network.clients[client].library.take().unwrap().stored;
-    network.await_whole(contact);
-    for key in stored {
-        network.check_key(contact, &key);
+impl Writer {
+    /// Gives the client the addresses of `machines`.
+    fn new(network: &RefCell<Network>, machines: &[usize]) -> Writer {
+        let mut borrowed = network.borrow_mut();
+        let given =
+            Vec::from_iter(machines.iter().map(|machine| borrowed.machines[*machine].address));
+        borrowed.sockets.next_side = borrowed.machines[machines[0]].side;
+        let secrets = borrowed.secrets.clone();
+        drop(borrowed);
+        let mut client = Client::connect(&given).unwrap().partition_aware();
+        if let Some(secrets) = secrets {
+            client = client.with_secrets(&secrets);
+        }
+        Writer { client, contact: machines[0], stored: Vec::new() }
     }
+
+    /// Returns whether the put is acknowledged.
+    fn put(&mut self, network: &RefCell<Network>) -> bool {
+        let key = Key(network.borrow().now.clock_us.to_be_bytes().into());
+        let is_stored = self.client.put(&key, Value::from("v"), None).is_ok();
+        if is_stored {
+            self.stored.push(key);
+        }
+        network.borrow_mut().wait(10);
+        is_stored
+    }
+
+    /// The client must go on storing puts by the present layout, and its cluster must have them.
+    fn check(mut self, network: &RefCell<Network>) {
+        let view = network.borrow().members(self.contact).unwrap().membership.view();
+        let has_followed = (0..300).any(|_| self.put(network) && self.client.view() == Some(view));
+        assert!(has_followed, "the client does not follow its cluster");
+        let network = &mut *network.borrow_mut();
+        network.await_whole(self.contact);
+        self.stored.iter().for_each(|key| network.check_key(self.contact, key));
+    }
+}
+
+/// Lets the writers put until the cluster of `contact` is whole, and no change is under way.
+fn write_until_whole(network: &RefCell<Network>, writers: &mut [Writer], contact: usize) {
+    for _ in 0..MAX_ROUNDS {
+        writers.iter_mut().for_each(|writer| _ = writer.put(network));
+        let network = network.borrow();
+        let is_settled =
+            network.members(contact).is_some_and(|known| known.membership.change().is_none());
+        if is_settled && network.survey(contact).is_whole() {
+            return;
+        }
+    }
+    panic!("the cluster of machine {contact} does not become whole");
+}
+
+/// Makes a change while the writers put. `step` is drawn once the cluster is whole.
+fn change(
+    network: &RefCell<Network>,
+    writers: &mut [Writer],
+    contact: usize,
+    step: fn(&mut Network, usize) -> Step,
+) {
+    write_until_whole(network, writers, contact);
+    let mut borrowed = network.borrow_mut();
+    let step = step(&mut borrowed, contact);
+    assert!(borrowed.tell(contact, Command::Clear) && borrowed.tell(contact, Command::Stage(step)));
+    assert!(borrowed.commit(contact));
+    drop(borrowed);
+    write_until_whole(network, writers, contact);
+}
+
+/// Draws a member other than `contact` that leaves.
+fn leaver(network: &mut Network, contact: usize) -> Step {
+    let known = network.members(contact).unwrap();
+    let members = known.membership.members().map(|member| member.id);
+    let others = Vec::from_iter(members.filter(|member| *member != known.me.id));
+    Step::Leave(others[network.draw(others.len())])
+}
+
+/// Starts a copy of the cluster. Returns two of its machines, which may be the same.
+fn start_copy(network: &mut Network) -> [usize; 2] {
+    history(network);
+    let copies = network.copy();
+    let flag = [Flag::Restored, Flag::None][network.draw(2)];
+    copies.iter().for_each(|copy| network.start(*copy, flag));
+    [copies[0], copies[network.draw(copies.len())]]
 }
 
 #[test]
 fn the_clients_of_a_copy_and_of_its_original_stay_apart() {
-    for_seeds(10, |network| {
-        history(network);
-        let copies = network.copy();
-        let flag = [Flag::Restored, Flag::None][network.draw(2)];
-        for copy in &copies {
-            network.start(*copy, flag);
-        }
-        let given = [copies[0], copies[network.draw(copies.len())]];
-        let clients = [network.add_library(&given), network.add_library(&[0])];
-        network.await_whole(copies[0]);
-        grow(network, copies[0]);
-        shrink(network, copies[0]);
-        network.await_whole(0);
-        if network.draw(2) == 0 {
-            grow(network, 0);
-        }
-        check(network, clients[0], copies[0]);
-        check(network, clients[1], 0);
-    });
+    for seed in seeds(10) {
+        with_library(seed, |network| {
+            let given = start_copy(&mut network.borrow_mut());
+            let mut writers = [Writer::new(network, &given), Writer::new(network, &[0])];
+            change(network, &mut writers, given[0], Network::joiner);
+            change(network, &mut writers, given[0], leaver);
+            if network.borrow_mut().draw(2) == 0 {
+                change(network, &mut writers, 0, Network::joiner);
+            }
+            writers.into_iter().for_each(|writer| writer.check(network));
+        });
+    }
 }

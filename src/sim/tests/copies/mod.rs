@@ -2,36 +2,48 @@
 //! shell. `RUNS` sets the number of seeds of each test, and `SEED` the first.
 
 mod clients;
-mod library;
 mod moves;
 mod neighbours;
 mod network;
 mod operator;
+mod sockets;
 
+use dynamo_client::internal::simulate;
 use dynamo_fixtures::Disk;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step};
 use network::{Flag, Network, Side};
 use operator::FOUNDERS;
+use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::rc::Rc;
 
-fn for_seeds(quick: u64, story: fn(&mut Network)) {
+fn seeds(quick: u64) -> std::ops::Range<u64> {
     let number = |name| std::env::var(name).map(|it| it.parse::<u64>().unwrap());
     let first = number("SEED").unwrap_or(0);
     let runs = number("RUNS").unwrap_or(crate::sample(quick, 10 * quick));
     assert!(runs > 0, "RUNS must be at least 1");
-    for seed in first..first + runs {
-        with_seed(seed, story);
-    }
+    first..first + runs
+}
+
+fn for_seeds(quick: u64, story: fn(&mut Network)) {
+    seeds(quick).for_each(|seed| with_seed(seed, story));
 }
 
 fn with_seed(seed: u64, story: fn(&mut Network)) {
-    let mut network = Network::new(seed);
+    with_library(seed, |network| story(&mut network.borrow_mut()));
+}
+
+/// Runs a story in which clients of the library use the network too. The story must not hold a borrow
+/// of the network while it calls a client.
+fn with_library(seed: u64, story: impl Fn(&RefCell<Network>)) {
+    let network = Rc::new(RefCell::new(Network::new(seed)));
+    let _guard = simulate(network.clone());
     let run = catch_unwind(AssertUnwindSafe(|| {
-        network.found(Side::Original);
-        story(&mut network);
+        network.borrow_mut().found(Side::Original);
+        story(&network);
     }));
-    assert!(run.is_ok(), "seed {seed}\n{}", network.describe());
+    assert!(run.is_ok(), "seed {seed}\n{}", network.borrow().describe());
 }
 
 fn weight(network: &mut Network) -> Step {

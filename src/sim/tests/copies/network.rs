@@ -1,6 +1,6 @@
 //! Machines of two clusters on one lossy network. Each machine has its own file.
 
-use super::library::Library;
+use super::sockets::Sockets;
 use dynamo_fixtures::Disk;
 use dynamo_protocol::config::Config;
 use dynamo_protocol::door::{Input, Start};
@@ -49,15 +49,13 @@ pub(super) struct Client {
     side: Option<Side>,
     address: SocketAddr,
     pub(super) endpoint: Endpoint,
-    /// Sends requests by itself.
-    pub(super) library: Option<Library>,
 }
 
 /// A datagram with its true origin.
-struct Flight {
-    side: Option<Side>,
-    from: SocketAddr,
-    datagram: Datagram,
+pub(super) struct Flight {
+    pub(super) side: Option<Side>,
+    pub(super) from: SocketAddr,
+    pub(super) datagram: Datagram,
 }
 
 #[derive(Clone, Default)]
@@ -94,9 +92,10 @@ pub(super) struct Network {
     /// Whether a datagram may pass between the original and its copy.
     pub(super) may_cross: bool,
     pub(super) now: Now,
-    random: Xoshiro256PlusPlus,
-    secrets: Option<Secrets>,
-    in_flight: Vec<Flight>,
+    pub(super) random: Xoshiro256PlusPlus,
+    pub(super) secrets: Option<Secrets>,
+    pub(super) in_flight: Vec<Flight>,
+    pub(super) sockets: Sockets,
     pub(super) clients: Vec<Client>,
     /// A former address, which the next machine gets.
     pub(super) vacated: Option<SocketAddr>,
@@ -123,6 +122,7 @@ impl Network {
             random: Xoshiro256PlusPlus::seed_from_u64(seed),
             secrets,
             in_flight: Vec::new(),
+            sockets: Sockets::new(),
             clients: Vec::new(),
             vacated: None,
             last_port: 0,
@@ -136,7 +136,7 @@ impl Network {
         let mut endpoint = Endpoint::new(0, QUEUE_BYTES);
         let seal = |it| Box::new(Seal::new(it, u64::MAX - client as u64, [client as u8; 32]));
         endpoint.seal = self.secrets.clone().map(seal);
-        self.clients.push(Client { side, address, endpoint, library: None });
+        self.clients.push(Client { side, address, endpoint });
         client
     }
 
@@ -152,19 +152,6 @@ impl Network {
             );
             self.wait(300);
         }
-    }
-
-    /// Adds a partition-aware client that is given the addresses of `machines`.
-    pub(super) fn add_library(&mut self, machines: &[usize]) -> usize {
-        let client = self.add_client(Some(self.machines[machines[0]].side));
-        let given = machines.iter().map(|it| self.machines[*it].address).collect();
-        internal::bind(&mut self.clients[client].endpoint, None);
-        self.clients[client].library = Some(Library::new(given));
-        client
-    }
-
-    pub(super) fn library(&self, client: usize) -> &Library {
-        self.clients[client].library.as_ref().unwrap()
     }
 
     pub(super) fn draw(&mut self, count: usize) -> usize {
@@ -253,7 +240,7 @@ impl Network {
     }
 
     /// Returns the frames that reach the operator.
-    fn tick(&mut self) -> Vec<Frame> {
+    pub(super) fn tick(&mut self) -> Vec<Frame> {
         self.now.at += Duration::from_millis(TICK_MS as u64);
         self.now.clock_us = self.now.at.as_micros() as u64;
         let mut arriving = std::mem::take(&mut self.in_flight);
@@ -277,7 +264,8 @@ impl Network {
             }
         }
         let mut answers = Vec::new();
-        for Client { side, address, endpoint, library } in &mut self.clients {
+        arriving.iter().for_each(|flight| self.sockets.deliver(flight));
+        for Client { side, address, endpoint } in &mut self.clients {
             for flight in arriving.iter().filter(|it| it.datagram.to == *address) {
                 let frames = endpoint.receive(flight.from, &flight.datagram.bytes, self.now.at);
                 if side.is_none() {
@@ -285,14 +273,6 @@ impl Network {
                     continue;
                 }
                 assert!(frames.is_empty() || flight.side == *side, "another cluster answers");
-                if let Some(library) = library {
-                    for frame in frames {
-                        library.receive(flight.from, frame, self.now.at);
-                    }
-                }
-            }
-            if let Some(library) = library {
-                library.work(endpoint, self.now, self.random.next_u64() as usize);
             }
             endpoint.release(self.now.at);
             while let Some(datagram) = endpoint.next(self.now.at) {

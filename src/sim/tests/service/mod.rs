@@ -1,16 +1,45 @@
 //! What clients notice of a lossy network and one faulty node. The clients are the library's own
 //! `Client`, in simulated time. `RUNS` sets the number of seeds, and `SEED` the first.
 
-mod network;
 mod story;
 
 use dynamo_client::{Client, Count, Key, Level, PutError, Read, Value};
 use dynamo_protocol::message::Refusal;
-use network::{Fault, Network, address};
+use dynamo_sim::internal::{LibraryCluster, NodeFault};
 use std::time::Duration;
 use story::{Findings, Story};
 
 const SECOND: Duration = Duration::from_secs(1);
+
+/// Starts a cluster with N=3 and R=W=2, and waits until its nodes have met. A datagram takes 0.2 to
+/// 1.5 ms, so a later one can overtake it.
+fn started(seed: u64, nodes: u32) -> LibraryCluster {
+    let setup = format!(
+        "nodes = {nodes}
+        cluster = {{ n = 3, r = 2, w = 2 }}
+        network.latency.uniform = {{ low = 0.2, high = 1.5 }}
+        network.client.uniform = {{ low = 0.2, high = 1.5 }}"
+    );
+    let cluster = LibraryCluster::new(toml::from_str(&setup).unwrap(), seed).unwrap();
+    cluster.wait(SECOND);
+    cluster
+}
+
+/// Returns a client that is given all nodes, and prefers `node`.
+fn client(cluster: &LibraryCluster, node: u32) -> Client {
+    let given =
+        (0..cluster.nodes()).map(|next| LibraryCluster::address((node + next) % cluster.nodes()));
+    Client::connect(&Vec::from_iter(given)).unwrap()
+}
+
+fn client_of_first_node() -> Client {
+    Client::connect(&[LibraryCluster::address(0)]).unwrap()
+}
+
+/// Leaves the first node as the only one that clients can reach.
+fn hide_other_nodes(cluster: &LibraryCluster) {
+    (1..cluster.nodes()).for_each(|node| cluster.lose_from_clients(node, u64::MAX));
+}
 
 fn put(client: &mut Client, number: usize) -> Result<(), PutError> {
     client.put(&Key::from(number.to_string().as_str()), Value::from("v"), None).map(drop)
@@ -27,8 +56,8 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 #[test]
 fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
-    // With the last seed, the first pings to both healthy owners of a key are lost.
-    for seed in seeds(24).chain([987]) {
+    // With the last seed, a get is lost, and so is a piece of the layout that the client has asked for.
+    for seed in seeds(24).chain([201]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
             wrong.push(format!("seed {seed}: {findings:?}"));
@@ -37,41 +66,66 @@ fn one_faulty_node_and_a_lossy_network_are_invisible() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
+/// A slow put makes the client ping less often. One lost ping must still not rule out an owner, because
+/// another node could forward the put to the owner that is down.
+#[test]
+fn a_put_goes_to_an_owner_although_the_first_pings_to_both_healthy_owners_are_lost() {
+    let (cluster, key) = (started(0, 5), Key::from("k"));
+    let mut client = client(&cluster, 0).partition_aware();
+    client.set_write_level(Count::All);
+    let replicas = client.put(&key, Value::from("v"), None).unwrap();
+    let owners = Vec::from_iter(replicas.primaries.iter().map(|owner| owner.0 as u32));
+    let is_coordinator = |owner: u32| LibraryCluster::address(owner) == client.node();
+    let victim = owners.iter().copied().find(|owner| !is_coordinator(*owner)).unwrap();
+    cluster.set_fault(victim, NodeFault::Stalls(SECOND * 4 / 10));
+    client.put(&key, Value::from("slow"), None).unwrap();
+    client.set_write_level(Level::default());
+    cluster.set_fault(victim, NodeFault::Dead);
+    cluster.wait(SECOND / 10);
+    owners.iter().for_each(|owner| cluster.lose_from_clients(*owner, 1));
+    let began = cluster.now();
+    client.put(&key, Value::from("v"), None).unwrap();
+    assert_eq!(cluster.count("forwarded-puts"), 0);
+    assert!(cluster.now() < began + SECOND / 10, "{:?}", cluster.now() - began);
+}
+
 #[test]
 fn a_slow_replica_gets_pings_in_place_of_repetitions() {
-    let story = Story::new(0, 5);
-    story.network().set_fault(2, Fault::Slow(Duration::from_millis(400)));
-    let mut client = story.client(0);
+    let cluster = started(0, 5);
+    cluster.set_fault(2, NodeFault::Stalls(Duration::from_millis(400)));
+    let mut client = client(&cluster, 0);
     (0..500).for_each(|number| put(&mut client, number).unwrap());
-    let repeated = story.network().count("messages-repeated");
+    let repeated = cluster.count("messages-repeated");
     assert!(repeated < 25, "{repeated}");
 }
 
 #[test]
 fn a_large_put_that_waits_for_its_replicas_is_uploaded_once() {
     const BYTES: usize = 1 << 20;
-    let story = Story::new(0, 3);
-    let mut client = Client::connect(&[address(0)]).unwrap().server_driven();
-    (1..3).for_each(|node| story.network().set_fault(node, Fault::Dead));
+    let cluster = started(0, 3);
+    let mut client = client_of_first_node().server_driven();
+    (1..3).for_each(|node| cluster.set_fault(node, NodeFault::Dead));
     let result = client.put(&Key::from("k"), Value(vec![0; BYTES]), None);
     assert!(matches!(result, Err(PutError::MaybeApplied(_))), "{result:?}");
-    let sent = story.network().sockets.last().unwrap().sent_bytes;
-    assert!(sent < BYTES * 3 / 2, "{sent}");
+    let mut senders = cluster.take_sent();
+    senders.retain(|address, _| (0..3).all(|node| *address != LibraryCluster::address(node)));
+    let sent: usize = senders.values().map(|sent| sent.bytes).sum();
+    assert!((BYTES..BYTES * 3 / 2).contains(&sent), "{sent}");
 }
 
 #[test]
 fn a_node_that_is_cut_off_refuses_only_what_it_cannot_finish() {
-    let story = Story::new(0, 5);
-    story.network().set_fault(0, Fault::Deaf { hears_clients: true });
-    story.network().wait(2 * SECOND);
-    let mut client = Client::connect(&[address(0)]).unwrap().server_driven();
+    let cluster = started(0, 5);
+    cluster.set_fault(0, NodeFault::Deaf { hears_clients: true });
+    cluster.wait(2 * SECOND);
+    let mut client = client_of_first_node().server_driven();
     for number in 0..20 {
-        let (key, began) = (Key::from(number.to_string().as_str()), story.network().now);
+        let (key, began) = (Key::from(number.to_string().as_str()), cluster.now());
         client.set_write_level(Level::default());
         assert!(matches!(put(&mut client, number), Err(PutError::Refused(Refusal::Busy))));
         client.set_read_level(Count::Quorum);
         assert_eq!(client.get(&key).unwrap(), Read::QuorumUnavailable { got: 1, need: 2 });
-        assert!(story.network().now < began + SECOND / 10);
+        assert!(cluster.now() < began + SECOND / 10);
         client.set_write_level(Count::Number(1));
         put(&mut client, number).unwrap();
         client.set_read_level(Count::Number(1));
@@ -81,14 +135,14 @@ fn a_node_that_is_cut_off_refuses_only_what_it_cannot_finish() {
 
 #[test]
 fn a_client_that_reaches_only_one_node_lets_it_forward() {
-    let story = Story::new(0, 9);
-    story.network().entrance = Some(0);
-    let mut client = Client::connect(&[address(0)]).unwrap();
+    let cluster = started(0, 9);
+    hide_other_nodes(&cluster);
+    let mut client = client_of_first_node();
     let mut slowest = |numbers: std::ops::Range<usize>| {
         let took = |number| {
-            let began = story.network().now;
+            let began = cluster.now();
             put(&mut client, number).unwrap();
-            story.network().now - began
+            cluster.now() - began
         };
         numbers.map(took).max().unwrap()
     };
@@ -99,10 +153,10 @@ fn a_client_that_reaches_only_one_node_lets_it_forward() {
 /// The node owns some keys of each batch, and forwards the others.
 #[test]
 fn all_lost_puts_of_a_batch_are_repeated_to_the_only_node_within_reach() {
-    let story = Story::new(0, 5);
-    story.network().entrance = Some(0);
-    story.network().loss_per_mille = 20;
-    let mut client = story.client(0);
+    let cluster = started(0, 5);
+    hide_other_nodes(&cluster);
+    cluster.set_loss(0.02);
+    let mut client = client(&cluster, 0);
     for batch in 0..100 {
         let puts = [0, 1, 2, 3].map(|number| dynamo_client::Put {
             key: format!("{batch}-{number}").as_str().into(),
@@ -121,15 +175,14 @@ fn an_idle_node_sends_at_most_130_datagrams_a_second_and_notices_a_death() {
     for (nodes, notices_ms) in
         [(24, 1_510), (30, 1_510), (31, 2_510), crate::sample((60, 3_510), (200, 8_000))]
     {
-        let story = Story::new(0, nodes);
-        let network = &mut *story.network();
-        network.wait(SECOND);
-        network.sockets.iter_mut().for_each(|socket| socket.sent_datagrams = 0);
-        network.wait(4 * SECOND);
-        let most = network.sockets.iter().map(|socket| socket.sent_datagrams).max().unwrap();
+        let cluster = started(0, nodes);
+        cluster.wait(SECOND);
+        cluster.take_sent();
+        cluster.wait(4 * SECOND);
+        let most = cluster.take_sent().values().map(|sent| sent.count).max().unwrap();
         assert!(most <= 4 * 130, "{nodes} nodes: {most}");
-        network.set_fault(0, Fault::Dead);
-        network.wait(Duration::from_millis(notices_ms));
-        assert_eq!(network.suspicions, (1..nodes).map(|node| (node, 0)).collect());
+        cluster.set_fault(0, NodeFault::Dead);
+        cluster.wait(Duration::from_millis(notices_ms));
+        assert_eq!(cluster.suspicions(), (1..nodes).map(|node| (node, 0)).collect());
     }
 }
