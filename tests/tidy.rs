@@ -193,7 +193,8 @@ fn files_and_functions_are_short() {
 fn copies_equal_their_originals() {
     let read = |path: &str| fs::read(root().join(path)).unwrap_or_default();
     let manifest: toml::Table = toml::from_slice(&read("Cargo.toml")).unwrap();
-    let mut copies = vec![("models/simulations/faults.toml", "src/sim/faults.toml".to_owned())];
+    let mut copies =
+        vec![("models/simulations/faults.toml", "src/sim/file/faults.toml".to_owned())];
     for member in manifest["workspace"]["members"].as_array().unwrap() {
         let copy = |name| (name, format!("{}/{name}", member.as_str().unwrap()));
         copies.extend(["LICENSE-APACHE", "LICENSE-MIT"].map(copy));

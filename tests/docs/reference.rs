@@ -109,7 +109,7 @@ const SIMULATION: &str = "nodes = 3
 
 #[test]
 fn the_file_of_the_simulator() {
-    let source = read("src/sim/setup.rs") + &read("src/shell/delays.rs");
+    let source = read("src/sim/file/setup.rs") + &read("src/shell/delays.rs");
     let parsed = Value::try_from(toml::from_str::<dynamo_sim::Setup>(SIMULATION).unwrap()).unwrap();
     let mut text = keys(&source, "Setup", "The top level", &parsed);
     for (name, path) in [

@@ -3,7 +3,7 @@
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::{Monotonic, not_monotonic, stale_by_holders};
+pub use super::compat::{Monotonic, not_monotonic, stale_by_holders};
 
 use super::Quorum;
 

@@ -8,21 +8,26 @@
 //! The model has no failures, read repair, handoff or anti-entropy. Its replicas are independent
 //! and alike, and its coordinators are not replicas. So it overestimates the staleness of a store
 //! that repairs copies, and says nothing about failures.
+//!
+//! In the source, `trial.rs` simulates one write and one read. `histogram.rs` and `interval.rs` sum up
+//! many trials. `compat.rs` has the deprecated names.
 
 pub mod closed;
+#[doc(hidden)]
+mod compat;
 mod histogram;
 mod interval;
 mod trial;
 
 #[doc(hidden)]
 #[allow(deprecated)]
-pub use crate::compat::BadStudy;
+pub use compat::BadStudy;
 
 pub use dynamo_latency::{Delay, Legs};
 pub use histogram::{Histogram, RELATIVE_ERROR, SMALLEST_MS};
 pub use interval::{CONFIDENCE, Proportion, Quantile, wilson};
 
-use crate::sweep::spread;
+use crate::base::threads::spread;
 use anyhow::{Result, bail, ensure};
 use std::num::NonZeroUsize;
 use trial::Trials;

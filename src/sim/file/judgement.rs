@@ -1,0 +1,43 @@
+//! Says which properties a simulation demands, counts or ignores.
+
+use crate::file::setup::Property;
+
+/// How the simulator treats a property.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Judgement {
+    /// The property must hold, unless the setup says that it may fail.
+    Demanded,
+    /// Violations are counted, but do not fail the simulation. Even a correct cluster violates such
+    /// a property with some settings for quorums, sessions and read repair.
+    Counted,
+    /// The simulator does not check the property.
+    Unjudged,
+}
+
+/// How the simulator treats `property`, unless the setup says otherwise.
+pub const fn judgement(property: Property) -> Judgement {
+    match property {
+        Property::NoLostWrite
+        | Property::UniqueDots
+        | Property::NoFalseConcurrency
+        | Property::NoResurrection
+        | Property::Converges
+        | Property::CanConverge
+        | Property::OnlyMerges
+        | Property::NoFalseFailure => Judgement::Demanded,
+        Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
+            Judgement::Counted
+        }
+        // The property `refines` is checked separately, in `parts/refiner.rs`, which reports its own
+        // result.
+        Property::Refines
+        | Property::BoundedSiblings
+        | Property::Linearizable
+        | Property::DurableF
+        | Property::NoSiblings
+        | Property::NoLostItem
+        | Property::NoReturnedItem
+        | Property::AvailableWrites
+        | Property::AvailableReads => Judgement::Unjudged,
+    }
+}

@@ -1,0 +1,64 @@
+//! The table `[steady]`: clients that go on writing after the last fault. `world/backlog.rs` checks that
+//! the background work ends meanwhile.
+
+use crate::file::check::within;
+use crate::file::setup::Setup;
+use crate::file::unsteady::LinkBounds;
+use anyhow::{Context as _, Result, ensure};
+use dynamo_protocol::limits::MAX_VALUE_BYTES;
+use serde::{Deserialize, Serialize};
+
+/// Writes that go on after the last fault, at `load.rate`. They replace `load.mix` and `load.choice`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Steady {
+    /// The keys that the clients write.
+    pub writes: WritePattern,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) large: Option<LargeValues>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) links: Option<LinkBounds>,
+}
+
+/// A second size of values, beside `load.value-bytes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) struct LargeValues {
+    pub(crate) bytes: u32,
+    pub(crate) one_in: u32,
+}
+
+/// The keys of a steady load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum WritePattern {
+    /// New keys in ascending order, such as order numbers.
+    Rising,
+    /// Random keys, most of which are new.
+    Scattered,
+    /// Rising keys, each of which is deleted two seconds later.
+    Queue,
+    /// Scattered keys up to the last fault, and then updates of one key.
+    Hot,
+}
+
+impl Steady {
+    pub(crate) fn check(self, setup: &Setup) -> Result<()> {
+        let load = &setup.load;
+        let rate = load.rate.context("[steady] needs a fixed rate; set load.rate")?;
+        let has_other_end = load.requests.is_some() || !load.probes_ms.is_empty();
+        ensure!(!has_other_end, "[steady] does not stop; remove load.requests and load.probes-ms");
+        let needed = (rate * (load.duration_ms + setup.settle_ms) as f64 / 1000.0).ceil();
+        ensure!(
+            f64::from(load.keys) >= needed,
+            "[steady] would run out of new keys; raise load.keys to {needed}, or lower settle-ms"
+        );
+        if let Some(large) = self.large {
+            within("steady.large.bytes", large.bytes, 0, MAX_VALUE_BYTES as u32)?;
+            within("steady.large.one-in", large.one_in, 1, u32::MAX)?;
+        }
+        self.links.map_or(Ok(()), |links| links.check(setup))
+    }
+}

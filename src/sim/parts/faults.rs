@@ -1,0 +1,118 @@
+//! Generates all faults of a run from its seed, before the run begins. The faults then form a list
+//! that can be printed, or shortened to find a smaller failing run.
+
+use crate::base::random::{exponential, pick, uniform};
+use crate::file::setup::{Crashes, Event, Faults, Setup};
+use anyhow::Result;
+use dynamo_latency::Draws;
+use rand_xoshiro::Xoshiro256PlusPlus;
+
+/// The distributions of the durations of random faults: one for each kind of fault, in the order of
+/// [`Faults::repeated`].
+pub(crate) struct Lengths([Option<Draws>; 4]);
+
+impl Lengths {
+    pub(crate) fn new(setup: &Setup) -> Result<Lengths> {
+        let mut lengths = [const { None }; 4];
+        for (length, fault) in lengths.iter_mut().zip(setup.faults.repeated()) {
+            let lasts = fault.map(|(_, lasts)| lasts.delay(&setup.folder));
+            *length = lasts.transpose()?.map(Draws::new);
+        }
+        Ok(Lengths(lengths))
+    }
+
+    /// Returns all faults of a run, sorted by start time: the setup's fixed faults and the random
+    /// ones.
+    pub(crate) fn plan(&self, setup: &Setup, random: &mut Xoshiro256PlusPlus) -> Vec<Event> {
+        let Faults { crashes, partitions, clogs, slowness, events } = &setup.faults;
+        let [mut down_for, mut split_for, mut clogged_for, mut slow_for] = self.0.clone();
+        let mut plan = events.clone();
+        if let (Some(crashes), Some(lasts)) = (crashes, &mut down_for) {
+            plan.extend(random_crashes(setup, crashes, lasts, random));
+        }
+        if let (Some(partitions), Some(lasts)) = (partitions, &mut split_for) {
+            for at_ms in times(setup, partitions.every_ms, random) {
+                let sides: Vec<bool> = (0..setup.nodes).map(|_| uniform(random) < 0.5).collect();
+                let far = (0..).zip(sides).filter(|(_, far)| *far).map(|(node, _)| node);
+                let far: Option<Vec<u32>> = Some(far.collect());
+                let event = Event::at(at_ms, lasts.next(random));
+                let is_one_way = uniform(random) < partitions.one_way;
+                let is_out = uniform(random) < 0.5;
+                plan.push(match (is_one_way, is_out) {
+                    (false, _) => Event { split: far, ..event },
+                    (true, true) => Event { mute: far, ..event },
+                    (true, false) => Event { deafen: far, ..event },
+                });
+            }
+        }
+        if let (Some(clogs), Some(lasts)) = (clogs, &mut clogged_for) {
+            for at_ms in times(setup, clogs.every_ms, random) {
+                let clog = Some(pair(setup.nodes, random));
+                plan.push(Event { clog, ..Event::at(at_ms, lasts.next(random)) });
+            }
+        }
+        if let (Some(slowness), Some(lasts)) = (slowness, &mut slow_for) {
+            for at_ms in times(setup, slowness.every_ms, random) {
+                let slow = Some((pick(random, setup.nodes as usize) as u32, slowness.extra_ms));
+                plan.push(Event { slow, ..Event::at(at_ms, lasts.next(random)) });
+            }
+        }
+        plan.sort_by(|a, b| a.at_ms.total_cmp(&b.at_ms));
+        plan
+    }
+}
+
+fn random_crashes(
+    setup: &Setup,
+    crashes: &Crashes,
+    lasts: &mut Draws,
+    random: &mut Xoshiro256PlusPlus,
+) -> Vec<Event> {
+    let (mut plan, mut losses) = (Vec::new(), 0);
+    let mut down: Vec<(u32, f64)> = Vec::new();
+    for at_ms in times(setup, crashes.every_ms, random) {
+        let (node, for_ms) = (pick(random, setup.nodes as usize) as u32, lasts.next(random));
+        let erases = uniform(random) < crashes.erase;
+        down.retain(|(_, until)| *until > at_ms);
+        let is_down = down.iter().any(|(other, _)| *other == node);
+        if is_down || down.len() >= crashes.at_a_time as usize {
+            continue;
+        }
+        down.push((node, at_ms + for_ms));
+        let event = Event::at(at_ms, for_ms);
+        plan.push(match erases && losses < crashes.disk_losses {
+            true => Event { erase: Some(node), ..event },
+            false => Event { crash: Some(node), ..event },
+        });
+        losses += u32::from(erases);
+    }
+    plan
+}
+
+/// Draws the start times of a repeating fault, within the period in which clients send requests.
+/// The gaps are exponentially distributed, with the mean `every_ms`.
+fn times(setup: &Setup, every_ms: f64, random: &mut Xoshiro256PlusPlus) -> Vec<f64> {
+    let end = setup.load.duration_ms as f64;
+    let next = |at: &f64, random: &mut Xoshiro256PlusPlus| at + exponential(every_ms, random);
+    let mut times = Vec::new();
+    let mut at = next(&0.0, random);
+    while at < end {
+        times.push(at);
+        at = next(&at, random);
+    }
+    times
+}
+
+fn pair(nodes: u32, random: &mut Xoshiro256PlusPlus) -> (u32, u32) {
+    let from = pick(random, nodes as usize) as u32;
+    let step = 1 + pick(random, (nodes as usize - 1).max(1)) as u32;
+    (from, (from + step) % nodes)
+}
+
+impl Event {
+    /// Creates an event with a start time and a duration, but no fault. The caller must choose the
+    /// fault by setting one of the optional fields.
+    pub fn at(at_ms: f64, for_ms: f64) -> Event {
+        Event { at_ms, for_ms, ..Event::default() }
+    }
+}

@@ -1,0 +1,35 @@
+//! The parts of a simulated world. Each has its own state, and none knows the world.
+//!
+//! | file | purpose |
+//! |---|---|
+//! | `places.rs` | the addresses of nodes and clients |
+//! | `secrets.rs` | the secrets of sealed runs |
+//! | `network.rs` | latency, loss, duplicates, partitions and clogs |
+//! | `bandwidth.rs` | links with a limited rate |
+//! | `sockets.rs` | the sockets of the client library |
+//! | `disk.rs` | a node's disk, and what a crash takes back |
+//! | `log.rs` | the real write-ahead log on simulated files |
+//! | `reads.rs` | counts the records that one step reads |
+//! | `load.rs` | draws operations, keys and pauses |
+//! | `writers.rs` | chooses the requests of a steady load |
+//! | `faults.rs` | draws the faults of a run |
+//! | `versions.rs` | keys and versions for the history checker |
+//! | `judge.rs` | the history checker, which compares answers and disks with the true history |
+//! | `attempts.rs` | checks that a put of the library is applied at most once |
+//! | `refiner.rs` | compares the steps of nodes with the proved model |
+
+pub(crate) mod attempts;
+pub(crate) mod bandwidth;
+pub(crate) mod disk;
+pub(crate) mod faults;
+pub(crate) mod judge;
+pub(crate) mod load;
+pub(crate) mod log;
+pub(crate) mod network;
+pub(crate) mod places;
+pub(crate) mod reads;
+pub(crate) mod refiner;
+pub(crate) mod secrets;
+pub(crate) mod sockets;
+pub(crate) mod versions;
+pub(crate) mod writers;

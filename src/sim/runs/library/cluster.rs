@@ -1,0 +1,120 @@
+//! A simulated cluster for tests that call the client library themselves, and choose each fault.
+
+use super::system::SharedWorld;
+use crate::base::random::pick;
+use crate::file::setup::Setup;
+use crate::file::simulation::{Library, Simulation};
+use crate::parts::places::Place;
+use crate::parts::sockets::SentDatagrams;
+use crate::world::host::Stalls;
+use crate::world::{Prepared, World};
+use anyhow::Result;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// While this value exists, each new `Client` of its thread talks to it in simulated time.
+pub struct LibraryCluster(SharedWorld);
+
+/// A fault of one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeFault {
+    /// The node crashes, and stays down.
+    Dead,
+    /// The node stands still for this time, then runs for 50 ms, and so on.
+    Stalls(Duration),
+    /// The node hears no other node, but it still sends.
+    Deaf {
+        /// Whether the datagrams of clients still arrive.
+        hears_clients: bool,
+    },
+}
+
+impl LibraryCluster {
+    /// Founds the cluster of `setup`, without its clients.
+    pub fn new(setup: Setup, seed: u64) -> Result<LibraryCluster> {
+        let mut simulation = Simulation { library: Some(Library::default()), ..setup.into() };
+        simulation.setup.load.clients = 0;
+        Ok(LibraryCluster(SharedWorld::new(World::new(&Prepared::new(&simulation)?, seed))))
+    }
+
+    /// Returns the address of `node`.
+    pub fn address(node: u32) -> SocketAddr {
+        Place::Node(node).address()
+    }
+
+    /// The number of nodes.
+    pub fn nodes(&self) -> u32 {
+        self.0.world().setup.nodes
+    }
+
+    /// The simulated time since the start.
+    pub fn now(&self) -> Duration {
+        self.0.world().now.since_start()
+    }
+
+    /// Lets `time` pass.
+    pub fn wait(&self, time: Duration) {
+        let mut world = self.0.world();
+        let end = world.now + time;
+        while world.step(end) {}
+        world.now = end;
+    }
+
+    /// Draws a number below `count` from the run's seed.
+    pub fn draw(&self, count: usize) -> usize {
+        pick(&mut self.0.world().random.changes, count)
+    }
+
+    /// Sets the probability that a datagram is lost.
+    pub fn set_loss(&self, loss: f64) {
+        self.0.world().network.set_loss(loss);
+    }
+
+    /// Loses the next `count` datagrams that clients send to `node`.
+    pub fn lose_from_clients(&self, node: u32, count: u64) {
+        self.0.lose(LibraryCluster::address(node), count);
+    }
+
+    /// Begins a fault of `node`. Only [`LibraryCluster::replace_disk`] ends one, that of a dead node.
+    pub fn set_fault(&self, node: u32, fault: NodeFault) {
+        if fault == (NodeFault::Deaf { hears_clients: false }) {
+            self.lose_from_clients(node, u64::MAX);
+        }
+        let world = &mut *self.0.world();
+        match fault {
+            NodeFault::Dead => world.kill(node),
+            NodeFault::Stalls(length) => {
+                world.hosts[node as usize].stalls = Some(Stalls { since: world.now, length });
+            }
+            NodeFault::Deaf { .. } => {
+                let far = (0..world.setup.nodes).map(|other| other == node).collect();
+                world.network.cut(node as usize, far, false, true);
+            }
+        }
+    }
+
+    /// Restarts `node` on an empty disk.
+    pub fn replace_disk(&self, node: u32) {
+        let mut world = self.0.world();
+        world.kill(node);
+        world.erase(node);
+        world.boot(node);
+    }
+
+    /// Returns the sum of a counter over all nodes.
+    pub fn count(&self, name: &str) -> u64 {
+        self.0.world().count(name)
+    }
+
+    /// Returns what each address has sent since the last call.
+    pub fn take_sent(&self) -> BTreeMap<SocketAddr, SentDatagrams> {
+        std::mem::take(&mut self.0.world().sockets().sent)
+    }
+
+    /// Returns each node that has ever suspected another, with that other.
+    pub fn suspicions(&self) -> BTreeSet<(u32, u32)> {
+        self.0.world().sockets().suspicions.clone()
+    }
+}

@@ -1,0 +1,109 @@
+//! A fault for tests: a function of the caller changes datagrams, or the log of one node.
+//!
+//! Afterwards another node loses its disk. Its refill must end, and every key must take a put.
+
+use crate::file::setup::{Property, Setup};
+use crate::parts::places::Place;
+use crate::parts::versions::name_of;
+use crate::results::outcome::{Outcome, Violation};
+use crate::world::{Happening, Prepared, World};
+use dynamo_protocol::message::{Answer, Operation};
+
+/// What a run mutates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MutationTarget {
+    /// Each datagram from a client to a node, during the load.
+    ClientDatagrams,
+    /// Each datagram between nodes, during the load.
+    PeerDatagrams,
+    /// The log of the first node, once, after the load. The setup needs `log = true`.
+    Log,
+}
+
+/// Simulates one run. A cluster that does not recover violates `converges`. A key that takes no
+/// put violates `available-writes`.
+pub fn run_mutated(
+    setup: &Setup,
+    seed: u64,
+    target: MutationTarget,
+    mutate: &mut dyn FnMut(&mut Vec<u8>),
+) -> anyhow::Result<Outcome> {
+    let mut world = World::new(&Prepared::new(&setup.clone().into())?, seed);
+    let end = world.now.after_ms(setup.load.duration_ms as f64);
+    while let Some((now, mut happening)) = world.queue.pop_until(end) {
+        if let Happening::Datagram { from, datagram, .. } = &mut happening
+            && let (MutationTarget::ClientDatagrams, Place::Client(_), _)
+            | (MutationTarget::PeerDatagrams, Place::Node(_), Place::Node(_)) =
+                (target, Place::of(*from), Place::of(datagram.to))
+        {
+            mutate(&mut datagram.bytes);
+        }
+        world.now = now;
+        world.happen(happening);
+    }
+    world.has_ended = true;
+    world.mend();
+    if target == MutationTarget::Log {
+        world.mutate_log(0, mutate);
+    }
+    if let Err(what) = world.recover_and_refill(setup.nodes - 1) {
+        world.judge.wrong(Property::Converges, world.now, what);
+    }
+    Ok(world.finish().0)
+}
+
+impl World {
+    /// Restarts a node with the records that recovery finds in its changed log.
+    fn mutate_log(&mut self, node: u32, mutate: &mut dyn FnMut(&mut Vec<u8>)) {
+        self.stop(node);
+        let log = self.hosts[node as usize].log.as_ref().expect("the setup has `log = true`");
+        let (records, is_damaged) = log.mutated(self.config.versioning(), mutate);
+        self.counters.add("damaged-records", is_damaged.into());
+        self.restore(node, records);
+        self.moves.is_restoring = is_damaged;
+        self.boot(node);
+        self.moves.is_restoring = false;
+    }
+
+    fn recover_and_refill(&mut self, erased: u32) -> Result<(), String> {
+        self.end(self.now)?;
+        self.crash(erased, true);
+        self.mend();
+        self.end(self.now)?;
+        // The history checker does not know these puts, and would miss the values that they replace.
+        let mut known = self.judge.wrongs.clone();
+        for key in 0..self.setup.load.keys {
+            // A changed request may have used the id of a later session.
+            if !(0..3).any(|_| self.takes_put(key)) {
+                let what = format!("{} takes no put", name_of(key));
+                let violation =
+                    Violation { runs: 1, times: 1, seed: self.seed, at_ms: self.now.ms(), what };
+                known.insert(Property::AvailableWrites, violation);
+            }
+        }
+        self.judge.wrongs = known;
+        Ok(())
+    }
+
+    fn takes_put(&mut self, key: u32) -> bool {
+        let Some(Answer::Found { context, .. } | Answer::NotFound { context, .. }) =
+            self.answer_to(key, Operation::Get)
+        else {
+            return false;
+        };
+        let put = Operation::Put { context: Some(context), value: Some("new".into()) };
+        matches!(self.answer_to(key, put), Some(Answer::Stored { .. }))
+    }
+
+    fn answer_to(&mut self, key: u32, operation: Operation) -> Option<Answer> {
+        let id = self.ask_by_hand(0, name_of(key), operation);
+        let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
+        while self.step(end) {
+            if let Some((_, answer)) = self.by_hand.drain(..).find(|answered| answered.0 == id) {
+                return Some(answer);
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,142 @@
+//! Shrinks a failing run: finds a smaller setup that violates the same property.
+
+use crate::file::setup::{self, Event, Faults, Load, Machines, Network, Property, Setup};
+use crate::file::simulation::Simulation;
+use crate::world::Prepared;
+use anyhow::Result;
+use dynamo_latency::Delay;
+
+/// Each smaller setup is tried with this many seeds. One seed is not enough: a change of the setup
+/// alters all random choices, so the original seed rarely fails again.
+const SEEDS: u64 = 64;
+
+type Case = (Setup, u64);
+
+/// Removes and reduces parts of `setup` as long as some run still violates `property`. Returns
+/// `None` if the run of `seed` does not violate it. `goes_on` is called before each attempt, and
+/// stops the search by returning false.
+///
+/// # Errors
+/// Fails with a one-sentence reason if the setup cannot be simulated.
+pub fn shrink(
+    setup: &Setup,
+    seed: u64,
+    property: Property,
+    goes_on: &dyn Fn() -> bool,
+) -> Result<Option<Case>> {
+    let shrunk = Simulation::from(setup.clone()).shrink(seed, property, goes_on)?;
+    Ok(shrunk.map(|(smaller, seed)| (smaller.setup, seed)))
+}
+
+impl Simulation {
+    /// Like [`shrink`], for a cluster that may change. The other tables stay as they are.
+    pub fn shrink(
+        &self,
+        seed: u64,
+        property: Property,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<Option<(Simulation, u64)>> {
+        let with = |setup| Simulation { setup, ..self.clone() };
+        let events = Prepared::new(self)?.plan(seed);
+        let told = Setup { faults: Faults { events, ..Faults::default() }, ..self.setup.clone() };
+        let Some(mut best) = failing(&with(told), [seed], property)? else { return Ok(None) };
+        let improves = |best: &mut Case, change: &dyn Fn(&Setup) -> Option<Setup>| {
+            let Some(smaller) = change(&best.0).filter(|smaller| *smaller != best.0).map(with)
+            else {
+                return Ok(false);
+            };
+            if smaller.check().is_err() || !goes_on() {
+                return Ok(false);
+            }
+            let found = failing(&smaller, best.1..best.1.saturating_add(SEEDS), property)?;
+            let is_better = found.is_some();
+            if let Some(found) = found {
+                *best = found;
+            }
+            Ok::<_, anyhow::Error>(is_better)
+        };
+        loop {
+            let mut has_shrunk = false;
+            for change in CHANGES {
+                while improves(&mut best, change)? {
+                    has_shrunk = true;
+                }
+            }
+            // Try to remove half of the faults at a time, then a quarter, and so on down to single
+            // faults.
+            let mut size = best.0.faults.events.len().div_ceil(2);
+            while size > 0 {
+                let mut from = 0;
+                while from < best.0.faults.events.len() {
+                    match improves(&mut best, &|setup| Some(without(setup, from, size)))? {
+                        true => has_shrunk = true,
+                        false => from += size,
+                    }
+                }
+                size /= 2;
+            }
+            if !has_shrunk || !goes_on() {
+                return Ok(Some((with(best.0), best.1)));
+            }
+        }
+    }
+}
+
+/// Tries the given seeds, and returns the first with which `simulation` violates `property`.
+fn failing(
+    simulation: &Simulation,
+    seeds: impl IntoIterator<Item = u64>,
+    property: Property,
+) -> Result<Option<Case>> {
+    let prepared = Prepared::new(simulation)?;
+    let fails = |seed: &u64| prepared.run(*seed).violations.contains_key(&property);
+    Ok(seeds.into_iter().find(fails).map(|seed| (simulation.setup.clone(), seed)))
+}
+
+fn without(setup: &Setup, from: usize, size: usize) -> Setup {
+    let mut smaller = setup.clone();
+    let events: &mut Vec<Event> = &mut smaller.faults.events;
+    events.drain(from..(from + size).min(events.len()));
+    smaller
+}
+
+/// A function that returns a smaller setup, or `None` if it cannot shrink the setup further.
+type Change = dyn Fn(&Setup) -> Option<Setup>;
+
+/// The ways to make a setup smaller, with the most effective ones first.
+const CHANGES: [&Change; 14] = [
+    &|s| load(s, |l| l.duration_ms /= 2),
+    &|s| load(s, |l| l.duration_ms = l.duration_ms * 9 / 10),
+    &|s| Some(earlier(s, 0.5)),
+    &|s| Some(earlier(s, 0.9)),
+    &|s| load(s, |l| l.keys = l.keys.div_ceil(2)),
+    &|s| load(s, |l| l.clients = l.clients.div_ceil(2)),
+    &|s| load(s, |l| l.clients -= 1),
+    &|s| network(s, |n| n.loss = 0.0),
+    &|s| network(s, |n| n.duplicate = 0.0),
+    &|s| network(s, |n| n.latency = setup::Latency::All(Delay::Constant(1.0))),
+    &|s| Some(Setup { machines: Machines::default(), ..s.clone() }),
+    &|s| Some(Setup { nodes: s.nodes - 1, ..s.clone() }),
+    &|s| load(s, |l| l.mix.delete = 0.0),
+    &|s| load(s, |l| l.mix.update = 0.0),
+];
+
+/// Moves all faults to earlier times, and lets the clients stop earlier.
+fn earlier(setup: &Setup, factor: f64) -> Setup {
+    let mut smaller = setup.clone();
+    smaller.load.duration_ms = (setup.load.duration_ms as f64 * factor) as u64;
+    smaller.faults.events.iter_mut().for_each(|event| event.at_ms *= factor);
+    smaller
+}
+
+fn load(setup: &Setup, change: impl Fn(&mut Load)) -> Option<Setup> {
+    let mut smaller = setup.clone();
+    change(&mut smaller.load);
+    Some(smaller)
+}
+
+fn network(setup: &Setup, change: impl Fn(&mut Network)) -> Option<Setup> {
+    let mut smaller = setup.clone();
+    change(&mut smaller.network);
+    Some(smaller)
+}

@@ -1,0 +1,77 @@
+//! Runs many seeds, on all cores of a machine and on many machines.
+
+use crate::base::threads::spread;
+use crate::file::setup::Setup;
+use crate::file::simulation::Simulation;
+use crate::results::outcome::Outcome;
+use crate::results::refinement::{Refine, Refinement};
+use crate::results::seeds::Seeds;
+use crate::world::Prepared;
+use anyhow::Result;
+use dynamo_proofs::refinement::Tally;
+use std::num::NonZeroUsize;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Runs all seeds of the shard and adds up their results. The sum does not depend on the number of
+/// threads. After each run, `goes_on` receives the number of finished runs, and can stop the sweep
+/// by returning false. Returns the sum so far, and whether it is complete.
+pub fn sweep(
+    setup: &Setup,
+    seeds: Seeds,
+    threads: NonZeroUsize,
+    goes_on: &(dyn Fn(u64) -> bool + Sync),
+) -> Result<(Outcome, bool)> {
+    let (outcome, _, is_complete) = sweep_refining(setup, seeds, Refine::Off, threads, goes_on)?;
+    Ok((outcome, is_complete))
+}
+
+/// Like [`sweep`], but also compares the nodes' steps with the proved model. The comparison does
+/// not change the [`Outcome`].
+pub fn sweep_refining(
+    setup: &Setup,
+    seeds: Seeds,
+    checked: Refine,
+    threads: NonZeroUsize,
+    goes_on: &(dyn Fn(u64) -> bool + Sync),
+) -> Result<(Outcome, Refinement, bool)> {
+    Simulation::from(setup.clone()).sweep(seeds, checked, threads, goes_on)
+}
+
+impl Simulation {
+    /// Like [`sweep_refining`], for a cluster that may change.
+    pub fn sweep(
+        &self,
+        seeds: Seeds,
+        checked: Refine,
+        threads: NonZeroUsize,
+        goes_on: &(dyn Fn(u64) -> bool + Sync),
+    ) -> Result<(Outcome, Refinement, bool)> {
+        sweep_until(self, seeds, checked, threads, goes_on, &AtomicBool::new(false))
+    }
+}
+
+/// Like [`Simulation::sweep`]. Once `interrupted` is set, it drops the runs whose load has not ended.
+pub fn sweep_until(
+    simulation: &Simulation,
+    seeds: Seeds,
+    checked: Refine,
+    threads: NonZeroUsize,
+    goes_on: &(dyn Fn(u64) -> bool + Sync),
+    interrupted: &AtomicBool,
+) -> Result<(Outcome, Refinement, bool)> {
+    let prepared = Prepared::new(simulation)?;
+    let goes_on = &|done| goes_on(done) && !interrupted.load(Ordering::Relaxed);
+    let add = |whole: &mut (Outcome, Tally<_>), part: (Outcome, Tally<_>)| {
+        whole.0.merge(&part.0);
+        whole.1.merge(part.1);
+    };
+    let work = |part: &mut _, seed| {
+        let steps = checked.steps_of(seed - seeds.seed);
+        let Some(run) = prepared.run_unless(seed, steps, interrupted) else { return 0 };
+        add(part, run);
+        1
+    };
+    let ((outcome, steps), is_complete) =
+        spread(seeds.here(), threads, Default::default, work, add, goes_on);
+    Ok((outcome, Refinement { checked, steps }, is_complete))
+}

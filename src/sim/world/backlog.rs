@@ -1,0 +1,117 @@
+//! Checks that background work ends while a steady load goes on.
+//!
+//! The time that the work may take depends on the data, the links and the faults. So a *control run*
+//! measures it. That run is the same up to the last fault, and its clients then only overwrite keys.
+
+use crate::parts::versions::name_of;
+use crate::parts::writers::Period;
+use crate::world::World;
+use dynamo_judge::long::Write;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Each kind of work may take this many times as long as in the control run.
+const FACTOR: f64 = 3.0;
+
+/// It may also take this many further intervals of anti-entropy, because timers are random.
+const SPARE_EXCHANGES: f64 = 4.0;
+
+const LOOK_EVERY_MS: f64 = 250.0;
+
+/// For each kind of work, when it was last seen unfinished, in milliseconds after the last fault.
+pub(crate) type WorkTimes = BTreeMap<Work, f64>;
+
+/// The kinds of background work. Each may have to wait for the earlier ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Work {
+    IndexRebuild,
+    Refill,
+    Change,
+    Cleanup,
+    Handoff,
+    Repair,
+}
+
+impl Work {
+    fn name(self) -> &'static str {
+        match self {
+            Work::IndexRebuild => "an index rebuild",
+            Work::Refill => "a refill",
+            Work::Change => "a layout change",
+            Work::Cleanup => "a cleanup",
+            Work::Handoff => "the handoff of earlier hints",
+            Work::Repair => "the repair of earlier writes",
+        }
+    }
+
+    fn time_in(self, times: &WorkTimes) -> f64 {
+        times.range(..=self).map(|(_, ms)| *ms).fold(0.0, f64::max)
+    }
+}
+
+impl World {
+    /// Lets the clients write until no work is left. Without `control`, this is the control run.
+    pub(crate) fn work_off(&mut self, control: Option<&WorkTimes>) -> Result<WorkTimes, String> {
+        if let Some(writers) = &mut self.writers {
+            writers.period = if control.is_some() { Period::Repair } else { Period::Control };
+        }
+        let (mended, mut times) = (self.now, WorkTimes::new());
+        let spare_ms = SPARE_EXCHANGES * self.setup.timers.exchange_ms as f64;
+        let (mut hints, mut writes) = (self.hints.clone(), self.acknowledged_writes());
+        loop {
+            hints.retain(|hint| self.hints.contains(hint) && self.delivers_hints(hint.1));
+            let mut open = self.work_of_nodes();
+            // The owners are known only after the change.
+            if !open.contains(&Work::Change) {
+                writes.retain(|(key, writes)| !self.is_at_all_owners(*key, writes));
+            }
+            open.extend((!hints.is_empty()).then_some(Work::Handoff));
+            open.extend((!writes.is_empty()).then_some(Work::Repair));
+            let Some(first) = open.first() else { return Ok(times) };
+            let ms = self.now.ms() - mended.ms();
+            let usual_ms = control.map(|control| first.time_in(control));
+            let is_late = usual_ms.is_some_and(|usual_ms| ms > FACTOR * usual_ms + spare_ms);
+            if is_late || ms >= self.setup.settle_ms as f64 {
+                let load = match usual_ms {
+                    Some(usual_ms) => {
+                        format!("writes; beside overwrites it takes {usual_ms:.0} ms")
+                    }
+                    None => "overwrites".into(),
+                };
+                return Err(format!("{} has not ended after {ms:.0} ms of {load}", first.name()));
+            }
+            times.extend(open.into_iter().map(|work| (work, ms)));
+            let next = self.now.after_ms(LOOK_EVERY_MS);
+            while self.step(next) {}
+            self.now = next;
+        }
+    }
+
+    fn work_of_nodes(&self) -> BTreeSet<Work> {
+        let mut open = BTreeSet::new();
+        open.extend((!self.operator.runbook.is_done()).then_some(Work::Change));
+        open.extend((!self.is_settled()).then_some(Work::Cleanup));
+        for host in self.members() {
+            let node = host.node();
+            let is_changing = node.membership().is_some_and(|known| known.change().is_some());
+            open.extend(is_changing.then_some(Work::Change));
+            open.extend(node.is_refilling().then_some(Work::Refill));
+            open.extend(node.is_sweeping().then_some(Work::IndexRebuild));
+        }
+        open
+    }
+
+    /// For each key, the acknowledged writes that no acknowledged write has replaced.
+    fn acknowledged_writes(&self) -> Vec<(u32, Vec<Write>)> {
+        let keys =
+            (0..self.setup.load.keys).filter(|key| self.acknowledged[*key as usize].is_some());
+        keys.map(|key| (key, self.judge.history.frontier(key).to_vec())).collect()
+    }
+
+    fn is_at_all_owners(&self, key: u32, writes: &[Write]) -> bool {
+        let name = name_of(key);
+        self.ring.preference_list(&name).primaries().iter().all(|owner| {
+            let copy = self.hosts[owner.0 as usize].node().store().object(&name);
+            self.judge.preserves(key, copy, writes)
+        })
+    }
+}

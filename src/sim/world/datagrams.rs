@@ -1,0 +1,147 @@
+//! Carries datagrams between simulated nodes and clients.
+
+use crate::base::queue::Time;
+use crate::parts::places::{NO_CLIENT, Place};
+use crate::parts::secrets::{secrets, seed_of};
+use crate::world::{Happening, World};
+use dynamo_protocol::ids::{ClientId, Key, RequestId};
+use dynamo_protocol::message::{Operation, Request};
+use dynamo_shell::internal::Notice;
+use dynamo_shell::wire::codec::{Datagram, Frame};
+use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
+use dynamo_shell::wire::seal::{Role, Seal};
+use std::net::SocketAddr;
+
+/// A simulated client's network endpoint.
+#[derive(Debug)]
+pub(crate) struct Line {
+    endpoint: Endpoint,
+    /// The time of the scheduled wake-up that sends further pieces of a large request.
+    woken: Option<Time>,
+}
+
+impl Default for Line {
+    fn default() -> Line {
+        Line { endpoint: Endpoint::new(0, QUEUE_BYTES), woken: None }
+    }
+}
+
+impl World {
+    fn line(&mut self, client: u32) -> &mut Line {
+        let line = match client {
+            NO_CLIENT => &mut self.console,
+            client => &mut self.clients[client as usize].line,
+        };
+        if self.setup.sealed && line.endpoint.seal.is_none() {
+            let me = !u64::from(client);
+            line.endpoint.seal =
+                Some(Box::new(Seal::new(secrets(&[Role::Client]), me, seed_of(me, 0))));
+        }
+        line
+    }
+
+    pub(crate) fn send_to_node(&mut self, client: u32, node: u32, frame: &Frame) {
+        let (now, to) = (self.now.since_start(), self.address_of(node));
+        self.line(client).endpoint.queue(to, frame, now);
+        self.send_from(client);
+    }
+
+    /// Sends a request on behalf of the simulator itself, not of a simulated client. The answer is
+    /// appended to [`World::by_hand`].
+    pub(crate) fn ask_by_hand(&mut self, node: u32, key: Key, operation: Operation) -> RequestId {
+        self.sessions.push(NO_CLIENT);
+        let mut client = ClientId(self.sessions.len() as u64);
+        if self.sockets.is_some() {
+            // A lower id would look older than the sessions that the nodes have forgotten.
+            client.0 += self.latest_session(node).0;
+        }
+        let id = RequestId { client, sequence: 1 };
+        let request = Request { id, key, operation, quorum: None };
+        self.send_to_node(NO_CLIENT, node, &Frame::Request(request));
+        id
+    }
+
+    /// Delivers a datagram to a simulated client.
+    pub(crate) fn arrive_at_client(&mut self, client: u32, from: SocketAddr, datagram: &[u8]) {
+        if let Some(sockets) = &mut self.sockets
+            && client != NO_CLIENT
+        {
+            return sockets.inbox(client).push_back((from, datagram.into()));
+        }
+        let now = self.now.since_start();
+        let frames = self.line(client).endpoint.receive(from, datagram, now);
+        self.send_from(client);
+        for frame in frames.into_iter().filter(|frame| Notice::of(frame).is_none()) {
+            let Frame::Reply { id, answer, .. } = frame else { continue };
+            match self.client_of(id) {
+                NO_CLIENT => self.by_hand.push((id, answer)),
+                _ => self.answered(id, answer),
+            }
+        }
+    }
+
+    pub(crate) fn wake_client(&mut self, client: u32) {
+        self.line(client).woken = None;
+        self.send_from(client);
+    }
+
+    fn send_from(&mut self, client: u32) {
+        let now = self.now.since_start();
+        self.line(client).endpoint.release(now);
+        while let Some(datagram) = self.line(client).endpoint.next(now) {
+            self.carry(Place::Client(client), datagram);
+        }
+        let (now, line) = (self.now, self.line(client));
+        let next = line.endpoint.next_deadline();
+        let next = next.map(|next| Time::after_start(next).max(now.after_ms(0.001)));
+        if let Some(next) = next.filter(|next| line.woken.is_none_or(|woken| *next < woken)) {
+            line.woken = Some(next);
+            self.queue.push(next, Happening::WakeClient { client });
+        }
+    }
+
+    /// Queues a datagram on the sender's and the receiver's link. Returns the time at which it has
+    /// passed both, or `None` if a full queue drops it.
+    fn pass_links(&mut self, ends: (Place, Place), bytes: usize) -> Option<Time> {
+        let Some(bandwidth) = &mut self.bandwidth else { return Some(self.now) };
+        let passed = bandwidth.pass(ends, bytes, self.network.rate_share(), self.now);
+        match passed {
+            Some(_) if self.has_ended => self.counters.add("link-bytes-after-the-load", bytes),
+            Some(_) => self.counters.add("link-bytes", bytes),
+            None => self.counters.count("link-overflows"),
+        }
+        // Unlike the library, a simulated client does not repeat a request whose answer is lost.
+        if passed.is_none() && matches!(ends.1, Place::Client(_)) {
+            self.counters.count("link-overflows-to-clients");
+        }
+        passed
+    }
+
+    /// Sends a datagram through the network, which delivers it once, twice or never.
+    pub(crate) fn carry(&mut self, from: Place, datagram: Datagram) {
+        let Datagram { to, leg, bytes } = datagram;
+        let source = self.address(from);
+        if let Some(sockets) = &mut self.sockets {
+            sockets.count_sent(source, bytes.len());
+        }
+        self.network.change_links(self.now, &mut self.random.network);
+        let Some(passed) = self.pass_links((from, Place::of(to)), bytes.len()) else { return };
+        let (sent, random) = (self.now, &mut self.random.network);
+        let arrivals = match (from, Place::of(to)) {
+            (Place::Node(from), Place::Node(to)) => {
+                self.outcome.packets += 1;
+                self.network.arrivals((from, to), leg, passed, random)
+            }
+            _ => {
+                // Only the library repeats a request, so only its links are unreliable.
+                let copies = if self.sockets.is_some() { self.network.copies(random) } else { 1 };
+                let mut arrival = || passed.after_ms(self.client_link.next(&mut self.random.load));
+                [(copies > 0).then(&mut arrival), (copies > 1).then(arrival)]
+            }
+        };
+        for arrival in arrivals.into_iter().flatten() {
+            let datagram = Datagram { to, leg, bytes: bytes.clone() };
+            self.queue.push(arrival, Happening::Datagram { from: source, sent, datagram });
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! Starts and ends the simulated faults. After the last fault, checks whether the replicas have
+//! converged.
+
+use crate::file::setup::Property;
+use crate::parts::versions::name_of;
+use crate::results::outcome::FaultKind;
+use crate::world::World;
+use crate::world::host::Host;
+use dynamo_protocol::ids::{Key, NodeId, Value};
+use dynamo_protocol::message::{Answer, Operation};
+use dynamo_protocol::versions::{Object, Written};
+
+/// In the closing test, each member's put adds a sibling, and a key has room for 64.
+const MEMBERS_PER_KEY: u32 = 32;
+
+/// The value of the puts that test each member after convergence.
+const LAST_VALUE: &str = "the last one";
+
+impl World {
+    pub(crate) fn begin_fault(&mut self, index: usize) {
+        if self.has_ended {
+            return;
+        }
+        let event = self.plan[index].clone();
+        let far =
+            |nodes: &[u32]| (0..self.hosts.len() as u32).map(|n| nodes.contains(&n)).collect();
+        let kind = if let Some(node) = event.crash {
+            self.crash(node, false);
+            FaultKind::Crash
+        } else if let Some(node) = event.erase {
+            self.crash(node, true);
+            FaultKind::DiskLoss
+        } else if let Some(link) = event.clog {
+            self.network.clog(link, self.now, self.now.after_ms(event.for_ms));
+            FaultKind::Clog
+        } else if let Some((node, extra_ms)) = event.slow {
+            self.hosts[node as usize].slowness += extra_ms;
+            FaultKind::SlowNode
+        } else if let Some(nodes) = &event.split {
+            self.network.cut(index, far(nodes), true, true);
+            FaultKind::Partition
+        } else {
+            let (is_mute, is_deaf) = (event.mute.is_some(), event.deafen.is_some());
+            let nodes = event.mute.or(event.deafen).unwrap_or_default();
+            self.network.cut(index, far(&nodes), is_mute, is_deaf);
+            FaultKind::OneWayPartition
+        };
+        self.counters.count(kind.counter());
+    }
+
+    pub(crate) fn end_fault(&mut self, index: usize) {
+        if self.has_ended {
+            return;
+        }
+        let event = &self.plan[index];
+        if let Some(node) = event.crash.or(event.erase) {
+            if self.hosts[node as usize].recovers() {
+                self.restart(node);
+            }
+        } else if let Some((node, extra_ms)) = event.slow {
+            self.hosts[node as usize].slowness -= extra_ms;
+        } else {
+            self.network.heal(index);
+        }
+    }
+
+    /// Ends all faults permanently, and restarts the nodes that have crashed.
+    pub(crate) fn mend(&mut self) {
+        self.network.mend();
+        if !self.setup.network.stays_lossy {
+            self.network.become_reliable();
+        }
+        for node in 0..self.hosts.len() as u32 {
+            let host = &mut self.hosts[node as usize];
+            let was_up = host.is_up();
+            (host.faults, host.slowness) = (host.is_stopped.into(), 0.0);
+            if !was_up && !host.is_stopped {
+                self.restart(node);
+            }
+        }
+    }
+
+    /// Whether the cluster has converged: no request or change is pending, no hint is left, no node is
+    /// fetching lost data, and the owners of every key have equal copies.
+    pub(crate) fn agree(&self) -> bool {
+        let is_whole = |host: &Host| !host.node().is_refilling();
+        !self.are_waiting()
+            && !self.hints.iter().any(|(_, keeper, _)| self.delivers_hints(*keeper))
+            && self.is_settled()
+            && self.members().all(is_whole)
+            && self.differing().next().is_none()
+            && self.strays() == 0
+    }
+
+    pub(crate) fn delivers_hints(&self, node: u32) -> bool {
+        self.hands_off(node) && !self.hosts[node as usize].is_stopped
+    }
+
+    pub(crate) fn member_numbers(&self) -> Vec<u32> {
+        self.members().map(|host| host.node().id().0 as u32).collect()
+    }
+
+    pub(crate) fn members(&self) -> impl Iterator<Item = &Host> {
+        self.hosts.iter().filter(|host| self.latest.has(host.node().id()))
+    }
+
+    /// Whether the data of `node` can reach the owners. If tombstones were removed, a former member
+    /// or a restored backup keeps its data for good.
+    fn hands_off(&self, node: u32) -> bool {
+        !self.has_reaped
+            || (self.latest.has(NodeId(node.into())) && !self.hosts[node as usize].is_restored)
+    }
+
+    /// Counts the copies that members keep of keys that they do not own.
+    fn strays(&self) -> usize {
+        let nodes = self.members().map(Host::node).filter(|_| self.latest.version() > 0);
+        let copies = nodes.flat_map(|node| node.store().copies().map(|(key, _)| (node.id(), key)));
+        copies.filter(|(node, key)| !self.ring.preference_list(key).contains_primary(*node)).count()
+    }
+
+    /// Erases the disks of non-members, so that a write counts as lost if only they have it.
+    pub(crate) fn erase_outsiders(&mut self) {
+        for node in 0..self.hosts.len() as u32 {
+            if !self.latest.has(NodeId(node.into())) {
+                self.crash(node, true);
+            }
+        }
+    }
+
+    /// Whether all nodes are ready to talk to each other. That is so if no node suspects a peer,
+    /// and every node has verified that its disk is not an old backup. Before then, nodes may drop
+    /// messages even on a reliable network. No request may be open either, because its timeout would
+    /// begin a new suspicion.
+    pub(crate) fn are_in_touch(&self) -> bool {
+        let mut nodes = self.members().map(Host::node);
+        nodes.all(|node| {
+            node.suspects().count() + node.pending().count() == 0 && !node.is_checking()
+        })
+    }
+
+    /// After convergence, checks that each member answers a put and a get.
+    pub(crate) fn ask_everybody(&mut self) {
+        let value = Some(Value::from(LAST_VALUE));
+        let put = Operation::Put { context: None, value };
+        let members = self.member_numbers();
+        for turn in 0..MEMBERS_PER_KEY {
+            let nodes =
+                Vec::from_iter(members.iter().copied().filter(|it| it % MEMBERS_PER_KEY == turn));
+            self.ask_at_once(&nodes, "put", &put);
+            self.ask_at_once(&nodes, "get", &Operation::Get);
+        }
+    }
+
+    fn ask_at_once(&mut self, nodes: &[u32], kind: &str, operation: &Operation) {
+        let mut asked = Vec::new();
+        for &node in nodes {
+            // No simulated client uses these keys.
+            let key = format!("last{}", "+".repeat((node / MEMBERS_PER_KEY) as usize));
+            asked.push((node, self.ask_by_hand(node, Key::from(key.as_str()), operation.clone())));
+        }
+        let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
+        let is_last = |it: &Written| it.value == Some(Value::from(LAST_VALUE));
+        for (node, id) in asked {
+            while !self.by_hand.iter().any(|it| it.0 == id) && self.step(end) {}
+            let answer = match self.by_hand.iter().find(|it| it.0 == id) {
+                Some((_, Answer::Stored { .. })) => continue,
+                Some((_, Answer::Found { siblings, .. })) if siblings.iter().all(is_last) => {
+                    continue;
+                }
+                Some((_, answer)) => format!("{answer:?}"),
+                None => "no answer".into(),
+            };
+            let what = format!("n{node} gives a {kind} after all faults: {answer}");
+            self.judge.wrong(Property::NoFalseFailure, self.now, what);
+        }
+        self.by_hand.clear();
+    }
+
+    /// Merges all copies of a key, including hints, and passes the result to the history checker.
+    pub(crate) fn merge_all(&mut self, key: u32) {
+        let name = name_of(key);
+        let list = self.ring.preference_list(&name);
+        let has_changed = self.latest.version() > 0 || self.latest.change().is_some();
+        let holders: Vec<u32> = match has_changed {
+            true => (0..self.hosts.len() as u32).collect(),
+            false => list.primaries().iter().map(|node| node.0 as u32).collect(),
+        };
+        let holders = holders.into_iter().filter(|node| self.hands_off(*node));
+        let holders = holders.map(|node| &self.hosts[node as usize]);
+        let copies = holders.filter_map(|host| host.node().store().object(&name));
+        let hints = self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)));
+        let hints = hints.filter(|(_, keeper, _)| self.hands_off(*keeper));
+        let hints = hints.filter_map(|(_, keeper, home)| {
+            self.hosts[*keeper as usize].node().store().hint(*home, &name)
+        });
+        let merged = copies.chain(hints).fold(None, |all: Option<Object>, object| {
+            Some(all.map_or_else(|| object.clone(), |all| all.merge(object)))
+        });
+        if let Some(object) = merged {
+            self.judge.merged(key, &object, self.now);
+        }
+    }
+
+    fn differing(&self) -> impl Iterator<Item = Key> + '_ {
+        let keys = (0..self.acknowledged.len() as u32).map(name_of);
+        keys.filter(|key| {
+            let list = self.ring.preference_list(key);
+            let mut primaries = list.primaries().iter().map(|node| &self.hosts[node.0 as usize]);
+            let copy = |host: &'_ Host| host.node().store().object(key).cloned();
+            let first = primaries.next().and_then(copy);
+            primaries.any(|host| copy(host) != first)
+        })
+    }
+
+    pub(crate) fn count_actors(&mut self) {
+        let written = (0..self.acknowledged.len()).filter(|key| self.acknowledged[*key].is_some());
+        for name in written.map(|key| name_of(key as u32)) {
+            let first = self.ring.preference_list(&name).primaries()[0];
+            if let Some(object) = self.hosts[first.0 as usize].node().store().object(&name) {
+                self.outcome.actors.record(object.context().actors());
+            }
+        }
+    }
+
+    pub(crate) fn disagreement(&self) -> String {
+        let hints = self.hints.len();
+
+        let behind = self.members().filter(|host| host.node().is_refilling()).count();
+        let keys = self.differing().count() + self.strays();
+        let layouts: String = self.unsettled().map(|node| format!("; {node}")).collect();
+        format!(
+            "{keys} keys differ, {hints} hints are left, {behind} nodes cannot vouch for all{layouts}"
+        )
+    }
+}

@@ -1,0 +1,202 @@
+//! A simulated operator, who changes the members and the quorums as `dynamo admin` does.
+
+use crate::base::queue::Time;
+use crate::base::random::{exponential, pick};
+use crate::file::setup::Property;
+use crate::file::simulation::Changes;
+use crate::world::procedures::Runbook;
+use crate::world::{Happening, World};
+use dynamo_protocol::door::Input;
+use dynamo_protocol::membership::{
+    Command, CommandError, LayoutHash, Membership, Stage, Step, plan,
+};
+use dynamo_protocol::ring::{Member, Replication, Ring};
+use std::sync::Arc;
+
+/// How often the operator looks at the cluster.
+const LOOK_EVERY_MS: f64 = 100.0;
+
+/// How long the cluster may take to grow from its founders.
+const GROWTH_MS: f64 = 600_000.0;
+
+pub(crate) struct Operator {
+    pub(crate) changes: Changes,
+    pub(crate) runbook: Runbook,
+    /// When the operator committed the last change.
+    last: Time,
+    /// When the next change is due.
+    next: Time,
+}
+
+impl Operator {
+    pub(crate) fn new(changes: Changes) -> Operator {
+        let (runbook, last, next) = Default::default();
+        Operator { changes, runbook, last, next }
+    }
+}
+
+impl World {
+    /// Grows the cluster from its founders to the members and quorums of the setup, and schedules
+    /// the first random change.
+    pub(crate) fn grow(&mut self) {
+        let members = self.setup.nodes - self.operator.changes.spares;
+        let joiners = self.latest.current().members().len() as u32..members;
+        let mut steps: Vec<_> = joiners.map(|node| Step::Join(self.joiner(node))).collect();
+        let wanted = Replication::of(&self.setup.cluster);
+        if wanted != Replication::of(self.config.settings()) {
+            steps.push(Step::Replication(wanted));
+        }
+        let end = self.now.after_ms(GROWTH_MS);
+        for steps in steps.chunks(dynamo_protocol::limits::MAX_STAGED) {
+            while self.hosts[0].is_busy && self.step(end) {}
+            let (before, told) = (self.latest.version(), self.commit(0, steps));
+            while self.latest.version() == before || !self.is_settled() {
+                if told.is_err() || !self.step(end) {
+                    let why = told.map_or_else(|it| it.to_string(), |()| self.disagreement());
+                    let what = format!("the cluster does not grow from its founders: {why}");
+                    return self.judge.wrong(Property::Converges, self.now, what);
+                }
+            }
+        }
+        if self.operator.changes.every_ms.is_some() {
+            self.plan_change();
+            self.queue.push(self.now, Happening::Operate);
+        }
+    }
+
+    pub(crate) fn plan_change(&mut self) {
+        let mean = self.operator.changes.every_ms.unwrap_or_default() as f64;
+        self.operator.last = self.now;
+        self.operator.next = self.now.after_ms(exponential(mean, &mut self.random.changes));
+    }
+
+    /// Asks a random node, and acts on its view. That view can be outdated, so changes can compete.
+    pub(crate) fn operate(&mut self) {
+        self.queue.push(self.now.after_ms(LOOK_EVERY_MS), Happening::Operate);
+        self.wipe_refused_disks();
+        if self.has_ended && self.operator.runbook.is_done() {
+            self.correct_stale_files();
+            return self.stop_stranded();
+        }
+        let contact = pick(&mut self.random.changes, self.hosts.len()) as u32;
+        let host = &self.hosts[contact as usize];
+        let answers = host.is_up() && !host.is_busy && !host.node().is_verifying();
+        let Some(known) = host.node().membership().filter(|_| answers).cloned() else { return };
+        if !self.operator.runbook.is_done() {
+            self.follow_runbook(contact);
+        } else if known.change().is_some() {
+            self.declare_down(contact);
+        } else if self.now >= self.operator.next
+            && !self.opens_runbook()
+            && let Some((counter, step)) = self.draw_step(&known)
+            && self.commit(contact, &[step]).is_ok()
+        {
+            self.counters.count(counter);
+            self.plan_change();
+        }
+    }
+
+    fn declare_down(&mut self, contact: u32) {
+        let Operator { changes, last, .. } = &self.operator;
+        let is_late = changes.down_after_ms.is_some_and(|ms| self.now >= last.after_ms(ms as f64));
+        let node = self.hosts[contact as usize].node();
+        let is_allowed = |command: &Command| is_late && node.check_command(command).is_ok();
+        let command = node.suspects().map(Command::Down).find(is_allowed);
+        if let Some(command) = command {
+            self.counters.count("declared-down");
+            self.order(contact, [Input::Operator(command)]);
+        }
+    }
+
+    /// Returns the running nodes that can join.
+    pub(crate) fn spares(&self) -> Vec<u32> {
+        let is_spare = |node: &u32| {
+            let (host, node) = (&self.hosts[*node as usize], self.hosts[*node as usize].node());
+            host.is_up() && !node.is_member() && !node.is_settling() && node.hints() == 0
+        };
+        (0..self.setup.nodes).filter(is_spare).collect()
+    }
+
+    /// Draws a change, with the name of its counter. Returns `None` if the draw is impossible.
+    pub(crate) fn draw_step(&mut self, known: &Membership) -> Option<(&'static str, Step)> {
+        let spares = self.spares();
+        let mut draw = |count: usize| pick(&mut self.random.changes, count.max(1));
+        let (members, all) = (known.current().members(), &self.operator.changes.replications);
+        let (old, new) = (members[draw(members.len())].id, spares.get(draw(spares.len())));
+        Some(match draw(4) {
+            0 => ("joins", Step::Join(self.joiner(*new?))),
+            1 => ("leaves", Step::Leave(old)),
+            2 => ("replacements", Step::Replace { old, new: self.joiner(*new?) }),
+            _ => ("replications", Step::Replication(*all.get(draw(all.len()))?)),
+        })
+    }
+
+    pub(crate) fn joiner(&self, node: u32) -> Member {
+        let address = self.address_of(node).to_string();
+        Member { address, ..self.setup.member(node) }
+    }
+
+    /// Stages `steps` at the node `contact` and commits them, in one iteration of that node.
+    pub(crate) fn commit(&mut self, contact: u32, steps: &[Step]) -> Result<(), CommandError> {
+        let node = self.hosts[contact as usize].node();
+        node.check_command(&Command::Clear)?;
+        let current = node.membership().ok_or(CommandError::NoLayout)?.current();
+        let layout = plan(current, steps)?;
+        if layout == *current {
+            return Err(CommandError::NothingStaged);
+        }
+        let mut commands = vec![Command::Clear];
+        commands.extend(steps.iter().cloned().map(Command::Stage));
+        commands.push(Command::Commit(LayoutHash::of_layout(&layout)));
+        self.order(contact, commands.into_iter().map(Input::Operator));
+        Ok(())
+    }
+
+    /// Takes the membership of `node` as the latest one, if it is ahead of all earlier ones.
+    pub(crate) fn follow_layout(&mut self, node: u32) {
+        let node = self.hosts[node as usize].node();
+        let is_ahead = |known: &&Arc<Membership>| match known.is_rival_of(&self.latest) {
+            true => !known.merge(&self.latest).is_rival_of(known),
+            false => progress(known) > progress(&self.latest),
+        };
+        let Some(known) = node.membership().filter(is_ahead) else { return };
+        if known.current() != self.latest.current() {
+            self.ring = Arc::new(Ring::new(known.current()));
+        }
+        if known.version() > self.latest.version() {
+            self.counters.count("changes-ended");
+            let members = self.latest.current().members().iter();
+            self.operator.runbook.veterans.extend(members.map(|it| it.id.0 as u32));
+        }
+        self.latest = Arc::clone(known);
+    }
+
+    /// Whether all changes have ended: the members know the latest layout, all other nodes know
+    /// that they are not members, and no node has old copies left.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.unsettled().next().is_none()
+    }
+
+    pub(crate) fn unsettled(&self) -> impl Iterator<Item = String> + '_ {
+        self.hosts.iter().filter(|host| !host.is_stopped).map(|host| host.node()).filter_map(
+            |node| {
+                let known = node.membership()?;
+                let knows = match self.latest.has(node.id()) {
+                    true => {
+                        known.version() == self.latest.version()
+                            && known.current() == self.latest.current()
+                            && known.change().is_none()
+                            && !node.is_unconfirmed()
+                    }
+                    false => !node.is_member(),
+                };
+                (!knows || node.is_settling()).then(|| format!("{} is in {known}", node.id()))
+            },
+        )
+    }
+}
+
+/// A proposal is no progress, because it can be lost or withdrawn.
+fn progress(membership: &Membership) -> (u64, Stage) {
+    (membership.version(), membership.change().map_or(Stage::Proposed, |change| change.stage))
+}

@@ -1,0 +1,156 @@
+//! What an operator does to machines and their disks.
+
+use super::id;
+use super::moves::listed;
+use crate::file::setup::Property;
+use crate::parts::disk::Backup;
+use crate::parts::places::Place;
+use crate::world::World;
+use crate::world::driver::Machine;
+use crate::world::host::Host;
+use dynamo_protocol::config::Config;
+use dynamo_protocol::ring::{Layout, Member};
+use dynamo_protocol::settings::Settings;
+use dynamo_protocol::store::{Durability, Store as _};
+use dynamo_shell::driver::Driver as _;
+use std::sync::Arc;
+
+impl World {
+    /// Stops a node until [`World::boot`]. Its buffered writes reach the disk first.
+    pub(crate) fn stop(&mut self, node: u32) {
+        if !self.hosts[node as usize].is_stopped {
+            self.flush(node);
+            self.kill(node);
+        }
+    }
+
+    pub(crate) fn kill(&mut self, node: u32) {
+        if !std::mem::replace(&mut self.hosts[node as usize].is_stopped, true) {
+            self.crash(node, false);
+        }
+    }
+
+    /// Tells a node to stop cleanly. Returns whether it has stopped.
+    pub(super) fn close(&mut self, node: u32) -> bool {
+        let host = &mut self.hosts[node as usize];
+        if !host.is_up() {
+            self.stop(node);
+        } else if !std::mem::replace(&mut host.is_busy, true) {
+            let Ok(()) = Machine::new(self, node).iterate(|machine| {
+                machine.shell().close();
+                Ok(())
+            });
+        }
+        self.hosts[node as usize].is_stopped
+    }
+
+    /// Starts a stopped node, unless a fault keeps it down.
+    pub(crate) fn boot(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        if std::mem::take(&mut host.is_stopped) && host.recovers() {
+            self.restart(node);
+        }
+    }
+
+    pub(super) fn swap_addresses(&mut self, one: u32, other: u32) {
+        let [first, second] = [one, other].map(|node| self.hosts[node as usize].place);
+        (self.hosts[one as usize].place, self.hosts[other as usize].place) = (second, first);
+        self.residents.swap(first as usize, second as usize);
+    }
+
+    /// Empties the disk of a stopped node.
+    pub(crate) fn erase(&mut self, node: u32) {
+        self.crash(node, true);
+        let host = &mut self.hosts[node as usize];
+        (host.faults, host.is_restored) = (host.faults - 1, false);
+    }
+
+    /// Replaces the disk of a stopped node.
+    pub(crate) fn restore(&mut self, node: u32, backup: Backup) {
+        self.erase(node);
+        let host = &mut self.hosts[node as usize];
+        host.is_restored = true;
+        for (name, record) in backup {
+            host.disk_mut().put(name, record, Durability::Durable);
+        }
+        if let Some(log) = &mut host.log {
+            log.commit(host.shell.node().store(), true);
+        }
+        host.disk_mut().commit();
+        self.look_at_disk(node, false);
+    }
+
+    /// Reports a node that has just taken a healthy disk for a backup.
+    pub(crate) fn check_old_disk(&mut self, node: u32) {
+        let host = &mut self.hosts[node as usize];
+        if std::mem::replace(&mut host.old_disks, host.shell.old_disks()) == host.old_disks {
+            return;
+        }
+        if !host.is_restored {
+            let what = format!("n{node} takes its healthy disk for a backup");
+            self.judge.wrong(Property::NoFalseFailure, self.now, what);
+        }
+        host.is_restored &= host.shell.must_stop();
+    }
+
+    /// Empties the disks that could bring deleted values back, as the manual says: a backup that its
+    /// node refuses, and the disk of a joiner that keeps hints from its time as a member.
+    pub(crate) fn wipe_refused_disks(&mut self) {
+        for node in 0..self.setup.nodes {
+            let host = &self.hosts[node as usize];
+            let core = host.node();
+            let joins = !core.is_member() && core.membership().is_some_and(|it| it.has(core.id()));
+            let is_refused = (host.is_restored && host.shell.must_stop())
+                || (self.has_reaped && joins && core.hints() > 0);
+            if is_refused && host.is_up() {
+                self.stop(node);
+                self.erase(node);
+                self.boot(node);
+            }
+        }
+    }
+
+    /// Stops each removed node that has no member at any address that it may call. Such a node cannot
+    /// learn of its removal. If its successor has taken its address, it may call only those of its file.
+    pub(crate) fn stop_stranded(&mut self) {
+        for node in std::mem::take(&mut self.operator.runbook.booted) {
+            let known = self.hosts[node as usize].node().membership();
+            let is_here = |it: &Member| it.id == id(node) && listed(it) == self.address_of(node);
+            let is_away = known.is_some_and(|it| it.has(id(node)) && !it.members().any(is_here));
+            let file = &self.hosts[node as usize].file;
+            let leads_to_member = |known: &Member| {
+                let called =
+                    if is_away { file.get(&known.id).copied() } else { Some(listed(known)) };
+                let is_there = |host: &Host| Some(self.address(Place::Node(host.place))) == called;
+                known.id != id(node) && self.members().any(is_there)
+            };
+            if known.is_some_and(|it| !it.members().any(leads_to_member))
+                && !self.latest.has(id(node))
+            {
+                self.counters.count("stranded");
+                self.stop(node);
+            }
+        }
+    }
+
+    pub(super) fn set_full(&mut self, node: u32, is_full: bool) {
+        self.hosts[node as usize].disk_mut().is_full = is_full;
+        match is_full {
+            true => self.operator.runbook.full.insert(node),
+            false => self.operator.runbook.full.remove(&node),
+        };
+    }
+
+    /// Changes `reap` for all later starts.
+    pub(super) fn switch_reaping(&mut self) {
+        let settings = Settings { reap: !self.config.settings().reap, ..*self.config.settings() };
+        // The setting does not go with all others. The nodes then restart as they are.
+        self.has_reaped |= self.configure(settings, self.founding().clone());
+    }
+
+    /// Changes the files for all later starts. Returns false if they would be invalid.
+    pub(super) fn configure(&mut self, settings: Settings, founding: Layout) -> bool {
+        let config = Config::founded_as(self.setup.cluster.name.as_deref(), settings, founding);
+        config.map(|it| self.config = Arc::new(it.with_policy(*self.config.policy()))).is_ok()
+    }
+}

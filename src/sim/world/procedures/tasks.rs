@@ -1,0 +1,197 @@
+//! Carries out the tasks of a procedure, at most one at each look of the operator.
+
+use super::id;
+use super::pairs::Routine;
+use crate::base::queue::Time;
+use crate::base::random::uniform;
+use crate::parts::disk::Backup;
+use crate::world::World;
+use crate::world::host::Host;
+use dynamo_protocol::door::Input;
+use dynamo_protocol::membership::{Command, Step, plan};
+use dynamo_shell::admin::room::{Statuses, full_in_change, full_in_plan};
+use dynamo_shell::admin::survey::Survey;
+use dynamo_shell::wire::status::Digests;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+/// A pause lasts between one and three times this long.
+const PAUSE_MS: f64 = 1_000.0;
+
+#[derive(Clone, Debug)]
+pub(super) enum Task {
+    /// Runs `dynamo status --wait`.
+    AwaitWhole,
+    /// Chooses the next procedure.
+    Choose,
+    Pause,
+    /// Stands for the tasks of this routine, which depend on the cluster at that time.
+    Routine(Routine, u32),
+    HoldClients,
+    ReleaseClients,
+    /// Sends SIGTERM, and waits until the node has exited.
+    Close(u32),
+    Stop(u32),
+    /// Like `Stop`, but buffered writes are lost.
+    Kill(u32),
+    Boot(u32),
+    /// Starts a node with `--restored`.
+    BootRestored(u32),
+    /// Gives each of two stopped nodes the other's address.
+    Swap(u32, u32),
+    Erase(u32),
+    BackUp(u32),
+    Restore(u32),
+    Fill(u32),
+    Free(u32),
+    /// Edits the files of all nodes.
+    SwitchReaping,
+    /// Removes `[hosts]` from all files.
+    ClearHosts,
+    /// Commits `steps` to the layout `version`, and waits until the change has ended.
+    Change {
+        version: u64,
+        steps: Vec<Step>,
+    },
+}
+
+/// The operator's progress in a procedure.
+#[derive(Default)]
+pub(crate) struct Runbook {
+    pub(super) tasks: VecDeque<Task>,
+    /// The nodes whose disks are full.
+    pub(crate) full: BTreeSet<u32>,
+    /// The members of all earlier layouts.
+    pub(crate) veterans: BTreeSet<u32>,
+    /// The removed nodes that have started on their old disks.
+    pub(super) booted: BTreeSet<u32>,
+    /// The former members whose files the operator has corrected.
+    pub(super) corrected: BTreeSet<u32>,
+    resumes: Time,
+    survey: Survey,
+    backups: BTreeMap<u32, Backup>,
+    /// While the clients pause: those whose next request is due.
+    pub(crate) held_clients: Option<Vec<u32>>,
+}
+
+impl Runbook {
+    pub(crate) fn is_done(&self) -> bool {
+        self.tasks.is_empty()
+    }
+}
+
+impl World {
+    /// Works on the next task. The node `contact` is ready for a command.
+    pub(crate) fn follow_runbook(&mut self, contact: u32) {
+        let runbook = &self.operator.runbook;
+        let task = runbook.tasks.front().filter(|_| self.now >= runbook.resumes).cloned();
+        if task.is_some_and(|task| self.perform(task, contact)) {
+            self.operator.runbook.tasks.pop_front();
+            self.plan_change();
+        }
+    }
+
+    /// Returns whether the task is done.
+    fn perform(&mut self, task: Task, contact: u32) -> bool {
+        let runbook = &mut self.operator.runbook;
+        match task {
+            Task::AwaitWhole => return self.has_become_whole(),
+            Task::Change { version, steps } => {
+                return self.latest.version() > version || !self.push_change(contact, &steps);
+            }
+            Task::Choose if self.has_ended => {}
+            Task::Choose => _ = self.begin_procedure(),
+            Task::Pause => {
+                let factor = 1.0 + 2.0 * uniform(&mut self.random.changes);
+                runbook.resumes = self.now.after_ms(factor * PAUSE_MS);
+            }
+            Task::Routine(routine, node) => {
+                for task in self.tasks_of_routine(routine, node).into_iter().flatten().rev() {
+                    self.operator.runbook.tasks.insert(1, task);
+                }
+            }
+            Task::HoldClients => runbook.held_clients = Some(Vec::new()),
+            Task::ReleaseClients => {
+                for client in runbook.held_clients.take().unwrap_or_default() {
+                    self.begin(client);
+                }
+            }
+            Task::Close(node) => return self.close(node),
+            Task::Stop(node) => self.stop(node),
+            Task::Kill(node) => self.kill(node),
+            Task::Boot(node) => self.boot(node),
+            Task::BootRestored(node) => {
+                self.moves.is_restoring = true;
+                self.boot(node);
+                self.moves.is_restoring = false;
+            }
+            Task::Swap(one, other) => self.swap_addresses(one, other),
+            Task::Erase(node) => self.erase(node),
+            Task::BackUp(node) if self.hosts[node as usize].is_busy => return false,
+            Task::BackUp(node) => {
+                runbook.backups.insert(node, self.hosts[node as usize].disk_mut().backup());
+            }
+            Task::Restore(node) => {
+                let backup = runbook.backups[&node].clone();
+                self.restore(node, backup);
+            }
+            Task::Fill(node) => self.set_full(node, true),
+            Task::Free(node) => self.set_full(node, false),
+            Task::SwitchReaping => self.switch_reaping(),
+            Task::ClearHosts => self.moves.hosts.clear(),
+        }
+        true
+    }
+
+    fn has_become_whole(&mut self) -> bool {
+        let round = self.poll();
+        let survey = &mut self.operator.runbook.survey;
+        survey.add(round);
+        let is_whole = survey.is_whole();
+        if is_whole {
+            *survey = Survey::default();
+        }
+        is_whole
+    }
+
+    /// Does what the change needs next: the commit, room on a disk that `dynamo admin` names, or
+    /// `admin down` for a dead member. Returns false if `steps` are not a valid plan.
+    fn push_change(&mut self, contact: u32, steps: &[Step]) -> bool {
+        let latest = Arc::clone(&self.latest);
+        let next = plan(latest.current(), steps).ok().filter(|next| next != latest.current());
+        let Some(next) = next else { return false };
+        // Before the first change, it is enough that all members have read the new files.
+        let has_read = |host: &Host| host.node().membership() == self.config.founding();
+        if next == *self.founding() && latest.version() == 0 && self.members().all(has_read) {
+            self.follow_files();
+            return false;
+        }
+        let node = self.hosts[contact as usize].node();
+        let known = node.membership().filter(|it| it.version() == latest.version());
+        let Some(known) = known else { return true };
+        let full = match known.change() {
+            _ if self.operator.runbook.full.is_empty() => Vec::new(),
+            Some(_) => full_in_change(known, &self.statuses()),
+            None => full_in_plan(known.current(), &next, &self.statuses()),
+        };
+        let dead = (0..self.setup.nodes).filter(|it| self.hosts[*it as usize].is_stopped);
+        let down = dead.map(|it| Command::Down(id(it))).find(|it| node.check_command(it).is_ok());
+        if let Some(full) = full.first() {
+            self.counters.count("full-disks-named");
+            self.set_full(full.0 as u32, false);
+        } else if let Some(command) = down {
+            self.counters.count("declared-down");
+            self.order(contact, [Input::Operator(command)]);
+        } else if known.change().is_none() {
+            // If this node refuses, the next look asks another.
+            _ = self.commit(contact, steps);
+        }
+        true
+    }
+
+    fn statuses(&self) -> Statuses {
+        self.members()
+            .filter_map(|it| Some((it.node().id(), it.status(Digests::Nothing)?)))
+            .collect()
+    }
+}
