@@ -5,6 +5,8 @@ use crate::base::queue::Time;
 use crate::base::random::uniform;
 use crate::file::setup::{Link, Setup};
 use crate::file::unsteady::{LinkBounds, LinkConditions};
+use crate::parts::bandwidth::Bandwidth;
+use crate::parts::places::Place;
 use anyhow::Result;
 use dynamo_latency::{Draws, Latency};
 use dynamo_shell::leg::Leg;
@@ -26,6 +28,10 @@ pub(crate) struct Network {
     bounds: Option<LinkBounds>,
     /// The drawn conditions, which replace `usual` and `others`.
     conditions: Option<LinkConditions>,
+    /// `None` if the links have no limit on their rate.
+    bandwidth: Option<Bandwidth>,
+    /// The latency between a client and a node.
+    client: Draws,
 }
 
 #[derive(Clone, Debug)]
@@ -66,6 +72,8 @@ impl Network {
             clogs: Vec::new(),
             bounds,
             conditions: None,
+            bandwidth: network.mbit.map(|mbit| Bandwidth::new(mbit, setup.nodes)),
+            client: Draws::new(network.client.delay(&setup.folder)?),
         })
     }
 
@@ -76,9 +84,22 @@ impl Network {
         }
     }
 
-    /// The share of `network.mbit` that a link carries now.
-    pub(crate) fn rate_share(&self) -> f64 {
-        self.conditions.map_or(1.0, |conditions| conditions.rate_share)
+    /// Whether the links have a limit on their rate.
+    pub(crate) fn is_narrow(&self) -> bool {
+        self.bandwidth.is_some()
+    }
+
+    /// Queues a datagram on the sender's and the receiver's link. Returns the time at which it has
+    /// passed both, or `None` if a full queue drops it.
+    pub(crate) fn pass(&mut self, ends: (Place, Place), bytes: usize, now: Time) -> Option<Time> {
+        let Some(bandwidth) = &mut self.bandwidth else { return Some(now) };
+        let rate_share = self.conditions.map_or(1.0, |conditions| conditions.rate_share);
+        bandwidth.pass(ends, bytes, rate_share, now)
+    }
+
+    /// Draws the latency of a datagram between a client and a node, in milliseconds.
+    pub(crate) fn client_ms(&mut self, random: &mut Xoshiro256PlusPlus) -> f64 {
+        self.client.next(random)
     }
 
     /// Returns the arrival times of a message that is sent now. There are two if the message is

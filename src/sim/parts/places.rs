@@ -1,5 +1,6 @@
 //! The addresses of simulated nodes and clients.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The client number of the requests that the simulator itself sends.
@@ -34,5 +35,44 @@ impl Place {
         let [first, b, c, d] = ip.octets();
         let number = u32::from_be_bytes([0, b, c, d]);
         if first == NODES { Place::Node(number) } else { Place::Client(number) }
+    }
+}
+
+/// The machine at each place of a node. Links and partitions belong to places, and not to nodes.
+#[derive(Default)]
+pub(crate) struct Places {
+    /// The node at each place.
+    residents: Vec<u32>,
+    /// How often each place has got a new machine. That machine has the next port, and the old links.
+    replacements: BTreeMap<u32, u16>,
+}
+
+impl Places {
+    /// Gives `node` the next free place.
+    pub(crate) fn add(&mut self, node: u32) {
+        self.residents.push(node);
+    }
+
+    pub(crate) fn resident(&self, place: u32) -> u32 {
+        self.residents[place as usize]
+    }
+
+    /// Exchanges the nodes of two places.
+    pub(crate) fn swap(&mut self, one: u32, other: u32) {
+        self.residents.swap(one as usize, other as usize);
+    }
+
+    /// Puts a machine with a new address at `place`.
+    pub(crate) fn replace(&mut self, place: u32) {
+        *self.replacements.entry(place).or_default() += 1;
+    }
+
+    /// The address that the machine at `place` has now.
+    pub(crate) fn address(&self, place: Place) -> SocketAddr {
+        let mut address = place.address();
+        if let Place::Node(place) = place {
+            address.set_port(address.port() + self.replacements.get(&place).unwrap_or(&0));
+        }
+        address
     }
 }

@@ -6,7 +6,6 @@ use crate::file::setup::{Load as Asked, MAX_NODES, Setup};
 use crate::parts::load::Load;
 use crate::parts::places::Place;
 use crate::results::outcome::Outcome;
-use crate::world::clients::Client;
 use crate::world::host::Host;
 use crate::world::{Happening, Prepared, World};
 use anyhow::Result;
@@ -19,7 +18,7 @@ use dynamo_shell::leg::Leg;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub use crate::world::Finished;
+pub use crate::parts::clients::Finished;
 
 const BY_HAND: usize = usize::MAX;
 
@@ -93,7 +92,7 @@ impl Live {
         setup.load.clients = 0;
         let far = vec![false; setup.nodes as usize];
         let mut world = World::new(&Prepared::new(&setup.into())?, seed);
-        (world.has_ended, world.finished) = (true, Some(Vec::new()));
+        (world.has_ended, world.clients.finished) = (true, Some(Vec::new()));
         Ok(Live { world, paused: BTreeMap::new(), far, equal: (0, true) })
     }
 
@@ -176,7 +175,7 @@ impl Live {
     }
 
     pub fn answers(&mut self) -> Vec<(RequestId, Answer)> {
-        std::mem::take(&mut self.world.by_hand)
+        std::mem::take(&mut self.world.clients.by_hand)
     }
 
     /// Starts `load.clients` clients, which send `count` requests in total. Clients of an earlier
@@ -188,17 +187,14 @@ impl Live {
         let (keys, timeout_ms) = (setup.load.keys, setup.load.timeout_ms);
         setup.load = Asked { keys, timeout_ms, ..load.clone() };
         setup.check()?;
-        (world.load, world.setup) = (Load::new(&setup)?, Arc::new(setup));
-        (world.requests, world.has_ended) = (Some(world.asked + count), count == 0);
-        let first = world.clients.len() as u32;
-        world.retired = first;
-        world.clients.extend((0..load.clients).map(|_| Client::default()));
-        (first..first + load.clients).for_each(|client| world.think(client));
+        (world.workload.load, world.setup) = (Load::new(&setup)?, Arc::new(setup));
+        (world.workload.limit, world.has_ended) = (Some(world.workload.begun + count), count == 0);
+        world.clients.replace_all(load.clients).for_each(|client| world.think(client));
         Ok(())
     }
 
     pub fn is_loaded(&self) -> bool {
-        !self.world.has_ended || self.world.are_waiting()
+        !self.world.has_ended || self.world.clients.are_waiting()
     }
 
     pub fn outcome(&self) -> &Outcome {
@@ -206,11 +202,11 @@ impl Live {
     }
 
     pub fn finished(&self) -> &[Finished] {
-        self.world.finished.as_deref().unwrap_or_default()
+        self.world.clients.finished.as_deref().unwrap_or_default()
     }
 
     pub fn ring(&mut self) -> Arc<Ring> {
-        Arc::clone(&self.world.ring)
+        Arc::clone(&self.world.layouts.ring)
     }
 
     pub fn is_changing(&self) -> bool {
@@ -302,11 +298,11 @@ impl Live {
     /// left, and no request is pending.
     pub fn agree(&mut self) -> bool {
         let is_quiet = |host: &Host| host.node().hints() == 0 && !host.node().is_refilling();
-        if self.world.are_waiting() || !self.world.hosts.iter().all(is_quiet) {
+        if self.world.clients.are_waiting() || !self.world.hosts.iter().all(is_quiet) {
             return false;
         }
-        if self.equal.0 != self.world.written {
-            self.equal = (self.world.written, self.are_equal());
+        if self.equal.0 != self.world.ledger.written {
+            self.equal = (self.world.ledger.written, self.are_equal());
         }
         self.equal.1
     }

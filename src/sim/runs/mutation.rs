@@ -58,12 +58,10 @@ impl World {
     fn mutate_log(&mut self, node: u32, mutate: &mut dyn FnMut(&mut Vec<u8>)) {
         self.stop(node);
         let log = self.hosts[node as usize].log.as_ref().expect("the setup has `log = true`");
-        let (records, is_damaged) = log.mutated(self.config.versioning(), mutate);
+        let (records, is_damaged) = log.mutated(self.files.config.versioning(), mutate);
         self.counters.add("damaged-records", is_damaged.into());
         self.restore(node, records);
-        self.moves.is_restoring = is_damaged;
-        self.boot(node);
-        self.moves.is_restoring = false;
+        self.boot_as(node, is_damaged);
     }
 
     fn recover_and_refill(&mut self, erased: u32) -> Result<(), String> {
@@ -100,7 +98,9 @@ impl World {
         let id = self.ask_by_hand(0, name_of(key), operation);
         let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
         while self.step(end) {
-            if let Some((_, answer)) = self.by_hand.drain(..).find(|answered| answered.0 == id) {
+            if let Some((_, answer)) =
+                self.clients.by_hand.drain(..).find(|answered| answered.0 == id)
+            {
                 return Some(answer);
             }
         }

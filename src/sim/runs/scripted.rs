@@ -93,7 +93,7 @@ impl Scripted {
         let Client { context, read, .. } = &self.clients[client];
         let (context, mut replaced) =
             if is_blind { (None, Vec::new()) } else { (context.clone(), read.clone()) };
-        if self.world.config.versioning() == Versioning::LastWriterWins {
+        if self.world.files.config.versioning() == Versioning::LastWriterWins {
             // The put replaces all acknowledged writes. The history checker adds those itself,
             // except a write that it has reported as lost while a copy was still in flight.
             replaced.extend(self.clients.iter().flat_map(|client| &client.own));
@@ -104,9 +104,10 @@ impl Scripted {
     }
 
     fn send(&mut self, node: NodeId, id: RequestId, operation: Operation) {
-        // A node that restarts takes the length of this list as the highest session id so far.
-        let sessions = &mut self.world.sessions;
-        sessions.resize(sessions.len().max(id.client.0 as usize), NO_CLIENT);
+        // A node that restarts must know that this session has begun.
+        while self.world.clients.latest_session() < id.client {
+            self.world.clients.open_session(NO_CLIENT);
+        }
         let request = Request { id, key: KEY.into(), operation, quorum: None };
         self.world.send_to_node(NO_CLIENT, node.0 as u32, &Frame::Request(request));
     }
@@ -131,7 +132,7 @@ impl Scripted {
     }
 
     fn take_answer(&mut self) -> Option<(usize, Answer)> {
-        while let Some((id, answer)) = self.world.by_hand.pop() {
+        while let Some((id, answer)) = self.world.clients.by_hand.pop() {
             let waits = |client: &Client| client.waiting.as_ref().is_some_and(|it| it.0 == id);
             if let Some(client) = self.clients.iter().position(waits) {
                 self.check(client, &answer);

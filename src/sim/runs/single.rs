@@ -62,7 +62,7 @@ impl Prepared {
             return crate::runs::library::run(world, interrupted);
         }
         let mut control = None;
-        if world.writers.is_some() {
+        if world.workload.writers.is_some() {
             control = Some(World::new(self, seed).run_faults(interrupted)?.work_off(None));
         }
         Some(world.run_faults(interrupted)?.run(control))
@@ -90,7 +90,7 @@ impl World {
             if let Err(what) = control.and_then(|times| self.work_off(Some(&times))) {
                 self.judge.wrong(Property::Converges, self.now, what);
             }
-            self.writers = None;
+            self.workload.writers = None;
             self.outcome.load_ns += self.now.0 - mended.0;
         }
         if let Err(what) = self.end(mended) {

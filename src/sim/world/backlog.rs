@@ -51,14 +51,14 @@ impl Work {
 impl World {
     /// Lets the clients write until no work is left. Without `control`, this is the control run.
     pub(crate) fn work_off(&mut self, control: Option<&WorkTimes>) -> Result<WorkTimes, String> {
-        if let Some(writers) = &mut self.writers {
+        if let Some(writers) = &mut self.workload.writers {
             writers.period = if control.is_some() { Period::Repair } else { Period::Control };
         }
         let (mended, mut times) = (self.now, WorkTimes::new());
         let spare_ms = SPARE_EXCHANGES * self.setup.timers.exchange_ms as f64;
-        let (mut hints, mut writes) = (self.hints.clone(), self.acknowledged_writes());
+        let (mut hints, mut writes) = (self.ledger.hints.clone(), self.acknowledged_writes());
         loop {
-            hints.retain(|hint| self.hints.contains(hint) && self.delivers_hints(hint.1));
+            hints.retain(|hint| self.ledger.hints.contains(hint) && self.delivers_hints(hint.1));
             let mut open = self.work_of_nodes();
             // The owners are known only after the change.
             if !open.contains(&Work::Change) {
@@ -102,14 +102,15 @@ impl World {
 
     /// For each key, the acknowledged writes that no acknowledged write has replaced.
     fn acknowledged_writes(&self) -> Vec<(u32, Vec<Write>)> {
-        let keys =
-            (0..self.setup.load.keys).filter(|key| self.acknowledged[*key as usize].is_some());
-        keys.map(|key| (key, self.judge.history.frontier(key).to_vec())).collect()
+        self.ledger
+            .written_keys()
+            .map(|key| (key, self.judge.history.frontier(key).to_vec()))
+            .collect()
     }
 
     fn is_at_all_owners(&self, key: u32, writes: &[Write]) -> bool {
         let name = name_of(key);
-        self.ring.preference_list(&name).primaries().iter().all(|owner| {
+        self.layouts.ring.preference_list(&name).primaries().iter().all(|owner| {
             let copy = self.hosts[owner.0 as usize].node().store().object(&name);
             self.judge.preserves(key, copy, writes)
         })

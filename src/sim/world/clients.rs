@@ -2,79 +2,34 @@
 //! its answers can be checked. A client sends its request once, to one node. With `[library]`, it
 //! passes the request to the client library instead.
 
-use crate::base::queue::Time;
-use crate::base::random::pick;
+use crate::parts::clients::{Asks, Waiting};
 use crate::parts::load::Task;
-use crate::parts::places::NO_CLIENT;
 use crate::parts::versions::{Version, name_of};
-use crate::world::datagrams::Line;
-use crate::world::{Finished, Happening, World};
+use crate::world::{Happening, World};
 use dynamo_judge::long::{Begun, Write};
-use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
+use dynamo_protocol::ids::{NodeId, RequestId};
 use dynamo_protocol::internal::PutResult;
-use dynamo_protocol::level::Quorum;
 use dynamo_protocol::message::{Answer, Operation, Replicas, Request};
 use dynamo_protocol::versions::Context;
 use dynamo_shell::wire::codec::Frame;
-use std::collections::BTreeMap;
 
 /// The minimum time between two requests of a client: one microsecond. If requests take no time and
 /// there is no pause, simulated time would never advance.
 const LEAST_THINKING_MS: f64 = 0.001;
 
-#[derive(Debug, Default)]
-pub(crate) struct Client {
-    pub(crate) line: Line,
-    session: u64,
-    asked: u64,
-    waiting: Option<Waiting>,
-    memory: BTreeMap<u32, Memory>,
-}
-
-#[derive(Debug)]
-struct Waiting {
-    id: RequestId,
-    key: u32,
-    task: Task,
-    called: Time,
-    /// The time of the last acknowledgement of a write to this key before this request was sent.
-    acknowledged: Option<Time>,
-    asks: Asks,
-}
-
-#[derive(Debug)]
-enum Asks {
-    Get(Begun),
-    Put(Write),
-}
-
-#[derive(Debug, Default)]
-struct Memory {
-    /// The context of the session's latest read, and the writes that the read returned. Cleared
-    /// when the session uses the context for a write.
-    context: Option<(Context, Vec<Write>)>,
-    read: Vec<Write>,
-    /// The session's own acknowledged writes that its latest read has seen. A read sees a write if
-    /// it returns that write, or a newer write that replaced it. The session's other acknowledged
-    /// writes are in `own`.
-    read_own: Vec<Write>,
-    own: Vec<Write>,
-}
-
 impl World {
     pub(crate) fn begin(&mut self, client: u32) {
-        if !self.has_load() || client < self.retired {
+        if !self.has_load() || client < self.clients.retired {
             return;
         }
         if let Some(held) = &mut self.operator.runbook.held_clients {
             return held.push(client);
         }
-        let (task, key) = self.draw_task();
-        self.asked += 1;
-        if self.requests.is_some_and(|most| self.asked >= most) {
+        let (task, key) = self.workload.begin_task(&mut self.random.load);
+        if self.workload.is_used_up() {
             self.has_ended = true;
         }
-        let knows = self.clients[client as usize].memory.get(&key);
+        let knows = self.clients.all[client as usize].memory.get(&key);
         let has_read = knows.is_some_and(|memory| memory.context.is_some());
         match task {
             Task::Put | Task::Delete if has_read => self.put(client, key, task),
@@ -84,20 +39,7 @@ impl World {
     }
 
     fn has_load(&self) -> bool {
-        !self.has_ended || self.writers.is_some()
-    }
-
-    /// Returns the next task and its key.
-    fn draw_task(&mut self) -> (Task, u32) {
-        if let Some(writers) = &self.writers {
-            return writers.task(self.asked as usize, &mut self.random.load);
-        }
-        let task = self.load.task(&mut self.random.load);
-        let key = match task {
-            Task::Probe(_) => (self.asked % self.acknowledged.len() as u64) as u32,
-            _ => self.load.key(&mut self.random.load),
-        };
-        (task, key)
+        !self.has_ended || self.workload.writers.is_some()
     }
 
     fn get(&mut self, client: u32, key: u32, task: Task) {
@@ -106,16 +48,12 @@ impl World {
     }
 
     fn put(&mut self, client: u32, key: u32, task: Task) {
-        let memory = self.clients[client as usize].memory.entry(key).or_default();
+        let memory = self.clients.all[client as usize].memory.entry(key).or_default();
         let is_blind = matches!(task, Task::Blind | Task::Probe(_));
         let known = if is_blind { None } else { memory.context.take() };
         let (context, read) = known.map_or((None, vec![]), |(context, read)| (Some(context), read));
-        let large = self.writers.as_ref().and_then(|writers| writers.large_bytes(self.asked));
-        let value = (task != Task::Delete).then(|| {
-            let mut bytes = self.asked.to_string().into_bytes();
-            bytes.resize(large.unwrap_or(self.setup.load.value_bytes) as usize, b'.');
-            Value(bytes)
-        });
+        let value =
+            (task != Task::Delete).then(|| self.workload.value(self.setup.load.value_bytes));
         let operation = Operation::Put { context, value: value.clone() };
         self.ask(client, key, task, operation, |world, id| {
             Asks::Put(world.judge.call(Version::new(id, value.as_ref()), key, &read))
@@ -130,19 +68,19 @@ impl World {
         operation: Operation,
         asks: impl FnOnce(&mut Self, RequestId) -> Asks,
     ) {
-        if self.clients[client as usize].session == 0 {
-            self.begin_session(client);
-        }
-        let asking = &mut self.clients[client as usize];
-        asking.asked += 1;
-        let id = RequestId { client: ClientId(asking.session), sequence: asking.asked };
+        let id = self.clients.next_id(client);
         let asks = asks(self, id);
-        let (called, acknowledged) = (self.now, self.acknowledged[key as usize]);
+        let (called, acknowledged) = (self.now, self.ledger.acknowledged[key as usize]);
         let waiting = Waiting { id, key, task, called, acknowledged, asks };
-        self.clients[client as usize].waiting = Some(waiting);
+        self.clients.all[client as usize].waiting = Some(waiting);
         let name = name_of(key);
-        let node = self.load.contact(&self.ring, &name, &mut self.random.load);
-        let request = Request { id, key: name, operation, quorum: self.draw_level() };
+        let node = self.workload.load.contact(&self.layouts.ring, &name, &mut self.random.load);
+        let request = Request {
+            id,
+            key: name,
+            operation,
+            quorum: self.workload.draw_level(&mut self.random.load),
+        };
         if let Some(sockets) = &mut self.sockets {
             return sockets.calls.push_back((client, request));
         }
@@ -154,9 +92,9 @@ impl World {
     /// Records that the library takes the request of `client` now, so that the wait for its turn
     /// does not count as latency. Returns the write if the request is a put.
     pub(crate) fn begin_call(&mut self, client: u32) -> Option<Write> {
-        let waiting = self.clients[client as usize].waiting.as_mut()?;
+        let waiting = self.clients.all[client as usize].waiting.as_mut()?;
         (waiting.called, waiting.acknowledged) =
-            (self.now, self.acknowledged[waiting.key as usize]);
+            (self.now, self.ledger.acknowledged[waiting.key as usize]);
         match &mut waiting.asks {
             Asks::Put(write) => Some(*write),
             Asks::Get(begun) => {
@@ -166,28 +104,11 @@ impl World {
         }
     }
 
-    /// Draws a consistency level for half of the requests, if the setup lists any.
-    fn draw_level(&mut self) -> Option<Quorum> {
-        let choices = Some(2 * self.levels.len()).filter(|count| *count > 0)?;
-        Quorum::of_request(None, *self.levels.get(pick(&mut self.random.load, choices))?)
-    }
-
-    fn begin_session(&mut self, client: u32) {
-        self.sessions.push(client);
-        // Session numbers start at 1, so the number of sessions is the newest session's number.
-        let session = self.sessions.len() as u64;
-        let asking = &mut self.clients[client as usize];
-        let line = std::mem::take(&mut asking.line);
-        *asking = Client { line, session, ..Client::default() };
-    }
-
     pub(crate) fn answered(&mut self, id: RequestId, answer: Answer) {
-        let client = self.client_of(id);
-        let waiting = &mut self.clients[client as usize].waiting;
-        let Some(waiting) = waiting.take_if(|waiting| waiting.id == id) else { return };
-        self.counters.count(name_of_answer(&answer));
-        self.finish_request(&waiting, name_of_answer(&answer));
-        let asking = &mut self.clients[client as usize];
+        let result = name_of_answer(&answer);
+        let Some((client, waiting)) = self.clients.finish(id, result, self.now) else { return };
+        self.counters.count(result);
+        let asking = &mut self.clients.all[client as usize];
         match (&waiting.asks, answer) {
             (Asks::Put(write), Answer::Stored { .. }) => {
                 self.outcome.put_ms.record(self.now.ms() - waiting.called.ms());
@@ -197,7 +118,7 @@ impl World {
                 if self.judge.history.holds_replaced(waiting.key) {
                     self.merge_all(waiting.key);
                 }
-                self.acknowledged[waiting.key as usize] = Some(self.now);
+                self.ledger.acknowledged[waiting.key as usize] = Some(self.now);
             }
             (Asks::Get(begun), Answer::Found { siblings, context, replicas }) => {
                 let returned =
@@ -215,7 +136,7 @@ impl World {
                     && PutResult::of(&answer) == PutResult::MaybeApplied;
                 let is_lost = matches!(answer, Answer::TimedOut | Answer::OtherSession { .. });
                 if maybe_applied || is_lost {
-                    self.begin_session(client);
+                    self.clients.begin_session(client);
                 }
                 return self.go_on(client);
             }
@@ -236,7 +157,7 @@ impl World {
     /// after the put of the same key was acknowledged.
     pub(crate) fn probe(&mut self, client: u32, key: u32, probe: usize) {
         if !self.has_ended {
-            self.begin_session(client);
+            self.clients.begin_session(client);
             self.get(client, key, Task::Probe(probe));
         }
     }
@@ -252,7 +173,7 @@ impl World {
     ) {
         let key = waiting.key;
         self.outcome.get_ms.record(self.now.ms() - waiting.called.ms());
-        let memory = self.clients[client as usize].memory.entry(key).or_default();
+        let memory = self.clients.all[client as usize].memory.entry(key).or_default();
         let history = &self.judge.history;
         // `read_own` lists the session's writes that its previous read has seen. If the new read is
         // at least as recent, it has seen them too. Otherwise move them back to `own`, the list of
@@ -269,7 +190,8 @@ impl World {
             self.outcome.probe(self.setup.load.probes_ms[probe], probe, is_regular);
             // This get measures staleness. Record how many of the replicas that answered it already
             // had the new value.
-            let is_fresh = |node: &&NodeId| self.fresh.get(&(waiting.id, **node)) == Some(&true);
+            let is_fresh =
+                |node: &&NodeId| self.ledger.fresh.get(&(waiting.id, **node)) == Some(&true);
             self.outcome.fresh_copies.record(replicas.primaries.iter().filter(is_fresh).count());
         }
         let history = &self.judge.history;
@@ -283,37 +205,21 @@ impl World {
 
     /// Abandons a request that has timed out. Its client continues with a new session.
     pub(crate) fn give_up(&mut self, id: RequestId) {
-        let client = self.client_of(id);
-        let waiting = &mut self.clients[client as usize].waiting;
-        if let Some(waiting) = waiting.take_if(|waiting| waiting.id == id) {
+        if let Some((client, _)) = self.clients.finish(id, "given-up", self.now) {
             self.counters.count("given-up");
-            self.finish_request(&waiting, "given-up");
-            self.begin_session(client);
+            self.clients.begin_session(client);
             self.go_on(client);
         }
     }
 
-    fn finish_request(&mut self, waiting: &Waiting, result: &'static str) {
-        let (at_ms, key) = (waiting.called.ms(), waiting.key);
-        let (took_ms, is_get) = (self.now.ms() - at_ms, matches!(waiting.asks, Asks::Get(_)));
-        if let Some(finished) = &mut self.finished {
-            finished.push(Finished { at_ms, took_ms, key, is_get, result });
-        }
-    }
-
-    /// Returns the client of a request. Only a scripted client uses session 0.
-    pub(crate) fn client_of(&self, id: RequestId) -> u32 {
-        *self.sessions.get(id.client.0.wrapping_sub(1) as usize).unwrap_or(&NO_CLIENT)
-    }
-
     fn go_on(&mut self, client: u32) {
-        if self.load.is_open() {
-            return self.idle.push(client);
+        if self.workload.load.is_open() {
+            return self.clients.idle.push(client);
         }
         if self.setup.load.batches {
-            self.idle.push(client);
-            if self.idle.len() == self.clients.len() {
-                for client in std::mem::take(&mut self.idle) {
+            self.clients.idle.push(client);
+            if self.clients.idle.len() == self.clients.all.len() {
+                for client in std::mem::take(&mut self.clients.idle) {
                     self.think(client);
                 }
             }
@@ -323,25 +229,22 @@ impl World {
     }
 
     pub(crate) fn think(&mut self, client: u32) {
-        let ms = self.load.think(&mut self.random.load);
+        let ms = self.workload.load.think(&mut self.random.load);
         self.queue.push(self.now.after_ms(ms.max(LEAST_THINKING_MS)), Happening::Begin { client });
     }
 
     /// Starts the next request of a load with a fixed rate (open loop), and schedules the following
     /// one. The request is dropped if all clients are busy.
     pub(crate) fn arrive(&mut self) {
-        let Some(gap) = self.load.gap(&mut self.random.load).filter(|_| self.has_load()) else {
+        let Some(gap) = self.workload.load.gap(&mut self.random.load).filter(|_| self.has_load())
+        else {
             return;
         };
         self.queue.push(self.now.after_ms(gap), Happening::Arrive);
-        match self.idle.pop() {
+        match self.clients.idle.pop() {
             Some(client) => self.begin(client),
             None => self.counters.count("no-free-client"),
         }
-    }
-
-    pub(crate) fn are_waiting(&self) -> bool {
-        self.clients.iter().any(|client| client.waiting.is_some())
     }
 }
 

@@ -2,55 +2,24 @@
 
 use crate::base::queue::Time;
 use crate::parts::places::{NO_CLIENT, Place};
-use crate::parts::secrets::{secrets, seed_of};
 use crate::world::{Happening, World};
-use dynamo_protocol::ids::{ClientId, Key, RequestId};
+use dynamo_protocol::ids::{Key, RequestId};
 use dynamo_protocol::message::{Operation, Request};
 use dynamo_shell::internal::Notice;
 use dynamo_shell::wire::codec::{Datagram, Frame};
-use dynamo_shell::wire::endpoint::{Endpoint, QUEUE_BYTES};
-use dynamo_shell::wire::seal::{Role, Seal};
 use std::net::SocketAddr;
 
-/// A simulated client's network endpoint.
-#[derive(Debug)]
-pub(crate) struct Line {
-    endpoint: Endpoint,
-    /// The time of the scheduled wake-up that sends further pieces of a large request.
-    woken: Option<Time>,
-}
-
-impl Default for Line {
-    fn default() -> Line {
-        Line { endpoint: Endpoint::new(0, QUEUE_BYTES), woken: None }
-    }
-}
-
 impl World {
-    fn line(&mut self, client: u32) -> &mut Line {
-        let line = match client {
-            NO_CLIENT => &mut self.console,
-            client => &mut self.clients[client as usize].line,
-        };
-        if self.setup.sealed && line.endpoint.seal.is_none() {
-            let me = !u64::from(client);
-            line.endpoint.seal =
-                Some(Box::new(Seal::new(secrets(&[Role::Client]), me, seed_of(me, 0))));
-        }
-        line
-    }
-
     pub(crate) fn send_to_node(&mut self, client: u32, node: u32, frame: &Frame) {
         let (now, to) = (self.now.since_start(), self.address_of(node));
-        self.line(client).endpoint.queue(to, frame, now);
+        self.clients.line(client).endpoint.queue(to, frame, now);
         self.send_from(client);
     }
 
     /// Sends a request on behalf of the simulator itself, not of a simulated client. The answer is
-    /// appended to [`World::by_hand`].
+    /// appended to `by_hand` of the clients.
     pub(crate) fn ask_by_hand(&mut self, node: u32, key: Key, operation: Operation) -> RequestId {
-        self.sessions.push(NO_CLIENT);
-        let mut client = ClientId(self.sessions.len() as u64);
+        let mut client = self.clients.open_session(NO_CLIENT);
         if self.sockets.is_some() {
             // A lower id would look older than the sessions that the nodes have forgotten.
             client.0 += self.latest_session(node).0;
@@ -69,29 +38,29 @@ impl World {
             return sockets.inbox(client).push_back((from, datagram.into()));
         }
         let now = self.now.since_start();
-        let frames = self.line(client).endpoint.receive(from, datagram, now);
+        let frames = self.clients.line(client).endpoint.receive(from, datagram, now);
         self.send_from(client);
         for frame in frames.into_iter().filter(|frame| Notice::of(frame).is_none()) {
             let Frame::Reply { id, answer, .. } = frame else { continue };
-            match self.client_of(id) {
-                NO_CLIENT => self.by_hand.push((id, answer)),
+            match self.clients.client_of(id) {
+                NO_CLIENT => self.clients.by_hand.push((id, answer)),
                 _ => self.answered(id, answer),
             }
         }
     }
 
     pub(crate) fn wake_client(&mut self, client: u32) {
-        self.line(client).woken = None;
+        self.clients.line(client).woken = None;
         self.send_from(client);
     }
 
     fn send_from(&mut self, client: u32) {
         let now = self.now.since_start();
-        self.line(client).endpoint.release(now);
-        while let Some(datagram) = self.line(client).endpoint.next(now) {
+        self.clients.line(client).endpoint.release(now);
+        while let Some(datagram) = self.clients.line(client).endpoint.next(now) {
             self.carry(Place::Client(client), datagram);
         }
-        let (now, line) = (self.now, self.line(client));
+        let (now, line) = (self.now, self.clients.line(client));
         let next = line.endpoint.next_deadline();
         let next = next.map(|next| Time::after_start(next).max(now.after_ms(0.001)));
         if let Some(next) = next.filter(|next| line.woken.is_none_or(|woken| *next < woken)) {
@@ -100,11 +69,13 @@ impl World {
         }
     }
 
-    /// Queues a datagram on the sender's and the receiver's link. Returns the time at which it has
-    /// passed both, or `None` if a full queue drops it.
+    /// Passes a datagram through links with a limited rate, and counts it. Returns when it has passed,
+    /// or `None` if a full queue drops it.
     fn pass_links(&mut self, ends: (Place, Place), bytes: usize) -> Option<Time> {
-        let Some(bandwidth) = &mut self.bandwidth else { return Some(self.now) };
-        let passed = bandwidth.pass(ends, bytes, self.network.rate_share(), self.now);
+        if !self.network.is_narrow() {
+            return Some(self.now);
+        }
+        let passed = self.network.pass(ends, bytes, self.now);
         match passed {
             Some(_) if self.has_ended => self.counters.add("link-bytes-after-the-load", bytes),
             Some(_) => self.counters.add("link-bytes", bytes),
@@ -120,7 +91,7 @@ impl World {
     /// Sends a datagram through the network, which delivers it once, twice or never.
     pub(crate) fn carry(&mut self, from: Place, datagram: Datagram) {
         let Datagram { to, leg, bytes } = datagram;
-        let source = self.address(from);
+        let source = self.places.address(from);
         if let Some(sockets) = &mut self.sockets {
             sockets.count_sent(source, bytes.len());
         }
@@ -135,7 +106,7 @@ impl World {
             _ => {
                 // Only the library repeats a request, so only its links are unreliable.
                 let copies = if self.sockets.is_some() { self.network.copies(random) } else { 1 };
-                let mut arrival = || passed.after_ms(self.client_link.next(&mut self.random.load));
+                let mut arrival = || passed.after_ms(self.network.client_ms(&mut self.random.load));
                 [(copies > 0).then(&mut arrival), (copies > 1).then(arrival)]
             }
         };

@@ -30,7 +30,7 @@ impl World {
             self.network.become_reliable();
             self.run_for(MAX_AGE.as_millis() as f64);
         }
-        if self.latest.version() > 0 {
+        if self.layouts.latest.version() > 0 {
             // A request that was dropped during the last change can still time out, and then makes
             // its receiver a suspect. A forwarded put waits longest: 2.5 timeouts.
             self.run_for(3.0 * self.setup.timers.request_timeout_ms as f64);
@@ -40,7 +40,7 @@ impl World {
         self.await_whole()?;
         self.ask_everybody();
         self.erase_outsiders();
-        if self.latest.version() > 0 {
+        if self.layouts.latest.version() > 0 {
             self.await_whole()?;
             for node in self.member_numbers() {
                 self.stop(node);
@@ -53,9 +53,10 @@ impl World {
 
     /// Asks all members for their status, as `dynamo status` does.
     pub(crate) fn poll(&self) -> Round {
-        let has_trees = self.config.settings().anti_entropy;
+        let has_trees = self.files.config.settings().anti_entropy;
         let digests = if has_trees { Digests::Roots } else { Digests::Objects };
-        let ask = |host: &Host| (self.address(Place::Node(host.place)), host.status(digests));
+        let ask =
+            |host: &Host| (self.places.address(Place::Node(host.place)), host.status(digests));
         self.members().map(ask).collect()
     }
 

@@ -5,7 +5,6 @@ use crate::file::setup::{MAX_SKEW_MS, Property};
 use crate::parts::disk::Disk;
 use crate::parts::log::SimulatedLog;
 use crate::parts::places::Place;
-use crate::parts::versions::number_of;
 use crate::world::driver::Machine;
 use crate::world::{Happening, World};
 use dynamo_protocol::config::Config;
@@ -151,7 +150,7 @@ impl World {
     /// Delivers a datagram to a node. The datagram is lost if the node is down, is cut off from the
     /// sender, or has a full socket buffer.
     pub(crate) fn arrive_at(&mut self, place: u32, from: SocketAddr, datagram: Vec<u8>) {
-        let node = self.residents[place as usize];
+        let node = self.places.resident(place);
         let (is_cut, lost) = match Place::of(from) {
             Place::Node(sender) => (self.network.is_cut(sender, place), "packets-to-nowhere"),
             Place::Client(_) => (false, "requests-to-the-dead"),
@@ -178,8 +177,8 @@ impl World {
             return;
         }
         let count = host.inbox.len().min(MAX_BATCH_DATAGRAMS);
-        let works = (0..count.max(1)).map(|_| self.processing.next(&mut self.random.nodes));
-        let ms = works.sum::<f64>() + host.slowness * count.max(1) as f64;
+        let ms = self.timings.processing_ms(count.max(1), &mut self.random.nodes)
+            + host.slowness * count.max(1) as f64;
         if ms == 0.0 {
             return self.work(node, count);
         }
@@ -210,7 +209,7 @@ impl World {
         }
         host.reaps = reaps;
         let ms = match host.node().store().has_uncommitted() {
-            true => self.commits.next(&mut self.random.nodes),
+            true => self.timings.commit_ms(&mut self.random.nodes),
             false => 0.0,
         };
         if ms == 0.0 {
@@ -267,7 +266,7 @@ impl World {
             // A measurement of staleness (a probe) writes a new key exactly once. Any object for
             // that key therefore contains the probe's value.
             let core = self.hosts[node as usize].node();
-            self.fresh.entry((id, core.id())).or_insert(core.store().object(&key).is_some());
+            self.ledger.fresh.entry((id, core.id())).or_insert(core.store().object(&key).is_some());
         }
     }
 
@@ -275,20 +274,11 @@ impl World {
     /// removal of a tombstone caused these changes.
     pub(crate) fn look_at_disk(&mut self, node: u32, reaps: bool) {
         let changes = self.hosts[node as usize].disk_mut().take_changes();
-        self.written += changes.len() as u64;
         let mut doubtful: Vec<u32> = Vec::new();
         for change in changes {
-            // A mutated request can name a key that the load does not have.
-            if number_of(&change.key).is_some_and(|key| key as usize >= self.acknowledged.len()) {
-                continue;
+            if self.ledger.note(node, &change) {
+                doubtful.extend(self.judge.changed(&change, reaps, self.now));
             }
-            if let (Some(home), Some(key)) = (change.home, number_of(&change.key)) {
-                match change.removed {
-                    None => self.hints.insert((key, node, home)),
-                    Some(_) => self.hints.remove(&(key, node, home)),
-                };
-            }
-            doubtful.extend(self.judge.changed(&change, reaps, self.now));
         }
         doubtful.dedup();
         doubtful.into_iter().for_each(|key| self.merge_all(key));

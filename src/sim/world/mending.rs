@@ -84,8 +84,8 @@ impl World {
     /// fetching lost data, and the owners of every key have equal copies.
     pub(crate) fn agree(&self) -> bool {
         let is_whole = |host: &Host| !host.node().is_refilling();
-        !self.are_waiting()
-            && !self.hints.iter().any(|(_, keeper, _)| self.delivers_hints(*keeper))
+        !self.clients.are_waiting()
+            && !self.ledger.hints.iter().any(|(_, keeper, _)| self.delivers_hints(*keeper))
             && self.is_settled()
             && self.members().all(is_whole)
             && self.differing().next().is_none()
@@ -101,27 +101,30 @@ impl World {
     }
 
     pub(crate) fn members(&self) -> impl Iterator<Item = &Host> {
-        self.hosts.iter().filter(|host| self.latest.has(host.node().id()))
+        self.hosts.iter().filter(|host| self.layouts.latest.has(host.node().id()))
     }
 
     /// Whether the data of `node` can reach the owners. If tombstones were removed, a former member
     /// or a restored backup keeps its data for good.
     fn hands_off(&self, node: u32) -> bool {
-        !self.has_reaped
-            || (self.latest.has(NodeId(node.into())) && !self.hosts[node as usize].is_restored)
+        !self.files.has_reaped
+            || (self.layouts.latest.has(NodeId(node.into()))
+                && !self.hosts[node as usize].is_restored)
     }
 
     /// Counts the copies that members keep of keys that they do not own.
     fn strays(&self) -> usize {
-        let nodes = self.members().map(Host::node).filter(|_| self.latest.version() > 0);
+        let nodes = self.members().map(Host::node).filter(|_| self.layouts.latest.version() > 0);
         let copies = nodes.flat_map(|node| node.store().copies().map(|(key, _)| (node.id(), key)));
-        copies.filter(|(node, key)| !self.ring.preference_list(key).contains_primary(*node)).count()
+        copies
+            .filter(|(node, key)| !self.layouts.ring.preference_list(key).contains_primary(*node))
+            .count()
     }
 
     /// Erases the disks of non-members, so that a write counts as lost if only they have it.
     pub(crate) fn erase_outsiders(&mut self) {
         for node in 0..self.hosts.len() as u32 {
-            if !self.latest.has(NodeId(node.into())) {
+            if !self.layouts.latest.has(NodeId(node.into())) {
                 self.crash(node, true);
             }
         }
@@ -161,8 +164,8 @@ impl World {
         let end = self.now.after_ms(self.setup.load.timeout_ms as f64);
         let is_last = |it: &Written| it.value == Some(Value::from(LAST_VALUE));
         for (node, id) in asked {
-            while !self.by_hand.iter().any(|it| it.0 == id) && self.step(end) {}
-            let answer = match self.by_hand.iter().find(|it| it.0 == id) {
+            while !self.clients.by_hand.iter().any(|it| it.0 == id) && self.step(end) {}
+            let answer = match self.clients.by_hand.iter().find(|it| it.0 == id) {
                 Some((_, Answer::Stored { .. })) => continue,
                 Some((_, Answer::Found { siblings, .. })) if siblings.iter().all(is_last) => {
                     continue;
@@ -173,14 +176,15 @@ impl World {
             let what = format!("n{node} gives a {kind} after all faults: {answer}");
             self.judge.wrong(Property::NoFalseFailure, self.now, what);
         }
-        self.by_hand.clear();
+        self.clients.by_hand.clear();
     }
 
     /// Merges all copies of a key, including hints, and passes the result to the history checker.
     pub(crate) fn merge_all(&mut self, key: u32) {
         let name = name_of(key);
-        let list = self.ring.preference_list(&name);
-        let has_changed = self.latest.version() > 0 || self.latest.change().is_some();
+        let list = self.layouts.ring.preference_list(&name);
+        let has_changed =
+            self.layouts.latest.version() > 0 || self.layouts.latest.change().is_some();
         let holders: Vec<u32> = match has_changed {
             true => (0..self.hosts.len() as u32).collect(),
             false => list.primaries().iter().map(|node| node.0 as u32).collect(),
@@ -188,7 +192,7 @@ impl World {
         let holders = holders.into_iter().filter(|node| self.hands_off(*node));
         let holders = holders.map(|node| &self.hosts[node as usize]);
         let copies = holders.filter_map(|host| host.node().store().object(&name));
-        let hints = self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)));
+        let hints = self.ledger.hints_of(key);
         let hints = hints.filter(|(_, keeper, _)| self.hands_off(*keeper));
         let hints = hints.filter_map(|(_, keeper, home)| {
             self.hosts[*keeper as usize].node().store().hint(*home, &name)
@@ -202,9 +206,9 @@ impl World {
     }
 
     fn differing(&self) -> impl Iterator<Item = Key> + '_ {
-        let keys = (0..self.acknowledged.len() as u32).map(name_of);
+        let keys = (0..self.setup.load.keys).map(name_of);
         keys.filter(|key| {
-            let list = self.ring.preference_list(key);
+            let list = self.layouts.ring.preference_list(key);
             let mut primaries = list.primaries().iter().map(|node| &self.hosts[node.0 as usize]);
             let copy = |host: &'_ Host| host.node().store().object(key).cloned();
             let first = primaries.next().and_then(copy);
@@ -213,9 +217,8 @@ impl World {
     }
 
     pub(crate) fn count_actors(&mut self) {
-        let written = (0..self.acknowledged.len()).filter(|key| self.acknowledged[*key].is_some());
-        for name in written.map(|key| name_of(key as u32)) {
-            let first = self.ring.preference_list(&name).primaries()[0];
+        for name in self.ledger.written_keys().map(name_of) {
+            let first = self.layouts.ring.preference_list(&name).primaries()[0];
             if let Some(object) = self.hosts[first.0 as usize].node().store().object(&name) {
                 self.outcome.actors.record(object.context().actors());
             }
@@ -223,7 +226,7 @@ impl World {
     }
 
     pub(crate) fn disagreement(&self) -> String {
-        let hints = self.hints.len();
+        let hints = self.ledger.hints.len();
 
         let behind = self.members().filter(|host| host.node().is_refilling()).count();
         let keys = self.differing().count() + self.strays();

@@ -6,7 +6,7 @@
 //! | `driver.rs` | connects a node to the world's clock, network and disk |
 //! | `restarts.rs` | starts and crashes nodes |
 //! | `datagrams.rs` | carries datagrams between nodes and clients |
-//! | `clients.rs` | the requests of clients, and what they remember |
+//! | `clients.rs` | sends the requests of clients, and checks their answers |
 //! | `mending.rs` | begins and ends faults, and checks convergence |
 //! | `operator.rs` | joins, leaves, replacements, and changes of N, R and W |
 //! | `procedures/` | the manual's procedures: dead nodes, addresses, backups, full disks, reaping |
@@ -27,37 +27,32 @@ mod restarts;
 use crate::base::queue::{Queue, Time};
 use crate::file::setup::{Event, Setup};
 use crate::file::simulation::{Changes, Simulation};
-use crate::parts::bandwidth::Bandwidth;
+use crate::parts::clients::Clients;
 use crate::parts::faults;
+use crate::parts::files::Files;
 use crate::parts::judge::Judge;
-use crate::parts::load::Load;
+use crate::parts::layouts::Layouts;
+use crate::parts::ledger::Ledger;
 use crate::parts::network::Network;
-use crate::parts::places::Place;
+use crate::parts::places::{Place, Places};
 use crate::parts::refiner::Refiner;
 use crate::parts::sockets::Sockets;
-use crate::parts::writers::Writers;
+use crate::parts::timings::Timings;
+use crate::parts::workload::Workload;
 use crate::results::outcome::Outcome;
 use crate::results::refinement::Deviation;
-use crate::world::clients::Client;
-use crate::world::datagrams::Line;
 use crate::world::host::Host;
 use crate::world::operator::Operator;
-use crate::world::procedures::Moves;
 use anyhow::Result;
-use dynamo_latency::{Draws, stream};
+use dynamo_latency::stream;
 use dynamo_proofs::refinement::Tally;
 use dynamo_protocol::config::Config;
-use dynamo_protocol::ids::{NodeId, RequestId};
-use dynamo_protocol::level::Level;
-use dynamo_protocol::membership::Membership;
-use dynamo_protocol::message::Answer;
+use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::policy::Policy;
-use dynamo_protocol::ring::Ring;
 use dynamo_protocol::versions::Versioning;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::wire::codec::Datagram;
 use rand_xoshiro::Xoshiro256PlusPlus;
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -70,99 +65,49 @@ pub(crate) struct Prepared {
     setup: Arc<Setup>,
     config: Arc<Config>,
     network: Network,
-    load: Load,
-    writers: Option<Writers>,
-    client_link: Draws,
-    processing: Draws,
-    commits: Draws,
+    workload: Workload,
+    timings: Timings,
     lengths: faults::Lengths,
     changes: Changes,
-    levels: Vec<Level>,
     has_library: bool,
 }
 
+/// The state of one run.
 pub(crate) struct World {
+    // The run and its clock.
     pub(crate) seed: u64,
     pub(crate) setup: Arc<Setup>,
-    pub(crate) config: Arc<Config>,
-    /// The latest membership that any node has committed, and the ring of its current layout.
-    pub(crate) latest: Arc<Membership>,
-    pub(crate) ring: Arc<Ring>,
-    pub(crate) operator: Operator,
-    /// The consistency levels that requests may ask for.
-    pub(crate) levels: Vec<Level>,
+    pub(crate) random: Randoms,
     pub(crate) now: Time,
     pub(crate) queue: Queue<Happening>,
+    /// All faults of the run.
+    pub(crate) plan: Vec<Event>,
+    /// Whether the load and the faults have ended.
+    pub(crate) has_ended: bool,
+
+    // The cluster.
     pub(crate) hosts: Vec<Host>,
-    /// The node at each address. Links and partitions belong to addresses.
-    pub(crate) residents: Vec<u32>,
-    pub(crate) moves: Moves,
-    /// Whether any node has run with `reap = "on"`.
-    pub(crate) has_reaped: bool,
+    /// The last incarnation number that was assigned.
+    pub(crate) incarnations: u64,
+    pub(crate) timings: Timings,
+    pub(crate) places: Places,
     pub(crate) network: Network,
-    pub(crate) bandwidth: Option<Bandwidth>,
-    pub(crate) clients: Vec<Client>,
+    pub(crate) files: Files,
+    pub(crate) layouts: Layouts,
+    pub(crate) operator: Operator,
+
+    // The clients.
+    pub(crate) workload: Workload,
+    pub(crate) clients: Clients,
     /// `Some` if the clients send their requests through the client library.
     pub(crate) sockets: Option<Sockets>,
-    /// The client of each session. Sessions are numbered from 1.
-    pub(crate) sessions: Vec<u32>,
-    /// The idle clients. With a fixed request rate, they wait until the next request is due. With
-    /// the setting `batches`, they wait until all other clients are idle too.
-    pub(crate) idle: Vec<u32>,
-    pub(crate) load: Load,
-    /// The steady load, as long as it goes on.
-    pub(crate) writers: Option<Writers>,
+
+    // The checks and their results.
+    pub(crate) ledger: Ledger,
     pub(crate) judge: Judge,
     pub(crate) refiner: Refiner,
-    pub(crate) random: Randoms,
-    pub(crate) client_link: Draws,
-    pub(crate) processing: Draws,
-    pub(crate) commits: Draws,
-    /// All hints on all disks, each as (key, node that stores the hint, owner that it is meant
-    /// for).
-    pub(crate) hints: BTreeSet<(u32, u32, NodeId)>,
-    /// When the latest write of each key was acknowledged.
-    pub(crate) acknowledged: Vec<Option<Time>>,
-    /// For the gets that measure staleness: maps (get, node) to whether the node already had the
-    /// new value when the get first reached it.
-    pub(crate) fresh: BTreeMap<(RequestId, NodeId), bool>,
-    pub(crate) asked: u64,
-    /// The clients stop after this many tasks. A task is one request, or a pair such as a get and a
-    /// put.
-    pub(crate) requests: Option<u64>,
-    pub(crate) has_ended: bool,
-    /// The last incarnation number that was assigned.
-    pub(crate) given: u64,
-    pub(crate) plan: Vec<Event>,
     pub(crate) outcome: Outcome,
     pub(crate) counters: Counters,
-    /// Clients with a number below this one have stopped permanently. `live.rs` raises it when a
-    /// new load replaces the old clients.
-    pub(crate) retired: u32,
-    /// The endpoint for requests that belong to no simulated client, such as those of the web
-    /// page's user (`live.rs`).
-    pub(crate) console: Line,
-    /// The answers to the requests that were sent through `console`, and not by a simulated client.
-    pub(crate) by_hand: Vec<(RequestId, Answer)>,
-    /// The total number of changes on all disks so far.
-    pub(crate) written: u64,
-    /// A log of all finished client requests; `None` if this run keeps no such log.
-    pub(crate) finished: Option<Vec<Finished>>,
-}
-
-/// A finished request of a client.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Finished {
-    /// When the request was sent, in simulated milliseconds.
-    pub at_ms: f64,
-    /// The request's latency, in simulated milliseconds.
-    pub took_ms: f64,
-    /// The number of the request's key.
-    pub key: u32,
-    /// True for a get, and false for a put or a delete.
-    pub is_get: bool,
-    /// The result, such as `puts-stored` or `timed-out`.
-    pub result: &'static str,
 }
 
 /// One stream of random numbers for each purpose. With separate streams, a change in one part of
@@ -235,14 +180,10 @@ impl Prepared {
             setup: Arc::new(setup.clone()),
             config: Arc::new(simulation.config()?),
             changes: simulation.changes.clone().unwrap_or_default(),
-            levels: simulation.levels()?,
+            workload: Workload::new(simulation)?,
             has_library: simulation.library.is_some(),
             network: Network::new(setup, simulation.steady.and_then(|steady| steady.links))?,
-            load: Load::new(setup)?,
-            writers: simulation.steady.map(|steady| Writers::new(steady, setup)).transpose()?,
-            client_link: Draws::new(setup.network.client.delay(&setup.folder)?),
-            processing: Draws::new(setup.machines.processing.delay(&setup.folder)?),
-            commits: Draws::new(setup.machines.commit.delay(&setup.folder)?),
+            timings: Timings::new(setup)?,
             lengths: faults::Lengths::new(setup)?,
         })
     }
@@ -267,61 +208,35 @@ impl World {
     }
 
     pub(crate) fn refining(prepared: &Prepared, seed: u64, steps: u64) -> World {
-        let Prepared { setup, config, network, load, client_link, processing, commits, .. } =
-            prepared;
+        let Prepared { setup, config, .. } = prepared;
         let [for_load, for_network, nodes, changes] =
             [0, 1, 2, 4].map(|purpose| stream(seed, purpose));
         let random = Randoms { load: for_load, network: for_network, nodes, changes };
-        let asks = &setup.load;
         let is_register = config.versioning() == Versioning::LastWriterWins;
         let mut world = World {
             seed,
             setup: setup.clone(),
-            config: config.clone(),
-            latest: Arc::clone(config.founding().expect("a setup has members")),
-            ring: Arc::clone(config.ring()),
-            operator: Operator::new(prepared.changes.clone()),
-            levels: prepared.levels.clone(),
+            random,
             now: Time::default(),
             queue: Queue::default(),
-            hosts: Vec::new(),
-            residents: Vec::new(),
-            moves: Moves::default(),
-            has_reaped: config.settings().reap,
-            network: network.clone(),
-            bandwidth: setup.network.mbit.map(|mbit| Bandwidth::new(mbit, setup.nodes)),
-            clients: (0..asks.clients).map(|_| Client::default()).collect(),
-            sockets: prepared.has_library.then(Sockets::default),
-            sessions: Vec::new(),
-            idle: Vec::new(),
-            load: load.clone(),
-            writers: prepared.writers.clone(),
-            judge: Judge::new(asks.keys, is_register),
-            refiner: Refiner::new(seed, steps),
-            random,
-            client_link: client_link.clone(),
-            processing: processing.clone(),
-            commits: commits.clone(),
-            hints: BTreeSet::new(),
-            acknowledged: vec![None; asks.keys as usize],
-            fresh: BTreeMap::new(),
-            asked: 0,
-            // Each measurement of staleness (probe) writes a new key, so there can be at most as
-            // many probes as keys.
-            requests: match asks.probes_ms.is_empty() {
-                true => asks.requests,
-                false => Some(asks.requests.unwrap_or(u64::MAX).min(asks.keys.into())),
-            },
-            has_ended: false,
-            given: 0,
             plan: prepared.plan(seed),
+            has_ended: false,
+            hosts: Vec::new(),
+            incarnations: 0,
+            timings: prepared.timings.clone(),
+            places: Places::default(),
+            network: prepared.network.clone(),
+            files: Files::new(config.clone(), setup.cluster.name.clone()),
+            layouts: Layouts::new(config),
+            operator: Operator::new(prepared.changes.clone()),
+            workload: prepared.workload.clone(),
+            clients: Clients::new(setup.load.clients, setup.sealed),
+            sockets: prepared.has_library.then(Sockets::default),
+            ledger: Ledger::new(setup.load.keys),
+            judge: Judge::new(setup.load.keys, is_register),
+            refiner: Refiner::new(seed, steps),
             outcome: Outcome::default(),
             counters: Counters::default(),
-            retired: 0,
-            console: Line::default(),
-            by_hand: Vec::new(),
-            written: 0,
-            finished: None,
         };
         world.found();
         world
@@ -338,8 +253,8 @@ impl World {
             self.queue.push(begin.after_ms(length), Happening::FaultEnds { event: index });
         }
         let clients = 0..setup.load.clients;
-        if self.load.is_open() {
-            self.idle = clients.rev().collect();
+        if self.workload.load.is_open() {
+            self.clients.idle = clients.rev().collect();
             self.queue.push(self.now, Happening::Arrive);
         } else {
             clients.for_each(|client| self.think(client));
@@ -358,7 +273,7 @@ impl World {
 
     pub(crate) fn finish(&mut self) -> (Outcome, Tally<Deviation>) {
         self.outcome.runs = 1;
-        self.outcome.requests = self.asked;
+        self.outcome.requests = self.workload.begun;
         self.hosts.iter().for_each(|host| self.counters.add_all(host.shell.counters()));
         for (name, value) in self.counters.iter() {
             self.outcome.add(name, value);
@@ -397,7 +312,7 @@ impl World {
             Happening::Begin { client } => self.begin(client),
             Happening::Arrive => self.arrive(),
             Happening::Datagram { from, datagram, .. } => match Place::of(datagram.to) {
-                place if self.address(place) != datagram.to => {
+                place if self.places.address(place) != datagram.to => {
                     self.counters.count("packets-to-nowhere")
                 }
                 Place::Node(place) => self.arrive_at(place, from, datagram.bytes),

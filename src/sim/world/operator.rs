@@ -7,11 +7,8 @@ use crate::file::simulation::Changes;
 use crate::world::procedures::Runbook;
 use crate::world::{Happening, World};
 use dynamo_protocol::door::Input;
-use dynamo_protocol::membership::{
-    Command, CommandError, LayoutHash, Membership, Stage, Step, plan,
-};
-use dynamo_protocol::ring::{Member, Replication, Ring};
-use std::sync::Arc;
+use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Membership, Step, plan};
+use dynamo_protocol::ring::{Member, Replication};
 
 /// How often the operator looks at the cluster.
 const LOOK_EVERY_MS: f64 = 100.0;
@@ -40,17 +37,17 @@ impl World {
     /// the first random change.
     pub(crate) fn grow(&mut self) {
         let members = self.setup.nodes - self.operator.changes.spares;
-        let joiners = self.latest.current().members().len() as u32..members;
+        let joiners = self.layouts.latest.current().members().len() as u32..members;
         let mut steps: Vec<_> = joiners.map(|node| Step::Join(self.joiner(node))).collect();
         let wanted = Replication::of(&self.setup.cluster);
-        if wanted != Replication::of(self.config.settings()) {
+        if wanted != Replication::of(self.files.config.settings()) {
             steps.push(Step::Replication(wanted));
         }
         let end = self.now.after_ms(GROWTH_MS);
         for steps in steps.chunks(dynamo_protocol::limits::MAX_STAGED) {
             while self.hosts[0].is_busy && self.step(end) {}
-            let (before, told) = (self.latest.version(), self.commit(0, steps));
-            while self.latest.version() == before || !self.is_settled() {
+            let (before, told) = (self.layouts.latest.version(), self.commit(0, steps));
+            while self.layouts.latest.version() == before || !self.is_settled() {
                 if told.is_err() || !self.step(end) {
                     let why = told.map_or_else(|it| it.to_string(), |()| self.disagreement());
                     let what = format!("the cluster does not grow from its founders: {why}");
@@ -154,21 +151,14 @@ impl World {
 
     /// Takes the membership of `node` as the latest one, if it is ahead of all earlier ones.
     pub(crate) fn follow_layout(&mut self, node: u32) {
-        let node = self.hosts[node as usize].node();
-        let is_ahead = |known: &&Arc<Membership>| match known.is_rival_of(&self.latest) {
-            true => !known.merge(&self.latest).is_rival_of(known),
-            false => progress(known) > progress(&self.latest),
-        };
-        let Some(known) = node.membership().filter(is_ahead) else { return };
-        if known.current() != self.latest.current() {
-            self.ring = Arc::new(Ring::new(known.current()));
-        }
-        if known.version() > self.latest.version() {
+        let Some(known) = self.hosts[node as usize].node().membership() else { return };
+        if let Some(before) = self.layouts.follow(known)
+            && known.version() > before.version()
+        {
             self.counters.count("changes-ended");
-            let members = self.latest.current().members().iter();
-            self.operator.runbook.veterans.extend(members.map(|it| it.id.0 as u32));
+            let members = before.current().members().iter();
+            self.operator.runbook.veterans.extend(members.map(|member| member.id.0 as u32));
         }
-        self.latest = Arc::clone(known);
     }
 
     /// Whether all changes have ended: the members know the latest layout, all other nodes know
@@ -181,10 +171,10 @@ impl World {
         self.hosts.iter().filter(|host| !host.is_stopped).map(|host| host.node()).filter_map(
             |node| {
                 let known = node.membership()?;
-                let knows = match self.latest.has(node.id()) {
+                let knows = match self.layouts.latest.has(node.id()) {
                     true => {
-                        known.version() == self.latest.version()
-                            && known.current() == self.latest.current()
+                        known.version() == self.layouts.latest.version()
+                            && known.current() == self.layouts.latest.current()
                             && known.change().is_none()
                             && !node.is_unconfirmed()
                     }
@@ -194,9 +184,4 @@ impl World {
             },
         )
     }
-}
-
-/// A proposal is no progress, because it can be lost or withdrawn.
-fn progress(membership: &Membership) -> (u64, Stage) {
-    (membership.version(), membership.change().map_or(Stage::Proposed, |change| change.stage))
 }

@@ -30,9 +30,9 @@ impl World {
         let incarnation = Incarnation(self.give());
         let start = Start::Bootstrap { incarnation };
         let shell = self.start(node, 0, skew, Disk::default(), start);
-        self.residents.push(node);
+        self.places.add(node);
         self.hosts.push(Host {
-            file: self.addresses_in_files(),
+            file: self.files.addresses(),
             shell,
             log: self.setup.machines.log.then(SimulatedLog::new),
             place: node,
@@ -55,6 +55,11 @@ impl World {
 
     /// Restarts a node that was down. If its disk was lost, the node starts with an empty one.
     pub(crate) fn restart(&mut self, node: u32) {
+        self.restart_as(node, false);
+    }
+
+    /// Like [`World::restart`]. With `is_restored`, the node gets the flag `--restored`.
+    pub(crate) fn restart_as(&mut self, node: u32, is_restored: bool) {
         // The library takes its session ids from clocks, so a clock that jumps is a fault for it.
         if self.sockets.is_some() && !self.has_ended {
             self.hosts[node as usize].skew = self.draw_skew();
@@ -63,12 +68,12 @@ impl World {
         let host = &mut self.hosts[node as usize];
         let (disk, process, skew) = (std::mem::take(host.disk_mut()), host.process, host.skew);
         let start = match disk.is_empty() {
-            false if self.moves.is_restoring => Start::Restored { incarnation, latest },
+            false if is_restored => Start::Restored { incarnation, latest },
             false => Start::Restart { latest },
             true => Start::Amnesia { incarnation, latest },
         };
         let shell = self.start(node, process, skew, disk, start);
-        self.hosts[node as usize].file = self.addresses_in_files();
+        self.hosts[node as usize].file = self.files.addresses();
         let host = &mut self.hosts[node as usize];
         (host.shell, host.woken, host.is_busy, host.is_flushing) = (shell, None, false, false);
         host.old_disks = 0;
@@ -86,21 +91,22 @@ impl World {
     ) -> Shell<WithTrees<Disk>> {
         let id = NodeId(node.into());
         let (lengths, queue_bytes) = (self.setup.timers, self.setup.machines.queue_kib << 10);
-        let founders = self.founders_in_files();
-        let mut about = About { lengths, queue_bytes, founders, ..about(&self.config, id, 0) };
+        let founders = self.files.founders();
+        let mut about =
+            About { lengths, queue_bytes, founders, ..about(&self.files.config, id, 0) };
         if process > 0 {
             about.me.address = self.address_of(node).to_string();
         }
         disk.is_full = self.operator.runbook.full.contains(&node);
-        self.refiner.starts(&self.config, id, &mut disk);
-        let mut core = Node::new(self.config.clone(), id, WithTrees::new(disk));
+        self.refiner.starts(&self.files.config, id, &mut disk);
+        let mut core = Node::new(self.files.config.clone(), id, WithTrees::new(disk));
         let effects = core.handle(Input::Start(start));
         let random = self.random_of(node, process);
         let mut shell = Shell::new(about, (core, effects), random, self.clock(skew));
         if self.setup.sealed {
             shell.seal(secrets(&[Role::Member, Role::Client]), seed_of(id.0, process));
         }
-        self.moves.hosts.iter().for_each(|(member, address)| shell.relocate(*member, *address));
+        self.files.hosts.iter().for_each(|(member, address)| shell.relocate(*member, *address));
         shell
     }
 
@@ -119,7 +125,7 @@ impl World {
     /// takes its ids from clocks, and the simulator's own clients count them.
     pub(crate) fn latest_session(&self, node: u32) -> ClientId {
         if self.sockets.is_none() {
-            return ClientId(self.sessions.len() as u64);
+            return self.clients.latest_session();
         }
         last_session_of(self.clock(self.hosts[node as usize].skew).clock_us / 1000)
     }
@@ -131,8 +137,8 @@ impl World {
     }
 
     fn give(&mut self) -> u64 {
-        self.given += 1;
-        self.given
+        self.incarnations += 1;
+        self.incarnations
     }
 
     /// Crashes a node. The writes of its last event-loop iteration survive completely or not at

@@ -1,19 +1,16 @@
 //! What an operator does to machines and their disks.
 
 use super::id;
-use super::moves::listed;
 use crate::file::setup::Property;
 use crate::parts::disk::Backup;
+use crate::parts::files::listed;
 use crate::parts::places::Place;
 use crate::world::World;
 use crate::world::driver::Machine;
 use crate::world::host::Host;
-use dynamo_protocol::config::Config;
-use dynamo_protocol::ring::{Layout, Member};
-use dynamo_protocol::settings::Settings;
+use dynamo_protocol::ring::Member;
 use dynamo_protocol::store::{Durability, Store as _};
 use dynamo_shell::driver::Driver as _;
-use std::sync::Arc;
 
 impl World {
     /// Stops a node until [`World::boot`]. Its buffered writes reach the disk first.
@@ -46,16 +43,21 @@ impl World {
 
     /// Starts a stopped node, unless a fault keeps it down.
     pub(crate) fn boot(&mut self, node: u32) {
+        self.boot_as(node, false);
+    }
+
+    /// Like [`World::boot`]. With `is_restored`, the node gets the flag `--restored`.
+    pub(crate) fn boot_as(&mut self, node: u32, is_restored: bool) {
         let host = &mut self.hosts[node as usize];
         if std::mem::take(&mut host.is_stopped) && host.recovers() {
-            self.restart(node);
+            self.restart_as(node, is_restored);
         }
     }
 
     pub(super) fn swap_addresses(&mut self, one: u32, other: u32) {
         let [first, second] = [one, other].map(|node| self.hosts[node as usize].place);
         (self.hosts[one as usize].place, self.hosts[other as usize].place) = (second, first);
-        self.residents.swap(first as usize, second as usize);
+        self.places.swap(first, second);
     }
 
     /// Empties the disk of a stopped node.
@@ -101,7 +103,7 @@ impl World {
             let core = host.node();
             let joins = !core.is_member() && core.membership().is_some_and(|it| it.has(core.id()));
             let is_refused = (host.is_restored && host.shell.must_stop())
-                || (self.has_reaped && joins && core.hints() > 0);
+                || (self.files.has_reaped && joins && core.hints() > 0);
             if is_refused && host.is_up() {
                 self.stop(node);
                 self.erase(node);
@@ -121,11 +123,12 @@ impl World {
             let leads_to_member = |known: &Member| {
                 let called =
                     if is_away { file.get(&known.id).copied() } else { Some(listed(known)) };
-                let is_there = |host: &Host| Some(self.address(Place::Node(host.place))) == called;
+                let is_there =
+                    |host: &Host| Some(self.places.address(Place::Node(host.place))) == called;
                 known.id != id(node) && self.members().any(is_there)
             };
             if known.is_some_and(|it| !it.members().any(leads_to_member))
-                && !self.latest.has(id(node))
+                && !self.layouts.latest.has(id(node))
             {
                 self.counters.count("stranded");
                 self.stop(node);
@@ -139,18 +142,5 @@ impl World {
             true => self.operator.runbook.full.insert(node),
             false => self.operator.runbook.full.remove(&node),
         };
-    }
-
-    /// Changes `reap` for all later starts.
-    pub(super) fn switch_reaping(&mut self) {
-        let settings = Settings { reap: !self.config.settings().reap, ..*self.config.settings() };
-        // The setting does not go with all others. The nodes then restart as they are.
-        self.has_reaped |= self.configure(settings, self.founding().clone());
-    }
-
-    /// Changes the files for all later starts. Returns false if they would be invalid.
-    pub(super) fn configure(&mut self, settings: Settings, founding: Layout) -> bool {
-        let config = Config::founded_as(self.setup.cluster.name.as_deref(), settings, founding);
-        config.map(|it| self.config = Arc::new(it.with_policy(*self.config.policy()))).is_ok()
     }
 }

@@ -11,7 +11,6 @@ mod moves;
 mod pairs;
 mod tasks;
 
-pub(crate) use moves::Moves;
 pub(crate) use tasks::Runbook;
 
 use crate::base::random::pick;
@@ -47,7 +46,7 @@ impl World {
         use Task::{AwaitWhole, BackUp, Boot, Erase, Fill, Free, Pause, Restore, Stop, Swap};
         let members = self.member_numbers();
         let node = self.draw(&members)?;
-        let version = self.latest.version();
+        let version = self.layouts.latest.version();
         let change = |steps| Task::Change { version, steps };
         let may_lose_disk = self.may_lose_disk();
         Some(match procedure {
@@ -110,12 +109,12 @@ impl World {
     }
 
     fn may_lose_disk(&self) -> bool {
-        self.ring.replication(self.config.settings()).w > 1
+        self.layouts.ring.replication(self.files.config.settings()).w > 1
     }
 
     /// The manual forbids a backup from before a removed tombstone once `reap` is off.
     fn may_restore(&self) -> bool {
-        self.may_lose_disk() && (!self.has_reaped || self.config.settings().reap)
+        self.may_lose_disk() && (!self.files.has_reaped || self.files.config.settings().reap)
     }
 
     fn begin_move(&mut self, procedure: Procedure, mut nodes: Vec<u32>) -> Option<Vec<Task>> {
@@ -123,7 +122,7 @@ impl World {
             let step =
                 |it: &u32| Step::Address { node: id(*it), address: world.joiner(*it).address };
             Task::Change {
-                version: world.latest.version(),
+                version: world.layouts.latest.version(),
                 steps: nodes.iter().map(step).collect(),
             }
         };
@@ -133,7 +132,7 @@ impl World {
                 vec![Task::AwaitWhole, change(self, &nodes), Task::AwaitWhole, Task::ClearHosts];
             return Some(self.with_restarts(tasks));
         }
-        nodes.retain(|it| self.founding().has(id(*it)));
+        nodes.retain(|it| self.files.founding().has(id(*it)));
         let node = self.draw(&nodes)?;
         self.relocate(node);
         self.boot(node);
@@ -148,7 +147,7 @@ impl World {
     }
 
     fn any_step(&mut self) -> Option<Step> {
-        self.draw_step(&Arc::clone(&self.latest)).map(|(_, step)| step)
+        self.draw_step(&Arc::clone(&self.layouts.latest)).map(|(_, step)| step)
     }
 
     fn draw<T: Copy>(&mut self, all: &[T]) -> Option<T> {

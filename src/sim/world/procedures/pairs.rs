@@ -40,7 +40,7 @@ impl World {
     /// Returns `None` if the routine is impossible now.
     pub(super) fn tasks_of_routine(&mut self, routine: Routine, node: u32) -> Option<Vec<Task>> {
         use Task::{Boot, BootRestored, Close, Erase, Kill, Restore, Stop};
-        let version = self.latest.version();
+        let version = self.layouts.latest.version();
         let change = |step| vec![Task::Change { version, steps: vec![step] }];
         Some(match routine {
             Crash => vec![Kill(node), Boot(node)],
@@ -48,7 +48,7 @@ impl World {
             LostDisk if !self.may_lose_disk() => return None,
             LostDisk => vec![Stop(node), Erase(node), Boot(node)],
             NoticedBackup | UnnoticedBackup if !self.may_restore() => return None,
-            NoticedBackup if self.has_reaped => return None,
+            NoticedBackup if self.files.has_reaped => return None,
             NoticedBackup => vec![Stop(node), Restore(node), BootRestored(node)],
             UnnoticedBackup => vec![Stop(node), Restore(node), Boot(node)],
             Join if self.spares().contains(&node) => change(Step::Join(self.joiner(node))),

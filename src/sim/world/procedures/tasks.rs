@@ -97,7 +97,8 @@ impl World {
         match task {
             Task::AwaitWhole => return self.has_become_whole(),
             Task::Change { version, steps } => {
-                return self.latest.version() > version || !self.push_change(contact, &steps);
+                return self.layouts.latest.version() > version
+                    || !self.push_change(contact, &steps);
             }
             Task::Choose if self.has_ended => {}
             Task::Choose => _ = self.begin_procedure(),
@@ -120,11 +121,7 @@ impl World {
             Task::Stop(node) => self.stop(node),
             Task::Kill(node) => self.kill(node),
             Task::Boot(node) => self.boot(node),
-            Task::BootRestored(node) => {
-                self.moves.is_restoring = true;
-                self.boot(node);
-                self.moves.is_restoring = false;
-            }
+            Task::BootRestored(node) => self.boot_as(node, true),
             Task::Swap(one, other) => self.swap_addresses(one, other),
             Task::Erase(node) => self.erase(node),
             Task::BackUp(node) if self.hosts[node as usize].is_busy => return false,
@@ -137,8 +134,8 @@ impl World {
             }
             Task::Fill(node) => self.set_full(node, true),
             Task::Free(node) => self.set_full(node, false),
-            Task::SwitchReaping => self.switch_reaping(),
-            Task::ClearHosts => self.moves.hosts.clear(),
+            Task::SwitchReaping => self.files.switch_reaping(),
+            Task::ClearHosts => self.files.hosts.clear(),
         }
         true
     }
@@ -157,12 +154,12 @@ impl World {
     /// Does what the change needs next: the commit, room on a disk that `dynamo admin` names, or
     /// `admin down` for a dead member. Returns false if `steps` are not a valid plan.
     fn push_change(&mut self, contact: u32, steps: &[Step]) -> bool {
-        let latest = Arc::clone(&self.latest);
+        let latest = Arc::clone(&self.layouts.latest);
         let next = plan(latest.current(), steps).ok().filter(|next| next != latest.current());
         let Some(next) = next else { return false };
         // Before the first change, it is enough that all members have read the new files.
-        let has_read = |host: &Host| host.node().membership() == self.config.founding();
-        if next == *self.founding() && latest.version() == 0 && self.members().all(has_read) {
+        let has_read = |host: &Host| host.node().membership() == self.files.config.founding();
+        if next == *self.files.founding() && latest.version() == 0 && self.members().all(has_read) {
             self.follow_files();
             return false;
         }

@@ -1,0 +1,55 @@
+//! What the simulator notes beside the history: hints, acknowledgements and changes of disks.
+
+use crate::base::queue::Time;
+use crate::parts::disk::Change;
+use crate::parts::versions::number_of;
+use dynamo_protocol::ids::{NodeId, RequestId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A hint, as (key, node that stores the hint, owner that it is meant for).
+pub(crate) type HintName = (u32, u32, NodeId);
+
+pub(crate) struct Ledger {
+    /// All hints on all disks.
+    pub(crate) hints: BTreeSet<HintName>,
+    /// When the latest write of each key was acknowledged.
+    pub(crate) acknowledged: Vec<Option<Time>>,
+    /// For the gets that measure staleness: maps (get, node) to whether the node already had the
+    /// new value when the get first reached it.
+    pub(crate) fresh: BTreeMap<(RequestId, NodeId), bool>,
+    /// The total number of changes on all disks so far.
+    pub(crate) written: u64,
+}
+
+impl Ledger {
+    pub(crate) fn new(keys: u32) -> Ledger {
+        let (hints, fresh) = (BTreeSet::new(), BTreeMap::new());
+        Ledger { hints, acknowledged: vec![None; keys as usize], fresh, written: 0 }
+    }
+
+    /// Notes a change on the disk of `node`. Returns false for a numbered key that the load does not
+    /// have, which only a mutated request can name.
+    pub(crate) fn note(&mut self, node: u32, change: &Change) -> bool {
+        self.written += 1;
+        let Some(key) = number_of(&change.key) else { return true };
+        if key as usize >= self.acknowledged.len() {
+            return false;
+        }
+        if let Some(home) = change.home {
+            match change.removed {
+                None => self.hints.insert((key, node, home)),
+                Some(_) => self.hints.remove(&(key, node, home)),
+            };
+        }
+        true
+    }
+
+    pub(crate) fn hints_of(&self, key: u32) -> impl Iterator<Item = &HintName> {
+        self.hints.range((key, 0, NodeId(0))..(key + 1, 0, NodeId(0)))
+    }
+
+    /// The keys that have an acknowledged write.
+    pub(crate) fn written_keys(&self) -> impl Iterator<Item = u32> + '_ {
+        (0..).zip(&self.acknowledged).filter(|(_, time)| time.is_some()).map(|(key, _)| key)
+    }
+}
