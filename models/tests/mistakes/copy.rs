@@ -159,6 +159,14 @@ impl Copy {
         })
     }
 
+    /// Runs the tests of the client library in simulated time, with the seeds of `cargo test`.
+    /// Returns the first failure.
+    pub(crate) fn simulate_library(&self, mistake: usize) -> Option<String> {
+        ["library::", "service::"].into_iter().find_map(|tests| {
+            run(self.cargo().env_remove("THOROUGH").args(SIMULATOR_TESTS).arg(tests), mistake)
+        })
+    }
+
     /// Runs the protocol core's tests with the planted bug `mistake` enabled. The slow tests with
     /// random inputs run last. Returns the first failure, if any.
     pub(crate) fn test(&self, mistake: usize) -> Option<String> {

@@ -44,7 +44,7 @@ impl Mistake {
             Catcher::Reductions => REDUCTIONS,
             Catcher::Simulator => const { &[CORE[0], SHELL[0]] },
             Catcher::Verdicts => CHECK,
-            Catcher::Copies => const { &[SHELL[0], CLIENT[0]] },
+            Catcher::Copies | Catcher::Library => const { &[SHELL[0], CLIENT[0]] },
             _ => CORE,
         }
     }
@@ -75,6 +75,8 @@ pub(crate) enum Catcher {
     Simulator,
     /// The simulation of two clusters on one network.
     Copies,
+    /// The tests of the client library in simulated time.
+    Library,
     /// A check of the scenario of `hidden/` that has the name of the mistake.
     Hidden,
 }

@@ -95,7 +95,7 @@ fn every_mistake_is_noticed() {
         );
     }
     let mut found = by_check(&copy, &asked);
-    for catcher in [Catcher::Simulator, Catcher::Copies, Catcher::Verdicts] {
+    for catcher in [Catcher::Simulator, Catcher::Copies, Catcher::Library, Catcher::Verdicts] {
         by_tests(&copy, catcher, &asked, &mut found);
     }
     let is_reduction = |mistake: &Mistake| mistake.caught_by == Catcher::Reductions;
@@ -199,6 +199,9 @@ fn by_tests(copy: &Copy, catcher: Catcher, asked: &[(usize, &Mistake)], found: &
     let run = if catcher == Catcher::Copies {
         copy.build(&[&SIMULATOR_TESTS[..], &["--no-run"]].concat());
         Copy::simulate_copies
+    } else if catcher == Catcher::Library {
+        copy.build(&[&SIMULATOR_TESTS[..], &["--no-run"]].concat());
+        Copy::simulate_library
     } else if catcher == Catcher::Verdicts {
         copy.build(&[&REDUCTION_TESTS[..], &["--no-run"]].concat());
         Copy::verdicts
