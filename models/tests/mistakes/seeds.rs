@@ -12,6 +12,8 @@ use std::process::ExitCode;
 /// The number of seeds that are simulated for each setup.
 const SEEDS: u64 = 333;
 const SLOW_SEEDS: u64 = 10;
+/// Few runs keep several tombstones while no vote is open, which one mistake needs.
+const REAPING_SEEDS: u64 = 60;
 
 fn main() -> ExitCode {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
@@ -23,7 +25,14 @@ fn main() -> ExitCode {
     let reaping = read("reaping.toml");
     let mut first_deviation = None;
     for seed in 0..SEEDS {
-        for simulation in quick.iter().chain(slow.iter().chain([&reaping]).filter(|_| seed < SLOW_SEEDS)) {
+        let mut simulations = Vec::from_iter(&quick);
+        if seed < SLOW_SEEDS {
+            simulations.extend(&slow);
+        }
+        if seed < REAPING_SEEDS {
+            simulations.push(&reaping);
+        }
+        for simulation in simulations {
             let (setup, seeds) = (&simulation.setup, Seeds { seed, runs: 1, shard: Shard::WHOLE });
             let refine = if setup.cluster.reap { Refine::Sample } else { Refine::Off };
             let swept = simulation.sweep(seeds, refine, NonZeroUsize::MIN, &|_| true);

@@ -114,8 +114,15 @@ fn a_released_client_takes_a_new_disk_for_another_node() {
     let (mut client, mut old, mut new) = (Sender::new(), first_start(), after_lost_disk());
     assert!(matches!(client.put(&mut old, ID), Answer::Stored { .. }));
     assert_eq!(client.ping(&mut old, RELEASED_NONCE), ID, "this node has lost nothing");
-    assert_eq!(Sender::new().ping(&mut new, RELEASED_NONCE), ID, "this client has sent no put");
     let alias = client.ping(&mut new, RELEASED_NONCE);
     assert_ne!(alias, ID);
     assert_ne!(client.put(&mut new, alias), Answer::TimedOut, "its next put reaches the core");
+}
+
+#[test]
+fn a_released_client_may_repeat_a_put_that_it_begins_after_the_loss() {
+    let (mut client, mut new) = (Sender::new(), after_lost_disk());
+    assert_eq!(client.ping(&mut new, RELEASED_NONCE), ID);
+    client.put(&mut new, ID);
+    assert_eq!(client.ping(&mut new, RELEASED_NONCE), ID);
 }

@@ -1,7 +1,8 @@
 //! Keeps this node's alias, and those of the members to which it forwards puts (`wire/alias.rs`).
 //!
-//! A forwarded put waits until its coordinator has told its alias. That takes one round trip after
-//! a start of either node, and after a suspicion. To the core, the wait is a delay of the network.
+//! A forwarded put waits until its coordinator has told its alias. To the core, that wait is a delay
+//! of the network. The forwarder keeps the alias until it suspects the coordinator, or hears of its
+//! restart. Only neighbours hear of a restart, so each heartbeat also asks for a kept alias again.
 
 use super::Shell;
 use crate::wire::alias::{INTRODUCTION, PingFor, alias_of, is_same_node};
@@ -21,7 +22,7 @@ const ANNOUNCE_FOR: Duration = Duration::from_secs(2);
 pub(super) struct Aliases {
     /// A random number that differs for each process of this node.
     process: u64,
-    /// When this node has taken its alias.
+    /// The time at which this process took its alias.
     since: Duration,
     of_members: BTreeMap<NodeId, NodeId>,
 }
@@ -64,14 +65,14 @@ impl Shell {
     }
 
     /// Returns the id or the alias for the pong that answers `nonce`.
-    pub(super) fn name_in_pong(&self, address: SocketAddr, nonce: u64) -> NodeId {
+    pub(super) fn name_in_pong(&mut self, address: SocketAddr, nonce: u64) -> NodeId {
         let gets_alias = match PingFor::of(nonce) {
             Some(wanted) => wanted == PingFor::Alias,
             // A client of 0.1.6 repeats a put only after a pong of the node that it has addressed. It
             // takes an alias for another node, and so does not repeat a put from before the loss.
             None => {
                 !self.trusts(address)
-                    && self.endpoint.is_addressed_from(address)
+                    && self.endpoint.may_repeat_earlier_put(address)
                     && self.lately_forgotten().is_some()
             }
         };
@@ -92,6 +93,13 @@ impl Shell {
             None => self.send(peer, &Frame::Ping { nonce: INTRODUCTION }),
         }
         addressee
+    }
+
+    /// Asks `member` for its alias again, if this node keeps one. The ping shares the datagram of a heartbeat.
+    pub(super) fn refresh_alias_of(&mut self, member: NodeId) {
+        if self.aliases.of_members.contains_key(&member) {
+            self.send(member, &Frame::Ping { nonce: INTRODUCTION });
+        }
     }
 
     /// Handles the pong in which the node at `address` tells its `alias`.

@@ -141,13 +141,18 @@ impl Shell {
             self.detector.silent.insert(node, rounds);
             match rounds {
                 0 if self.detector.reported.remove(&node) => tracing::info!("{name} answers again"),
-                0 if measures && self.admission.has_clients => self.send(node, &ping),
+                0 if measures && self.admission.has_clients => self.send_heartbeat(node, &ping),
                 0 => {}
                 1 if skips_first => {}
-                1..=MISSED_PINGS => self.send(node, &ping),
+                1..=MISSED_PINGS => self.send_heartbeat(node, &ping),
                 _ => self.give_up_on(node, &name, suspects.contains(&node)),
             }
         }
+    }
+
+    fn send_heartbeat(&mut self, node: NodeId, ping: &Frame) {
+        self.send(node, ping);
+        self.refresh_alias_of(node);
     }
 
     fn give_up_on(&mut self, node: NodeId, name: &str, is_suspect: bool) {

@@ -44,6 +44,8 @@ const MAX_EARLY: usize = 256;
 pub(super) struct Repeats {
     interval: Duration,
     slack: Duration,
+    /// The longest time from the core's decision to send a message until its last copy leaves.
+    max_delay: Duration,
     links: BTreeMap<NodeId, Link>,
     /// Forwarded puts that the core has ignored, each with the end of its repetitions.
     early: Vec<(SocketAddr, Frame, Duration)>,
@@ -100,10 +102,18 @@ pub(super) enum Asker {
 impl Repeats {
     pub(super) fn new(lengths: &Lengths) -> Repeats {
         // A repetition is a delayed message. Reaping allows half of `reap-ms` for such delays.
-        let window = Duration::from_millis(lengths.request_timeout_ms.min(lengths.reap_ms / 2));
+        let max_delay = Duration::from_millis(lengths.reap_ms / 2);
+        let window = Duration::from_millis(lengths.request_timeout_ms).min(max_delay);
         let slack = MIN_SLACK.max(Duration::from_millis(lengths.request_timeout_ms) / SLACK_ONE_IN);
         let (links, early, answers) = Default::default();
-        Repeats { interval: MIN_SLACK.max(window / ATTEMPTS), slack, links, early, answers }
+        Repeats {
+            interval: MIN_SLACK.max(window / ATTEMPTS),
+            slack,
+            max_delay,
+            links,
+            early,
+            answers,
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -183,7 +193,7 @@ impl Repeats {
 impl Shell {
     /// Peers trust a restarted node before it has checked its disk, and the core ignores their puts
     /// until then. The forwarder's own repetitions may come too early, or not at all for a large put.
-    /// So the shell keeps these puts, and the pings with which a forwarder asks for the alias.
+    /// So the shell keeps the puts that name the node's id, and the pings that ask for its alias.
     pub(super) fn keep_early_forward(&mut self, from: SocketAddr, frame: &Frame) {
         if self.node.is_verifying()
             && (frame.forwards_a_put() || *frame == Frame::Ping { nonce: INTRODUCTION })
@@ -285,7 +295,10 @@ impl Shell {
     /// A put that has its quorum still awaits the other replicas, because it suspects the silent ones.
     fn is_awaited(&self, id: RequestId, peer: NodeId, sent: &Sent) -> bool {
         let is_put = matches!(sent.message(), Some(SameLayout::Replicate { .. }));
-        self.now.at < sent.first + self.repeats.interval * ATTEMPTS
+        // A put that waits for an alias is of use as long as the core waits for its answer.
+        let Repeats { interval, max_delay, .. } = self.repeats;
+        let window = if sent.addressee.is_some() { interval * ATTEMPTS } else { max_delay };
+        self.now.at < sent.first + window
             && !self.is_replaying()
             && (self.node.needs_answer(id, peer) || (is_put && self.node.is_answered(id)))
     }

@@ -3,6 +3,9 @@
 //! The library may send one put under several request ids, and may repeat each id. Each id is an
 //! *attempt*. The history checker learns the attempts from the datagrams that the clients send, and
 //! not from the library, which is the code under test.
+//!
+//! Two versions under the same id differ only in their dots. So without dotted version vectors, this
+//! check sees a second application only if it has another id.
 
 use dynamo_judge::long::Write;
 use dynamo_protocol::ids::RequestId;

@@ -10,10 +10,10 @@
 //! | `unique-dots` | a version appears on a disk, or in an answer | its dot has named another write before, or no client has sent the answer's version |
 //! | `no-false-concurrency` | an object has siblings | one covers another, or is there twice |
 //! | `no-false-concurrency` | a put of the library appears on a disk | the put has another version already (`attempts.rs`) |
-//! | `no-false-failure` | then, or when the library says "not applied" | both have happened |
+//! | `no-false-failure` | a put of the library appears on a disk, or is reported as not applied | the put is both stored and reported as not applied |
 //! | `no-resurrection` | a copy changes while overwritten writes are still on some disk | the merge of all copies contains an overwritten write that it did not contain before |
 //! | `converges` | all faults have ended | see `world/mending.rs` |
-//! | `no-false-failure` | then | a node does not answer a put or a get |
+//! | `no-false-failure` | the replicas have converged | a node does not answer a put or a get |
 //! | `read-your-writes`, `monotonic-reads`, `regular` | a get is answered | its result does not cover the session's own writes, its previous read, or the frontier at its beginning |
 
 use crate::base::queue::Time;

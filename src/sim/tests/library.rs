@@ -37,7 +37,7 @@ fn a_put_is_applied_at_most_once_whatever_the_clocks_show() {
     }
 }
 
-/// Such a node keeps its alias until it loses its disk.
+/// With durable writes, a node keeps its alias across a restart, and relies on its record of puts.
 #[test]
 fn a_node_with_durable_writes_applies_a_put_at_most_once() {
     let mut simulation = read("library.toml");

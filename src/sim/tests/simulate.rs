@@ -184,7 +184,7 @@ fn the_run_depends_on_the_seed() {
 fn outcomes_are_the_same_everywhere() {
     let outcome = run(&Setup::usual(), 1).unwrap();
     let found = (outcome.events, outcome.packets, outcome.requests, outcome.load_ns);
-    assert_eq!(found, (30_672, 10_172, 833, 30_000_000_000));
+    assert_eq!(found, (29_874, 9_909, 787, 30_000_000_000));
 }
 
 #[test]

@@ -17,6 +17,8 @@ pub(super) struct Contact {
     pub(super) reads_outlines: bool,
     /// Whether it has ever addressed a frame to a node. A client does so from its first put on.
     addresses_frames: bool,
+    /// Whether it has pinged this process before its first addressed frame.
+    is_newcomer: bool,
     pub(super) identity: Identity,
 }
 
@@ -33,6 +35,14 @@ impl Endpoint {
     /// Whether the process at `address` has ever addressed a frame to a node.
     pub(crate) fn is_addressed_from(&self, address: SocketAddr) -> bool {
         self.contacts.get(&address).is_some_and(|contact| contact.addresses_frames)
+    }
+
+    /// Whether the client at `address` may have sent a put to an earlier process of this node. Call it
+    /// for each ping: a client that has sent such a put addresses even its first ping to this process.
+    pub(crate) fn may_repeat_earlier_put(&mut self, address: SocketAddr) -> bool {
+        let contact = self.contact(address);
+        contact.is_newcomer |= !contact.addresses_frames;
+        !contact.is_newcomer
     }
 
     pub(super) fn contact(&mut self, address: SocketAddr) -> &mut Contact {

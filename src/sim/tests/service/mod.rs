@@ -1,6 +1,7 @@
 //! What clients notice of a lossy network and one faulty node. The clients are the library's own
 //! `Client`, in simulated time. `RUNS` sets the number of seeds, and `SEED` the first.
 
+mod forwards;
 mod story;
 
 use dynamo_client::{Client, Count, Key, Level, PutError, Read, Value};
@@ -14,9 +15,14 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Starts a cluster with N=3 and R=W=2, and waits until its nodes have met. A datagram takes 0.2 to
 /// 1.5 ms, so a later one can overtake it.
 fn started(seed: u64, nodes: u32) -> LibraryCluster {
+    started_with(seed, nodes, "")
+}
+
+/// Like [`started`], with further `keys` in `[cluster]`, each after a comma.
+fn started_with(seed: u64, nodes: u32, keys: &str) -> LibraryCluster {
     let setup = format!(
         "nodes = {nodes}
-        cluster = {{ n = 3, r = 2, w = 2 }}
+        cluster = {{ n = 3, r = 2, w = 2{keys} }}
         network.latency.uniform = {{ low = 0.2, high = 1.5 }}
         network.client.uniform = {{ low = 0.2, high = 1.5 }}"
     );

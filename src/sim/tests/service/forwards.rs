@@ -1,0 +1,37 @@
+//! A forwarded put needs the alias of its coordinator. That must not fail a put in a healthy cluster.
+
+use super::{SECOND, client_of_first_node, put, started, started_with};
+use dynamo_client::{Count, Key};
+use dynamo_sim::internal::NodeFault;
+
+/// Only neighbours hear of a restart, and with 16 partitions many pairs of 12 nodes share no key.
+#[test]
+fn a_forwarder_learns_the_new_alias_of_a_node_that_is_not_its_neighbour() {
+    let cluster = started_with(0, 12, ", partitions = 16");
+    let mut client = client_of_first_node().server_driven();
+    (0..200).for_each(|number| put(&mut client, number).unwrap());
+    for node in 1..cluster.nodes() {
+        cluster.replace_disk(node);
+        cluster.wait(5 * SECOND);
+    }
+    let mut client = client_of_first_node().server_driven();
+    (0..200).for_each(|number| put(&mut client, number).unwrap());
+}
+
+/// The stall is longer than the request timeout, and shorter than the wait for a forwarded put.
+#[test]
+fn a_forwarded_put_waits_for_the_alias_of_a_stalled_coordinator() {
+    let mut forwarded = 0;
+    for number in 0..20 {
+        let cluster = started(0, 4);
+        let mut client = client_of_first_node().server_driven();
+        // The owners answer this get, so the failure detector suspects them only after 1.25 s.
+        client.set_read_level(Count::All);
+        client.get(&Key::from(number.to_string().as_str())).unwrap();
+        (1..4).for_each(|node| cluster.set_fault(node, NodeFault::Stalls(SECOND * 11 / 10)));
+        client.set_write_level(Count::Number(1));
+        put(&mut client, number).unwrap();
+        forwarded += cluster.count("forwarded-puts");
+    }
+    assert!(forwarded > 0);
+}
