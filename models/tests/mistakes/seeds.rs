@@ -4,7 +4,7 @@
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-sim`. The variable `DYNAMO_MISTAKE` selects the mistake.
 
-use dynamo_sim::{Procedure, Refine, Seeds, Shard, Simulation};
+use dynamo_sim::{Procedure, Refine, Seeds, Setup, Shard, Simulation};
 use std::num::NonZeroUsize;
 use std::path::Path;
 use std::process::ExitCode;
@@ -12,8 +12,15 @@ use std::process::ExitCode;
 /// The number of seeds that are simulated for each setup.
 const SEEDS: u64 = 333;
 const SLOW_SEEDS: u64 = 10;
-/// Few runs keep several tombstones while no vote is open, which one mistake needs.
-const REAPING_SEEDS: u64 = 60;
+
+/// A setup in which many tombstones wait while a vote removes others. That is rare in `reaping.toml`.
+const BACKLOG: &str = r#"
+title = "a backlog of tombstones"
+nodes = 3
+cluster = { n = 3, r = 2, w = 2, reap = "on" }
+timers = { reap-ms = 1500 }
+load = { clients = 3, keys = 2000, duration-ms = 8000, think = { constant = 50 }, mix = { get = 0, update = 0, blind = 1, delete = 3 } }
+"#;
 
 fn main() -> ExitCode {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
@@ -22,17 +29,11 @@ fn main() -> ExitCode {
     let changes = moving.changes.as_mut().expect("it has changes");
     (changes.spares, changes.procedures) = (4, vec![Procedure::MoveFounder, Procedure::MoveAll]);
     let (quick, slow) = (["large.toml", "lossy.toml", "faults.toml"].map(read), [moving, read("many-keys.toml")]);
-    let reaping = read("reaping.toml");
+    let backlog: Setup = toml::from_str(BACKLOG).expect("it is a setup");
+    let reaping = [read("reaping.toml"), backlog.into()];
     let mut first_deviation = None;
     for seed in 0..SEEDS {
-        let mut simulations = Vec::from_iter(&quick);
-        if seed < SLOW_SEEDS {
-            simulations.extend(&slow);
-        }
-        if seed < REAPING_SEEDS {
-            simulations.push(&reaping);
-        }
-        for simulation in simulations {
+        for simulation in quick.iter().chain(slow.iter().chain(&reaping).filter(|_| seed < SLOW_SEEDS)) {
             let (setup, seeds) = (&simulation.setup, Seeds { seed, runs: 1, shard: Shard::WHOLE });
             let refine = if setup.cluster.reap { Refine::Sample } else { Refine::Off };
             let swept = simulation.sweep(seeds, refine, NonZeroUsize::MIN, &|_| true);
