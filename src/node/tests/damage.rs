@@ -63,7 +63,11 @@ fn one_start_repairs_a_mutated_log_and_keeps_the_damaged_bytes() {
         let batch = bytes.windows(4).rposition(|magic| magic == b"dlog").unwrap();
         match part {
             Some(part) => mutator.log(&mut bytes, part),
-            None => bytes[batch + 4 + mutator.below(100)] ^= 1,
+            None => {
+                // The checksums stay as they are, as after damage on a disk.
+                let length = 1 + bytes[batch..].iter().rposition(|byte| *byte != 0).unwrap();
+                bytes[batch + mutator.below(length)] ^= 1 << mutator.below(8);
+            }
         }
         fs::write(&path, &bytes).unwrap();
         config.reserve_mib = mutator.pick([0, u64::MAX]);
@@ -81,7 +85,8 @@ fn one_start_repairs_a_mutated_log_and_keeps_the_damaged_bytes() {
                     "{seed}"
                 );
             }
-            assert!(part != Some(LogPart::Object) || found.len() >= 2, "{seed}");
+            assert!(part == Some(LogPart::Entry) || found.len() >= 2, "{seed}");
+            assert!(part.is_some() || node.is_refilling(), "{seed}");
             if found.len() < 3 {
                 let kept = kept();
                 assert!(node.is_refilling() && kept.len() > 100, "{seed}");
@@ -114,7 +119,7 @@ fn a_wrong_versioning_condemns_no_object_of_a_store_that_has_lost_its_identity()
     let mut config = filled(folder.path());
     let log = config.data.join("store").join(LOG);
     let mut bytes = fs::read(&log).unwrap();
-    bytes[0] ^= 1;
+    bytes[0] ^= 0xff;
     fs::write(log, bytes).unwrap();
     config.cluster.versioning = Versioning::LastWriterWins;
     let node = start(&config, false).unwrap();

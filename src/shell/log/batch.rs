@@ -12,6 +12,8 @@
 //! follow the last entry of a batch.
 
 pub(super) const HEAD_BYTES: usize = 44;
+/// The checksum covers a batch from this offset on.
+pub(super) const CHECKED_FROM: usize = 12;
 const MAGIC: [u8; 4] = *b"dlog";
 pub(super) const ENTRY_BYTES: usize = 6;
 /// A special content length, which means that the entry removes its record.
@@ -74,12 +76,10 @@ impl<'a> Batch<'a> {
         if head[..4] != MAGIC || rest.len() < length {
             return None;
         }
-        if u32_at(head, 8) != crc32fast::hash(&bytes[12..HEAD_BYTES + length]) {
+        if checksum_of(head) != crc32fast::hash(&bytes[CHECKED_FROM..HEAD_BYTES + length]) {
             return None;
         }
-        let [life, number, durable, oldest] = [12, 20, 28, 36].map(|at| u64_at(head, at));
-        let commit = Commit { life: Generation(life), number, durable };
-        Some(Batch { commit, oldest, entries: &rest[..length] })
+        Some(Batch { commit: commit_of(head), oldest: u64_at(head, 36), entries: &rest[..length] })
     }
 
     /// Returns the next intact batch in `bytes`, and the number of damaged bytes before it.
@@ -110,6 +110,17 @@ pub(super) fn length_of(head: &[u8]) -> Option<usize> {
     (head.len() == HEAD_BYTES && head[..4] == MAGIC).then(|| HEAD_BYTES + u32_at(head, 4) as usize)
 }
 
+/// Returns the checksum that the header `head` states.
+pub(super) fn checksum_of(head: &[u8]) -> u32 {
+    u32_at(head, 8)
+}
+
+/// Returns the commit that the header `head` states.
+pub(super) fn commit_of(head: &[u8]) -> Commit {
+    let [life, number, durable] = [12, 20, 28].map(|at| u64_at(head, at));
+    Commit { life: Generation(life), number, durable }
+}
+
 /// Fills in the batch's header, including the checksum. The first `HEAD_BYTES` of `batch` must be
 /// reserved for the header.
 pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
@@ -118,7 +129,7 @@ pub(super) fn seal(batch: &mut [u8], commit: Commit, oldest: u64) {
     batch[4..8].copy_from_slice(&length.to_le_bytes());
     let numbers = [commit.life.0, commit.number, commit.durable, oldest].map(u64::to_le_bytes);
     batch[12..HEAD_BYTES].copy_from_slice(numbers.as_flattened());
-    let checksum = crc32fast::hash(&batch[12..]);
+    let checksum = crc32fast::hash(&batch[CHECKED_FROM..]);
     batch[8..12].copy_from_slice(&checksum.to_le_bytes());
 }
 
@@ -139,7 +150,7 @@ pub(super) fn is_padding(rest: &[u8]) -> bool {
 /// record.
 pub(super) type Entry<'a> = (usize, &'a [u8], Option<&'a [u8]>);
 
-/// Iterates over the entries of an undamaged batch.
+/// Iterates over the entries of a batch, as far as their lengths fit into `all`.
 pub(super) fn entries(all: &[u8]) -> impl Iterator<Item = Entry<'_>> {
     let mut at = 0;
     std::iter::from_fn(move || {

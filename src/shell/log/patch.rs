@@ -16,7 +16,7 @@ use std::ops::Range;
 pub(super) struct Gaps {
     pub(super) all: Vec<Gap>,
     pub(super) has_unreadable_page: bool,
-    /// The names of the unreadable records in batches with a right checksum, if they can be decoded.
+    /// The names of the unreadable records, if they can be decoded.
     pub(super) records: Vec<Option<RecordKey>>,
     /// Writes that remove these records, and the damaged bytes at the end of the log.
     pub(super) rewrites: Vec<Patch>,

@@ -5,8 +5,10 @@
 //!
 //! Any other missing batch was once on disk, and is called a *gap*. So is an unreadable record
 //! (`records.rs`), even an outdated one, because its name may be wrong. The store then lacks writes
-//! that the node has acknowledged, and the node must handle that. Undamaged batches after a gap are
-//! still used. Before the node appends to a log with a gap, it copies the log ([`Log::take_over`])
+//! that the node has acknowledged, and the node must handle that. Recovery keeps the undamaged batches
+//! after a gap, and the sound records of a damaged batch that was synced (`salvage.rs`).
+//!
+//! Before the node appends to a log with a gap, it copies the log ([`Log::take_over`])
 //! or patches it ([`Log::patch`]). Otherwise the old gap could hide a new one.
 
 use super::batch::{self, Batch, Commit, ENTRY_BYTES, Generation, HEAD_BYTES};
@@ -15,6 +17,7 @@ use super::files::{Files, read_file};
 use super::index::{Index, Name};
 use super::patch::{Gap, Gaps};
 use super::records::{Unread, decode_key, read_record};
+use super::salvage::{Damage, Salvaged};
 use super::{Failure, Log, Place, SINGLES};
 use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Versioning;
@@ -137,8 +140,19 @@ impl<F: Files> Log<F> {
     /// Indexes the batches of one file, and returns the offset at which the last one ends. Commits
     /// up to number `durable` are known to have been synced.
     fn load(&mut self, bytes: &[u8], durable: u64, survey: &mut Survey) -> u64 {
-        let (mut at, mut end) = (0, 0);
-        while let Some((skipped, batch)) = Batch::next(&bytes[at..], survey.life) {
+        let mut at = 0;
+        loop {
+            let intact = Batch::next(&bytes[at..], survey.life);
+            let damaged = match intact {
+                Some((skipped, _)) => &bytes[at..at + skipped],
+                None => &bytes[at..],
+            };
+            let salvaged = Salvaged::read(damaged, survey.last, survey.life, survey.oldest);
+            let (skipped, batch, damage) = match (&salvaged, intact) {
+                (Some(it), _) if it.batch().commit.number <= durable => (0, it.batch(), it.damage),
+                (_, Some((skipped, batch))) => (skipped, batch, Damage::None),
+                (_, None) => break,
+            };
             let before = survey.last.map(|last| last.number);
             if !survey.takes(&batch, skipped > 0, durable) {
                 break;
@@ -150,19 +164,30 @@ impl<F: Files> Log<F> {
                 self.gaps.all.push(Gap { file, bytes: at..at + skipped, before, next, oldest });
             }
             at += skipped;
-            self.apply(at, &batch, survey);
+            self.apply(at, &batch, damage, survey);
             at += batch.length();
-            end = at;
         }
-        end as u64
+        at as u64
     }
 
     /// Applies the readable entries of the batch at offset `begins` to the index, and notes the others.
-    fn apply(&mut self, begins: usize, batch: &Batch<'_>, survey: &mut Survey) {
+    fn apply(&mut self, begins: usize, batch: &Batch<'_>, damage: Damage, survey: &mut Survey) {
         let (mut end, mut damaged) = (0, Vec::new());
         for (at, name, content) in batch::entries(batch.entries) {
+            // An empty name shows that the lengths have led into zeros.
+            if damage == Damage::Unknown && name.is_empty() {
+                break;
+            }
             end = at + ENTRY_BYTES + name.len() + content.map_or(0, <[u8]>::len);
+            // A removal with a damaged name would remove another record.
+            if damage == Damage::Unknown && content.is_none() {
+                damaged.push(at..end);
+                continue;
+            }
+            let record = HEAD_BYTES + at + ENTRY_BYTES..HEAD_BYTES + end;
+            let is_hit = matches!(damage, Damage::Bit(byte) if record.contains(&byte));
             let read = match content {
+                Some(_) if is_hit => Err(Unread::Damaged),
                 Some(content) => read_record(name, content, self.versioning).map(drop),
                 None => decode_key(name).map(drop).ok_or(Unread::OtherVersion),
             };
@@ -181,7 +206,7 @@ impl<F: Files> Log<F> {
         }
         if !batch::is_padding(&batch.entries[end..]) {
             self.gaps.records.push(None);
-        } else if damaged.is_empty() {
+        } else if damaged.is_empty() && damage == Damage::None {
             return;
         }
         survey.has_gap = true;

@@ -1,6 +1,8 @@
 //! Tests a log with random operations on a simulated disk. The tests damage the files, and simulate
 //! power cuts that leave only some pages written.
 
+mod damaged_batches;
+
 use super::files::Files;
 use super::{Commit, Failure, Generation, Log};
 use dynamo_latency::stream;
