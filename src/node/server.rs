@@ -19,6 +19,7 @@ use dynamo_protocol::versions::Incarnation;
 use dynamo_shell::Shell;
 use dynamo_shell::counters::Counters;
 use dynamo_shell::driver::{Commit, Driver};
+use dynamo_shell::internal::last_batching_of_node;
 use dynamo_shell::node::{About, Now};
 use dynamo_shell::wire::codec::Datagram;
 use mio::{Events, Interest, Poll, Token, Waker};
@@ -368,13 +369,15 @@ impl Driver for Server {
     /// Also sends the other datagrams that are ready. Those for one receiver then share system calls.
     /// Members come first, because one of their datagrams carries the work of many clients.
     fn send(&mut self, first: Datagram) {
-        let mut ready = vec![first];
-        ready.extend(std::iter::from_fn(|| self.shell.next_datagram()));
-        ready.sort_by_cached_key(|Datagram { to, .. }| {
+        let mut ready = vec![(first, last_batching_of_node(&self.shell))];
+        while let Some(datagram) = self.shell.next_datagram() {
+            ready.push((datagram, last_batching_of_node(&self.shell)));
+        }
+        ready.sort_by_cached_key(|(Datagram { to, .. }, _)| {
             Reverse(self.shell.trusts(*to).then_some(*to))
         });
-        for datagram in ready {
-            self.socket.queue(datagram, &mut self.shell);
+        for (datagram, batching) in ready {
+            self.socket.queue(datagram, batching, &mut self.shell);
         }
         self.socket.flush(self.shell.counters_mut());
     }

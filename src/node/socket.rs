@@ -10,7 +10,7 @@ use dynamo_client::internal::BatchSocket;
 use dynamo_protocol::ids::NodeId;
 use dynamo_shell::Shell;
 use dynamo_shell::counters::Counters;
-use dynamo_shell::internal::Sources;
+use dynamo_shell::internal::{Batching, Sources};
 use dynamo_shell::wire::codec::Datagram;
 use mio::net::UdpSocket;
 use std::io::Result;
@@ -115,7 +115,7 @@ impl Socket {
     }
 
     /// Queues a datagram. It leaves with the next [`Socket::flush`] at the latest.
-    pub(super) fn queue(&mut self, datagram: Datagram, shell: &mut Shell) {
+    pub(super) fn queue(&mut self, datagram: Datagram, batching: Batching, shell: &mut Shell) {
         let Datagram { to, leg, bytes } = datagram;
         let latency = match self.faults.as_mut().filter(|_| shell.trusts(to)) {
             Some(faults) => faults.latency(leg, Instant::now()),
@@ -134,7 +134,7 @@ impl Socket {
             .wildcard
             .as_mut()
             .map(|Wildcard { own, sources }| sources.choose(to, shell).unwrap_or(*own));
-        self.batches.queue(to, source, &bytes, shell.counters_mut());
+        self.batches.queue(to, source, &bytes, batching, shell.counters_mut());
     }
 
     pub(super) fn flush(&mut self, counters: &mut Counters) {

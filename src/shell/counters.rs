@@ -15,7 +15,7 @@ const OF_A_NODE: &str = "\
     ignored-key-too-long ignored-not-a-replica ignored-not-started ignored-other-cluster ignored-other-view \
     ignored-stale ignored-stranger ignored-while-verifying imported incomplete-frames journal-failed kept-hints \
     layouts merged-hints messages-for-other-nodes messages-repeated old-disks pages-not-fetched pieces-repeated \
-    puts-for-other-nodes reaped received records refilled refused-busy refused-cut-off \
+    pieces-unbatched puts-for-other-nodes reaped received records refilled refused-busy refused-cut-off \
     refused-examination refused-future-session refused-spoofed refused-unexpected rehomed-hints released-hints \
     repaired scanned-pages send-failed sent siblings suspects transfers-given-up \
     transfers-not-repeated transfers-refused trusts unsendable withdrawn-changes";

@@ -6,6 +6,7 @@ pub use crate::node::hosts::{listen, resolve_host};
 pub use crate::round_trip::RoundTrip;
 pub use crate::sources::Sources;
 pub use crate::wire::alias::{PingFor, is_same_node};
+pub use crate::wire::batching::Batching;
 pub use crate::wire::cluster::Cluster;
 pub use crate::wire::inquiry::Horizons;
 pub use crate::wire::notice::Notice;
@@ -41,6 +42,16 @@ pub fn cluster(endpoint: &Endpoint) -> Option<LayoutHash> {
 /// Whether another cluster was the last to answer at `address`.
 pub fn is_foreign(endpoint: &Endpoint, address: SocketAddr) -> bool {
     endpoint.is_foreign(address)
+}
+
+/// How the datagram that [`Endpoint::next`] has last returned may be sent.
+pub fn last_batching(endpoint: &Endpoint) -> Batching {
+    endpoint.batching
+}
+
+/// How the datagram that [`crate::Shell::next_datagram`] has last returned may be sent.
+pub fn last_batching_of_node(shell: &crate::Shell) -> Batching {
+    shell.endpoint.batching
 }
 
 /// Like [`Endpoint::queue`], for a put that is already encoded.

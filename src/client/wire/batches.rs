@@ -3,14 +3,18 @@
 //! Linux cuts one buffer into datagrams of equal length (`UDP_SEGMENT`), and joins such datagrams
 //! for the receiver (`UDP_GRO`). The datagrams on the wire are the same as without batches. Other
 //! systems get one call for each datagram, and so does a batch that a device or a route refuses.
+//! The sender of a datagram says whether it may join a batch ([`Batching`]), and [`SWITCH`] turns
+//! outgoing batches off.
 //!
-//! The socket does not forbid IP fragmentation, as QUIC libraries do: a sealed datagram exceeds the
-//! MTU of 1,280 bytes that many tunnels have.
+//! A sealed datagram exceeds the MTU of 1,280 bytes that many tunnels have. Linux forbids routers to
+//! fragment it, but fragments it itself once it has learnt the MTU of the path. The socket keeps that
+//! default, whereas QUIC libraries turn all fragmentation off.
 
 use super::codec::MAX_DATAGRAM_BYTES;
 use super::seal::MAX_SEALED_BYTES;
 use super::socket::{Received, Socket, count_failure};
 use dynamo_shell::counters::Counters;
+use dynamo_shell::internal::Batching;
 use mio::net::UdpSocket;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
 use nix::sys::socket::{
@@ -24,6 +28,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::os::fd::AsRawFd as _;
 use std::time::Duration;
+
+/// If this environment variable has the value `off`, `0`, `false` or `no`, each datagram leaves alone.
+const SWITCH: &str = "DYNAMO_BATCHES";
 
 /// The most datagrams of one outgoing batch. Linux takes 64, and 65,507 bytes.
 const MAX_DATAGRAMS: usize = 48;
@@ -75,7 +82,9 @@ struct Outbox {
 impl BatchSocket {
     pub fn bind(address: SocketAddr) -> Result<BatchSocket> {
         let plain = Socket::bind(address)?;
-        let max_datagrams = if cuts_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
+        let switch = std::env::var(SWITCH).unwrap_or_default().to_lowercase();
+        let is_off = matches!(switch.as_str(), "off" | "0" | "false" | "no");
+        let max_datagrams = if !is_off && cuts_batches(&plain.udp) { MAX_DATAGRAMS } else { 1 };
         let outbox = Outbox { bytes: Vec::new(), count: 0, stride: 0, to: address, source: None };
         Ok(BatchSocket {
             plain,
@@ -164,10 +173,15 @@ impl BatchSocket {
         to: SocketAddr,
         source: Option<IpAddr>,
         datagram: &[u8],
+        batching: Batching,
         counters: &mut Counters,
     ) {
+        if batching == Batching::Paused && self.max_datagrams > 1 {
+            counters.count("pieces-unbatched");
+        }
         let (to, outbox) = (self.plain.destination(to), &self.outbox);
-        let fits = (outbox.to, outbox.source) == (to, source)
+        let fits = batching == Batching::Allowed
+            && (outbox.to, outbox.source) == (to, source)
             && outbox.count < self.max_datagrams
             && outbox.bytes.len() == outbox.count * outbox.stride
             && datagram.len() <= outbox.stride;
@@ -180,6 +194,9 @@ impl BatchSocket {
         }
         outbox.bytes.extend_from_slice(datagram);
         outbox.count += 1;
+        if batching != Batching::Allowed {
+            self.flush(counters);
+        }
     }
 
     /// Sends the outgoing batch. A datagram that the kernel refuses counts as lost in the network.
@@ -316,7 +333,7 @@ mod tests {
         let (to, counters) = (receiver.plain.udp.local_addr().unwrap(), &mut Counters::default());
         let all = Vec::from_iter(lengths.iter().zip(0..).map(|(length, byte)| vec![byte; *length]));
         for datagram in &all {
-            sender.queue(to, source, datagram, counters);
+            sender.queue(to, source, datagram, Batching::Allowed, counters);
         }
         sender.flush(counters);
         assert_eq!(counters.get("send-failed"), 0);
@@ -345,6 +362,18 @@ mod tests {
             let can_batch = sender.max_datagrams > 1;
             assert_eq!(carry(sender, &mut bind(address), None, &lengths).1, can_batch);
         }
+    }
+
+    #[test]
+    fn a_datagram_that_may_not_join_a_batch_leaves_alone() {
+        let (mut sender, receiver) = (bind("127.0.0.1:0"), bind("127.0.0.1:0"));
+        let (to, counters) = (receiver.plain.udp.local_addr().unwrap(), &mut Counters::default());
+        for alone in [Batching::Never, Batching::Paused] {
+            sender.queue(to, None, &[0; 20], Batching::Allowed, counters);
+            sender.queue(to, None, &[1; 10], alone, counters);
+            assert_eq!((sender.outbox.count, sender.outbox.stride), (0, 10));
+        }
+        assert_eq!(counters.get("pieces-unbatched"), u64::from(sender.max_datagrams > 1));
     }
 
     #[test]

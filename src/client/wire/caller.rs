@@ -369,7 +369,8 @@ impl Caller {
                 continue;
             };
             let (_, socket) = &mut self.sockets[place];
-            socket.queue(datagram.to, None, &datagram.bytes, &mut self.endpoint.counters);
+            let batching = internal::last_batching(&self.endpoint);
+            socket.queue(datagram.to, None, &datagram.bytes, batching, &mut self.endpoint.counters);
         }
         for (_, socket) in &mut self.sockets {
             socket.flush(&mut self.endpoint.counters);

@@ -9,6 +9,7 @@
 //! | `traffic` | the classes of such frames: requests, batches, repairs |
 //! | `uploads` | long puts: encoded once, and paused for admission after their first pieces |
 //! | `window` | congestion control |
+//! | `batching` | which datagrams may share a system call |
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
 //! | `notice` | a node's warnings to a client, beside a pong or a reply |
@@ -16,6 +17,7 @@
 //! | `inquiry` | requests inside a scan: pages without new keys, and parts of a comparison |
 
 pub(crate) mod alias;
+pub(crate) mod batching;
 pub(crate) mod cluster;
 pub mod codec;
 pub mod endpoint;

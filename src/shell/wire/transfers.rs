@@ -11,6 +11,7 @@
 
 pub use super::receiver::{MAX_AGE, MAX_OPEN};
 
+use super::batching::Batching;
 use super::codec::{Acknowledgement, Datagram, Packed, Refused};
 use super::receiver::Receiver;
 use super::traffic::Traffic;
@@ -124,6 +125,11 @@ impl<T: Moment> Transfers<T> {
 
     /// The next datagram to send now.
     pub fn next_piece(&mut self, now: T) -> Option<Datagram> {
+        self.next_with_batching(now).map(|(piece, _)| piece)
+    }
+
+    /// Like [`Transfers::next_piece`], and also says whether the piece may join a batch.
+    pub(super) fn next_with_batching(&mut self, now: T) -> Option<(Datagram, Batching)> {
         loop {
             let &(at, to) = self.turns.first()?;
             if at > now {
@@ -134,8 +140,8 @@ impl<T: Moment> Transfers<T> {
                 receiver.time_out(now);
                 receiver.next(now, tally)
             });
-            if let Some((leg, bytes)) = datagram.flatten() {
-                return Some(Datagram { to, leg, bytes });
+            if let Some((leg, bytes, batching)) = datagram.flatten() {
+                return Some((Datagram { to, leg, bytes }, batching));
             }
         }
     }

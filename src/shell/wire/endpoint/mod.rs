@@ -12,6 +12,7 @@ mod links;
 mod sharing;
 mod stamps;
 
+use super::batching::Batching;
 use super::codec::{
     self, Acknowledgement, Datagram, Frame, Header, OUTLINES, Packed, Refused, SHARES,
 };
@@ -106,6 +107,8 @@ pub struct Endpoint {
     /// Large puts that were paused after their first datagrams, until the node passes them to
     /// admission control. If `None`, this endpoint never pauses puts.
     pub(crate) uploads: Option<Vec<Upload>>,
+    /// How the datagram that [`Endpoint::next`] has last returned may be sent.
+    pub(crate) batching: Batching,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
     /// The number of the next frame, from which its id is made.
@@ -145,6 +148,7 @@ impl Endpoint {
             from_peers: Fragments::new(PEER_LIMITS),
             from_clients: Fragments::new(CLIENT_LIMITS),
             uploads: None,
+            batching: Batching::Never,
             to_peers: Transfers::new(rooms.peers),
             to_clients: Transfers::new(rooms.clients),
             next_message: first >> 3 | SHARES | OUTLINES,
@@ -375,6 +379,7 @@ impl Endpoint {
     /// Acknowledgements of datagrams do not wait for [`Endpoint::release`], because they do not
     /// depend on the commit.
     pub fn next(&mut self, now: Duration) -> Option<Datagram> {
+        self.batching = Batching::Never;
         loop {
             if let Some(sealed) = self.seal.as_mut().and_then(|seal| seal.next(now)) {
                 return Some(sealed);
@@ -390,8 +395,9 @@ impl Endpoint {
         if self.ready.is_empty() {
             self.acknowledge(now);
         }
-        let next = self.ready.pop_front().or_else(|| self.to_peers.next_piece(now));
-        let next = next.or_else(|| self.to_clients.next_piece(now));
+        let next = self.ready.pop_front().map(|whole| (whole, Batching::Never));
+        let next = next.or_else(|| self.to_peers.next_with_batching(now));
+        let next = next.or_else(|| self.to_clients.next_with_batching(now));
         match next {
             Some(_) => self.counters.count("sent"),
             None => {
@@ -400,7 +406,9 @@ impl Endpoint {
                 }
             }
         }
-        next
+        let (datagram, batching) = next?;
+        self.batching = batching;
+        Some(datagram)
     }
 
     /// Acknowledges the received parts of large frames, and drops frames that stay incomplete too
