@@ -38,6 +38,18 @@ impl Work {
         self.served_by.insert(client.node());
     }
 
+    /// Asserts that 40 puts in a row go to all `nodes`, and that none is forwarded. On a busy machine the
+    /// client rightly avoids a stalled owner for some seconds, so the puts may need several tries.
+    fn assert_served_by(&mut self, client: &mut Client, cluster: &Cluster, nodes: [usize; 4]) {
+        wait_until("all owners serve, and none forwards", || {
+            let before = forwarded(cluster, &nodes);
+            self.served_by.clear();
+            (0..40).for_each(|_| self.put(client));
+            self.served_by == nodes.map(|node| cluster.address(node)).into()
+                && forwarded(cluster, &nodes) == before
+        });
+    }
+
     fn assert_all_there(&self, client: &mut Client) {
         for (key, value) in &self.stored {
             let read = client.get(key);
@@ -80,13 +92,11 @@ fn a_client_that_knows_the_layout_asks_owners_and_follows_a_change() {
     // sends all its puts directly.
     let mut driven = cluster.client(0);
     (0..40).for_each(|_| work.put(&mut driven));
-    let before = forwarded(&cluster, &[0, 1, 2, 3]);
-    assert!(before > 0);
+    assert!(forwarded(&cluster, &[0, 1, 2, 3]) > 0);
     let mut client = Client::connect(&[cluster.address(0)]).unwrap().partition_aware();
     (0..40).for_each(|_| work.put(&mut client));
     assert_eq!((work.stored.len(), work.tried), (80, 80));
-    assert_eq!(forwarded(&cluster, &[0, 1, 2, 3]), before);
-    assert_eq!(work.served_by, (0..4).map(|node| cluster.address(node)).collect());
+    work.assert_served_by(&mut client, &cluster, [0, 1, 2, 3]);
 
     // One node joins and another leaves while the client works.
     let (started, fetched) = (Instant::now(), client.refreshes());
@@ -113,11 +123,7 @@ fn a_client_that_knows_the_layout_asks_owners_and_follows_a_change() {
     );
     assert!((1..=3 + polled).contains(&fetched), "once for each stage, and now and then");
 
-    let before = forwarded(&cluster, &[0, 2, 3, 4]);
-    work.served_by.clear();
-    (0..40).for_each(|_| work.put(&mut client));
-    assert_eq!(forwarded(&cluster, &[0, 2, 3, 4]), before);
-    assert_eq!(work.served_by, [0, 2, 3, 4].map(|node| cluster.address(node)).into());
+    work.assert_served_by(&mut client, &cluster, [0, 2, 3, 4]);
     work.assert_all_there(&mut client);
 
     // The client was created with the address of node 0 only. It must still work after node 0 is

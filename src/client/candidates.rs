@@ -21,10 +21,11 @@ impl Client {
         let Some(routing) = self.routing.as_ref().filter(|_| !is_local) else {
             return self.suspects_last(self.given_nodes());
         };
-        // The preferred node has answered most recently, so a put needs no ping.
-        let preferred = (!self.is_partition_aware).then_some(self.preferred);
-        let nodes =
-            routing.order_from(preferred, (key, is_put), &self.given_nodes(), system::now());
+        // The given nodes may be the near ones. The first has answered most recently, so a put needs
+        // no ping.
+        let given = self.given_nodes();
+        let preferred = if self.is_partition_aware { &[][..] } else { &given };
+        let nodes = routing.order_from(preferred, (key, is_put), &given, system::now());
         let mut nodes = self.suspects_last(nodes)?;
         // A member that this client cannot reach gets only pings.
         let is_known = |node| self.nodes.contains(&node) || self.heard.contains_key(&node);
@@ -55,7 +56,6 @@ impl Client {
         let (is_outdated, now) = (routing.is_outdated(), system::now());
         let draw = |count: usize| system::random() as usize % count.max(1);
         let Some(drawn) = routing.next_poll(&self.nodes, now, draw) else { return Ok(()) };
-        routing.polled(None, now);
         // Only a given node is sure to be of this cluster, and within reach.
         let first = if routing.view().is_none() { self.preferred } else { drawn };
         let others = self.heard.keys().copied().chain(self.given_nodes());
@@ -90,9 +90,15 @@ impl Client {
             return;
         }
         let Some(routing) = &mut self.routing else { return };
-        routing.polled(Some((node, status)), system::now());
-        if !self.is_partition_aware {
-            routing.distrust_loopback(node);
-        }
+        let takes_addresses = self.is_partition_aware || is_own_address(node, status);
+        routing.learn(node, status, takes_addresses, system::now());
     }
+}
+
+/// Returns whether `asked` is the address that the node with this `status` has in its cluster. If it is
+/// not, a tunnel or an address translation is in between. The addresses of the layout then belong to
+/// another network, and here they may lead to another cluster that was founded from the same files.
+fn is_own_address(asked: SocketAddr, status: &Status) -> bool {
+    // The layout would not do: it lacks a former member, and has the old address of a moved one.
+    status.members.as_ref().is_some_and(|members| members.me.address.parse() == Ok(asked))
 }

@@ -95,7 +95,7 @@ impl Client {
         self.caller.keep_to(cluster);
         self.aliases.clear();
         if let Some(routing) = &mut self.routing {
-            routing.forget(system::now());
+            routing.forget();
         }
     }
 }

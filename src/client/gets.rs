@@ -154,7 +154,7 @@ impl Client {
                 Event::Deadline if nodes.peek().is_none() => {
                     let silent = watches.iter().filter(|watch| gets.waits_for(watch.node));
                     silent.for_each(|watch| self.lost(watch.node));
-                    self.sessions[0].renew();
+                    self.sessions.of_gets().renew();
                     break;
                 }
                 Event::Deadline => self.turn_away(),
@@ -203,10 +203,8 @@ impl Client {
         }
     }
 
-    /// Builds a get request. All gets use the client's first session. They can share it because
-    /// nodes track only the puts of a session.
     fn get_request(&mut self, key: &Key, quorum: Option<Quorum>) -> Request {
-        self.last = self.sessions[0].next_id();
+        self.last = self.sessions.of_gets().next_id();
         Request { id: self.last, key: key.clone(), operation: Operation::Get, quorum }
     }
 }

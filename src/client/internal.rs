@@ -2,7 +2,7 @@
 
 pub use crate::book::{Addresses, Answers, Book, Identity, STRAGGLERS, ask, ask_until, unwanted};
 pub use crate::names::{Host, LOOK_UP_EVERY, Names, Unresolved, is_local, own_address};
-pub use crate::routing::Routing;
+pub use crate::routing::SharedTable;
 pub use crate::system::{SimulatedSystem, SimulationGuard, simulate};
 pub use crate::wire::batches::BatchSocket;
 pub use dynamo_shell::internal::Horizons;
@@ -38,14 +38,16 @@ pub fn set_cluster(client: &mut Client, cluster: Option<LayoutHash>) {
     if client.caller.cluster() != cluster
         && let Some(routing) = &mut client.routing
     {
-        routing.forget(system::now());
+        routing.forget();
     }
     client.caller.keep_to(cluster);
 }
 
-/// The client's layout, from which another client of the same cluster can start.
-pub fn routing(client: &mut Client) -> Option<&mut Routing> {
-    client.routing.as_mut()
+/// Makes the client use `table`, which must be that of its cluster, until it follows another cluster.
+pub fn share_table(client: &mut Client, table: &SharedTable) {
+    if let Some(routing) = &mut client.routing {
+        routing.share(table);
+    }
 }
 
 /// Like [`Bulk::connect`], but skips the nodes that are not of `cluster`.

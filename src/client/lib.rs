@@ -34,9 +34,11 @@ mod puts;
 mod recorder;
 mod routing;
 mod session;
+mod sessions;
 mod store;
 mod suspects;
 mod system;
+mod table;
 mod watch;
 #[doc(hidden)]
 pub mod wire;
@@ -54,8 +56,8 @@ pub use dynamo_protocol::versions::Context;
 pub use outcome::{ClientError, Doubt, PutError, Read};
 pub use puts::Put;
 pub use recorder::{Recorder, context_name, value_name};
-pub use routing::POLL_EVERY;
 pub use store::ClientStore;
+pub use table::POLL_EVERY;
 
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use dynamo_protocol::ids::{NodeId, RequestId};
@@ -63,6 +65,7 @@ use dynamo_protocol::membership::View;
 use dynamo_shell::internal::RoundTrip;
 use routing::Routing;
 use session::Session;
+use sessions::Sessions;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -117,16 +120,12 @@ pub struct Client {
     round_trip: Duration,
     /// The latency of requests.
     usual: RoundTrip,
-    /// Whether the client has compared its clock with a node's, to correct its session ids.
-    knows_clock: bool,
     is_sealed: bool,
     /// The state for routing requests to a key's owners; `None` if the client is server-driven.
     routing: Option<Routing>,
     /// Whether the user has asked for the order of the preference list, at the layout's addresses.
     is_partition_aware: bool,
-    /// The client's sessions; never empty. Each put in flight needs its own session. All gets use
-    /// the first session.
-    sessions: Vec<Session>,
+    sessions: Sessions,
     timeout: Duration,
     quorum: Option<Quorum>,
     levels: levels::Levels,
@@ -161,11 +160,10 @@ impl Client {
             suspects: SharedSuspects::of_process(),
             round_trip: Duration::ZERO,
             usual: RoundTrip::new(watch::PING_AFTER),
-            knows_clock: false,
             is_sealed: false,
-            routing: Some(Routing::new(system::now())),
+            routing: Some(Routing::default()),
             is_partition_aware: false,
-            sessions: vec![session],
+            sessions: Sessions::new(session),
             timeout: DEFAULT_TIMEOUT,
             quorum: None,
             levels: levels::Levels::default(),
@@ -213,7 +211,7 @@ impl Client {
     /// nodes that it was given.
     #[must_use]
     pub fn partition_aware(mut self) -> Client {
-        (self.routing, self.is_partition_aware) = (Some(Routing::new(system::now())), true);
+        (self.routing, self.is_partition_aware) = (Some(Routing::default()), true);
         self
     }
 
@@ -275,24 +273,16 @@ impl Client {
         };
         self.suspects.lock().heard(node, system::now());
         self.heard(node, system::now());
-        self.compare_clocks(clock_ms);
+        self.sessions.compare_clocks(node, clock_ms);
         self.heed_notices();
         Ok(Some(id))
-    }
-
-    /// Adjusts the client's time to a node's clock, `clock_ms`. Session ids contain their start
-    /// time, and nodes refuse ids that are too far from their own time. A put in flight keeps its
-    /// id.
-    fn compare_clocks(&mut self, clock_ms: u64) {
-        self.knows_clock = true;
-        self.sessions.iter_mut().for_each(|session| session.compare_clocks(clock_ms));
     }
 
     /// Makes this client's later requests get higher ids than `id`. A reader can then tell from the
     /// ids which of two siblings was written later. Does nothing if the timestamp within `id` is
     /// too far in the future, because nodes would refuse the new ids.
     pub fn continue_after(&mut self, id: RequestId) {
-        self.sessions[0].pass(id.client);
+        self.sessions.continue_after(id);
     }
 
     /// The id of the latest request. After a put, this id identifies the put's version in the

@@ -232,13 +232,10 @@ impl Client {
         self.current = share.node;
         self.poll_members(share.node)?;
         self.caller.address_puts(share.node, share.addressee);
-        while self.sessions.len() < puts.len() {
-            self.sessions.push(self.sessions[0].fork());
-        }
         let mut sent = Batch::with_capacity(share.places.len());
         for &place in &share.places {
             let Put { key, value, context, after } = puts[place];
-            self.last = self.sessions[place].id_of_put(after);
+            self.last = self.sessions.of_put(share.node, place).id_of_put(after);
             let (id, quorum) = (self.last, self.quorum(true));
             let request = || {
                 let operation = Operation::Put { context: context.clone(), value: value.clone() };
@@ -311,7 +308,7 @@ impl Client {
         let doubt = match answer {
             Answer::QuorumUnavailable { got, need } => Doubt::QuorumUnavailable { got, need },
             Answer::OtherSession { after } => {
-                self.sessions[session].renew_after(id.client, after);
+                self.sessions.of_put(self.current, session).renew_after(id.client, after);
                 Doubt::OtherSession
             }
             _ => Doubt::TimedOut,
@@ -321,7 +318,7 @@ impl Client {
 
     /// Handles a put whose outcome is unknown: the next put uses a new session and another node.
     fn doubt(&mut self, session: usize, doubt: Doubt) -> PutError {
-        self.sessions[session].renew();
+        self.sessions.of_put(self.current, session).renew();
         self.aliases.remove(&self.current);
         if let Some(routing) = &mut self.routing {
             routing.silent(self.current, crate::system::now());

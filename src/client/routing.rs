@@ -2,29 +2,19 @@
 //! then need no forwarding, so the client can choose a live coordinator. The coordinator of a get
 //! has one of the copies locally.
 //!
-//! As in the paper, the client asks a random node for the layout every [`POLL_EVERY`]. It usually
-//! learns of a change sooner, because every answer says which layout the node uses. A client with
-//! an old layout is slower but still correct, because any node can coordinate or forward any
-//! request.
-//!
-//! The layout only orders the nodes. Their addresses come from the address book of the polled node.
+//! A client with an old layout (`table.rs`) is slower but still correct, because any node can
+//! coordinate or forward any request.
 
 use crate::Candidates;
-use crate::book::Addresses;
+use crate::table::Table;
 use crate::wire::status::Status;
 use dynamo_protocol::ids::Key;
-use dynamo_protocol::membership::{Membership, Phase, View};
-use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
+use dynamo_protocol::membership::View;
+use dynamo_protocol::ring::PreferenceList;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-
-/// Interval between requests for the layout (§6.4).
-pub const POLL_EVERY: Duration = Duration::from_secs(10);
-
-/// The time before the client asks for the layout again, if its last request got no answer.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// After a node has failed to answer, the client tries it last for this period.
 const SILENT_FOR: Duration = Duration::from_secs(10);
@@ -32,105 +22,51 @@ const SILENT_FOR: Duration = Duration::from_secs(10);
 /// The number of further members that a client tries after the owners and the given nodes.
 const MAX_FALLBACKS: usize = 16;
 
+/// A routing table for the clients of one cluster. Clones refer to the same table.
+#[derive(Clone, Debug, Default)]
+pub struct SharedTable(Arc<Mutex<Table>>);
+
 /// The layout that a client knows, and the nodes that did not answer.
-#[derive(Clone, Debug)]
-pub struct Routing {
-    known: Option<Arc<Known>>,
-    addresses: Arc<Addresses>,
-    /// When to ask for the layout next.
-    due: Instant,
-    /// A node whose answer showed that it has a newer layout than this client. The client sends its
-    /// next request for the layout to this node.
-    ahead: Option<SocketAddr>,
+#[derive(Debug, Default)]
+pub(super) struct Routing {
+    table: SharedTable,
     /// Nodes that did not answer, each with a deadline. Until its deadline, the client tries such a
     /// node only after all other nodes.
     silent: BTreeMap<SocketAddr, Instant>,
-    has_polled: bool,
     refreshes: u64,
 }
 
-/// A membership, with the rings computed from it.
-#[derive(Debug)]
-struct Known {
-    membership: Arc<Membership>,
-    view: View,
-    /// The ring used to route get requests. During a layout change, this is the old or the new
-    /// ring, depending on the phase of the change.
-    gets: Ring,
-    /// The ring used to route put requests. During a layout change this is the new ring, because
-    /// the new owners will still store the key after the change. A put still needs a quorum in both
-    /// layouts.
-    puts: Ring,
-}
-
-impl Known {
-    /// The clients of a process share the rings, which are large and take long to build.
-    fn new(membership: Arc<Membership>) -> Arc<Known> {
-        static LATEST: Mutex<Weak<Known>> = Mutex::new(Weak::new());
-        let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = latest.upgrade().filter(|known| known.membership == membership) {
-            return known;
-        }
-        let view = membership.view();
-        let change = membership.change().filter(|_| view.phase != Phase::Settled);
-        let next: &Layout = change.map_or(membership.current(), |change| &change.layout);
-        let read = if view.phase == Phase::Reading { next } else { membership.current() };
-        let known =
-            Arc::new(Known { view, gets: Ring::new(read), puts: Ring::new(next), membership });
-        *latest = Arc::downgrade(&known);
-        known
-    }
-
-    fn list(&self, key: &Key, is_put: bool) -> PreferenceList<'_> {
-        if is_put { &self.puts } else { &self.gets }.preference_list(key)
-    }
-}
-
-/// The clients of a process share equal address books, which then stay in the processor's cache.
-fn shared(addresses: Addresses) -> Arc<Addresses> {
-    static LATEST: LazyLock<Mutex<Arc<Addresses>>> = LazyLock::new(Mutex::default);
-    let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
-    if **latest != addresses {
-        *latest = Arc::new(addresses);
-    }
-    latest.clone()
-}
-
 impl Routing {
-    /// Creates the routing state with no layout. The first poll for the layout is due at once.
-    pub fn new(now: Instant) -> Routing {
-        let (addresses, silent) = Default::default();
-        Routing {
-            known: None,
-            addresses,
-            due: now,
-            ahead: None,
-            silent,
-            has_polled: false,
-            refreshes: 0,
+    fn table(&self) -> MutexGuard<'_, Table> {
+        self.table.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Uses `table` from now on.
+    pub(super) fn share(&mut self, table: &SharedTable) {
+        if !Arc::ptr_eq(&self.table.0, &table.0) {
+            self.table = table.clone();
         }
     }
 
     /// Returns the nodes to ask for `key`: its owners, then `others`, then the rest of its preference
-    /// list. `preferred` is the first of the owners if it is one. Nodes that recently failed to answer
-    /// come last.
+    /// list. The owners that are among `preferred` come first, in that order. Nodes that recently failed
+    /// to answer come last.
     pub(super) fn order_from(
         &self,
-        preferred: Option<SocketAddr>,
+        preferred: &[SocketAddr],
         (key, is_put): (&Key, bool),
         others: &[SocketAddr],
         now: Instant,
     ) -> Candidates {
-        let list = self.known.as_ref().map(|known| known.list(key, is_put));
+        let table = self.table();
+        let list = table.list(key, is_put);
         let mut order = Candidates::with_capacity(others.len());
         for &owner in list.map_or(&[][..], PreferenceList::primaries) {
-            order.extend(self.addresses.of(owner));
+            order.extend(table.addresses.of(owner));
         }
-        if let Some(place) = order.iter().position(|owner| Some(*owner) == preferred) {
-            order[..=place].rotate_right(1);
-        }
+        order.sort_by_key(|owner| preferred.iter().take_while(|node| *node != owner).count());
         let fallbacks = list.into_iter().flat_map(|list| list.fallbacks().take(MAX_FALLBACKS));
-        let fallbacks = fallbacks.flat_map(|node| self.addresses.of(node));
+        let fallbacks = fallbacks.flat_map(|node| table.addresses.of(node));
         for node in others.iter().copied().chain(fallbacks) {
             if !order.contains(&node) {
                 order.push(node);
@@ -144,21 +80,14 @@ impl Routing {
 
     /// Whether the node at `address` owns `key`.
     pub(super) fn owns(&self, address: SocketAddr, key: &Key, is_put: bool) -> bool {
-        let owners = self.known.iter().flat_map(|known| known.list(key, is_put).primaries());
-        owners.flat_map(|owner| self.addresses.of(*owner)).any(|other| other == address)
+        let table = self.table();
+        let owners = table.list(key, is_put).map_or(&[][..], PreferenceList::primaries);
+        owners.iter().flat_map(|owner| table.addresses.of(*owner)).any(|other| other == address)
     }
 
-    /// Whether the client has never asked for the layout, or has seen that a node has a newer one.
+    /// Whether the layout was never asked for, or a node is known to have a newer one.
     pub(super) fn is_outdated(&self) -> bool {
-        !self.has_polled || self.ahead.is_some()
-    }
-
-    /// Forgets the loopback addresses, unless `polled` is a member's address. Through a tunnel or a
-    /// published port, they are those of another machine, and may lead to a local cluster here.
-    pub(super) fn distrust_loopback(&mut self, polled: SocketAddr) {
-        if self.addresses.all().all(|member| member != polled) {
-            self.addresses = Arc::new(self.addresses.without_loopback());
-        }
+        self.table().is_outdated()
     }
 
     pub(super) fn is_silent(&self, node: SocketAddr, now: Instant) -> bool {
@@ -166,68 +95,59 @@ impl Routing {
     }
 
     /// Records that `node` has not answered in time.
-    pub fn silent(&mut self, node: SocketAddr, now: Instant) {
+    pub(super) fn silent(&mut self, node: SocketAddr, now: Instant) {
         self.silent.insert(node, now + SILENT_FOR);
     }
 
     /// Records that `node` has answered.
-    pub fn heard(&mut self, node: SocketAddr) {
+    pub(super) fn heard(&mut self, node: SocketAddr) {
         self.silent.remove(&node);
     }
 
     /// Handles the `view` (the layouts in use) that `node` reported in an answer.
-    ///
-    /// If that view is the next phase of a layout change that the client knows, the client computes
-    /// the layout itself. For any other newer view, the client immediately asks `node` for the
-    /// layout, because other nodes may not have it yet.
-    pub fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
-        let Some(known) = &self.known else { return };
-        if view != known.view && !view.is_before(&known.view) && self.ahead.is_none() {
-            tracing::debug!("{node} acts on {view}, this client on {}", known.view);
-            match known.membership.advance() {
-                next if next.view() == view => self.known = Some(Known::new(Arc::new(next))),
-                _ => (self.ahead, self.due) = (Some(node), now),
-            }
-        }
+    pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
+        self.table().compare(node, view, now);
     }
 
     /// Returns the node to ask for the layout, or `None` if it is not yet time to ask. `draw(n)`
     /// must return a random number below `n`.
-    pub fn next_poll(
+    pub(super) fn next_poll(
         &mut self,
         others: &[SocketAddr],
         now: Instant,
         draw: impl FnOnce(usize) -> usize,
     ) -> Option<SocketAddr> {
-        if now < self.due {
+        let mut table = self.table();
+        if !table.is_poll_due(now) {
             return None;
         }
-        if let Some(ahead) = self.ahead.take() {
+        table.polls(now);
+        if let Some(ahead) = table.ahead.take() {
             return Some(ahead);
         }
-        let all = BTreeSet::from_iter(self.addresses.all().chain(others.iter().copied()));
+        let all = BTreeSet::from_iter(table.addresses.all().chain(others.iter().copied()));
         let (silent, heard): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|node| self.is_silent(*node, now));
         let nodes = if heard.is_empty() { silent } else { heard };
         nodes.get(draw(nodes.len())).copied()
     }
 
-    /// Handles the result of polling for the layout: the node that has answered, and its status.
-    pub fn polled(&mut self, answer: Option<(SocketAddr, &Status)>, now: Instant) {
-        (self.due, self.has_polled) = (now + RETRY_AFTER, true);
-        let Some((node, status)) = answer else { return };
-        let Some(membership) = status.members.as_ref().map(|it| &it.membership) else { return };
-        self.due = now + POLL_EVERY;
-        self.refreshes += 1;
-        if self.known.as_ref().is_none_or(|known| !membership.view().is_before(&known.view)) {
-            self.known = Some(Known::new(membership.clone()));
-            self.addresses = shared(Addresses::told_by(node, status));
-        }
+    /// Takes the layout from the `status` of the node at `asked`. Takes the members' addresses only if
+    /// `takes_addresses` is true.
+    pub(super) fn learn(
+        &mut self,
+        asked: SocketAddr,
+        status: &Status,
+        takes_addresses: bool,
+        now: Instant,
+    ) {
+        self.refreshes += u64::from(status.members.is_some());
+        self.table().learn(asked, status, takes_addresses, now);
     }
 
     /// Forgets the layout, because the client follows another cluster.
-    pub(super) fn forget(&mut self, now: Instant) {
-        *self = Routing { refreshes: self.refreshes, ..Routing::new(now) };
+    pub(super) fn forget(&mut self) {
+        *self = Routing { refreshes: self.refreshes, ..Routing::default() };
     }
 
     pub(super) fn refreshes(&self) -> u64 {
@@ -235,20 +155,22 @@ impl Routing {
     }
 
     /// The layouts that the client routes by.
-    pub fn view(&self) -> Option<View> {
-        self.known.as_ref().map(|known| known.view)
+    pub(super) fn view(&self) -> Option<View> {
+        self.table().view()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::table::{POLL_EVERY, RETRY_AFTER};
     use crate::wire::status::Members;
     use dynamo_protocol::ids::NodeId;
-    use dynamo_protocol::ring::{Member, Strategy};
+    use dynamo_protocol::membership::Membership;
+    use dynamo_protocol::ring::{Layout, Member, Ring, Strategy};
 
     fn at(id: u64) -> SocketAddr {
-        ([127, 0, 0, 1], 100 + id as u16).into()
+        ([10, 2, 0, 1], 100 + id as u16).into()
     }
 
     fn layout(ids: &[u64]) -> Layout {
@@ -273,11 +195,10 @@ mod tests {
         keys.into_iter().find(|key| list(old, key)[0] != list(new, key)[0]).unwrap()
     }
 
-    fn poll(routing: &mut Routing, membership: &Membership, now: Instant) {
-        let me = membership.current().members()[0].clone();
-        let asked = at(me.id.0);
+    /// Returns the status of the node `id`, which need not be a member.
+    fn status(id: u64, membership: &Membership) -> Status {
         let members = Members {
-            me,
+            me: layout(&[id]).members()[0].clone(),
             membership: Arc::new(membership.clone()),
             staged: Vec::new(),
             awaited: BTreeSet::new(),
@@ -286,12 +207,16 @@ mod tests {
             merged: None,
             hints: BTreeMap::new(),
         };
-        let status = Status { members: Some(Box::new(members)), ..Status::default() };
-        routing.polled(Some((asked, &status)), now);
+        Status { members: Some(Box::new(members)), ..Status::default() }
+    }
+
+    fn poll(routing: &mut Routing, membership: &Membership, now: Instant) {
+        let id = membership.current().members()[0].id.0;
+        routing.learn(at(id), &status(id, membership), true, now);
     }
 
     fn routing(membership: &Membership, now: Instant) -> Routing {
-        let mut routing = Routing::new(now);
+        let mut routing = Routing::default();
         poll(&mut routing, membership, now);
         routing
     }
@@ -305,7 +230,7 @@ mod tests {
         let given = [expected[0], other];
         expected.insert(1, other);
         let order =
-            |routing: &Routing, now| routing.order_from(None, (&key, true), &given, now).into_vec();
+            |routing: &Routing, now| routing.order_from(&[], (&key, true), &given, now).into_vec();
         assert_eq!(order(&routing, now), expected);
         routing.silent(expected[0], now);
         let without: Vec<SocketAddr> = [&expected[1..], &expected[..1]].concat();
@@ -316,15 +241,43 @@ mod tests {
     }
 
     #[test]
+    fn a_client_routes_by_the_layout_that_another_has_put_into_their_table() {
+        let (now, key, table) = (Instant::now(), Key::from("k"), SharedTable::default());
+        let [mut busy, mut idle] = [(); 2].map(|()| Routing::default());
+        busy.share(&table);
+        idle.share(&table);
+        poll(&mut idle, &Membership::founding(layout(&[0, 1, 2]), &()), now);
+        let new = layout(&[4, 5, 6]);
+        poll(&mut busy, &Membership::founding(new.clone(), &()), now);
+        assert_eq!(idle.order_from(&[], (&key, false), &[], now)[..], list(&new, &key));
+        busy.forget();
+        assert!(busy.view().is_none() && idle.view().is_some());
+    }
+
+    #[test]
+    fn a_client_takes_the_addresses_of_the_layout_only_from_a_node_at_its_own_address() {
+        let (founding, key) = (layout(&[0, 1, 2]), Key::from("k"));
+        let membership = Membership::founding(founding.clone(), &());
+        let learnt = |asked: SocketAddr, id: u64| {
+            let mut client = crate::Client::connect(&[([127, 0, 0, 1], 1).into()]).unwrap();
+            client.learn_layout(asked, &status(id, &membership));
+            client.routing.unwrap().order_from(&[], (&key, true), &[], Instant::now()).into_vec()
+        };
+        assert_eq!(learnt(at(0), 0), list(&founding, &key));
+        assert_eq!(learnt(at(7), 7), list(&founding, &key), "a former member is no tunnel");
+        assert_eq!(learnt(([10, 9, 0, 2], 100).into(), 0), [], "a public address");
+        assert_eq!(learnt(at(1), 0), [], "a tunnel at the address of another member");
+    }
+
+    #[test]
     fn without_a_layout_the_given_nodes_are_asked() {
         let now = Instant::now();
-        let mut routing = Routing::new(now);
+        let mut routing = Routing::default();
         assert_eq!(
-            routing.order_from(None, (&Key::from("k"), false), &[at(2), at(1)], now)[..],
+            routing.order_from(&[], (&Key::from("k"), false), &[at(2), at(1)], now)[..],
             [at(2), at(1)]
         );
         assert_eq!(routing.next_poll(&[at(2)], now, |_| 0), Some(at(2)));
-        routing.polled(None, now);
         assert_eq!(routing.next_poll(&[at(2)], now, |_| 0), None, "not with every request");
         assert!(routing.next_poll(&[at(2)], now + RETRY_AFTER, |_| 0).is_some());
     }
@@ -334,7 +287,7 @@ mod tests {
         let (now, old, new) = (Instant::now(), layout(&[0, 1, 2]), layout(&[0, 1, 2, 3]));
         let key = moved(&old, &new);
         let first =
-            |m: &Membership, is_put| routing(m, now).order_from(None, (&key, is_put), &[], now)[0];
+            |m: &Membership, is_put| routing(m, now).order_from(&[], (&key, is_put), &[], now)[0];
         let (of_old, of_new) = (list(&old, &key)[0], list(&new, &key)[0]);
         let mut membership = Membership::founding(old, &()).propose(new);
         for (stage, get, put) in [

@@ -97,11 +97,16 @@ impl Session {
         self.id = RequestId { client, sequence: 0 };
     }
 
-    /// Compares this client's clock with a node's. If they differ by more than
-    /// [`MAX_DIFFERENCE_MS`] plus `SPREAD_MS`, starts a new session based on the node's clock. A
-    /// node refuses a session that seems to begin too early or too late.
+    /// Returns whether this session's clock differs from a node's by at most [`MAX_DIFFERENCE_MS`]
+    /// plus `SPREAD_MS`.
+    pub(super) fn fits(&self, clock_ms: u64) -> bool {
+        self.now_ms().abs_diff(clock_ms) <= MAX_DIFFERENCE_MS + SPREAD_MS
+    }
+
+    /// Starts a new session based on a node's clock, unless this one fits that clock. A node refuses a
+    /// session that seems to begin too early or too late.
     pub(super) fn compare_clocks(&mut self, clock_ms: u64) {
-        if self.now_ms().abs_diff(clock_ms) > MAX_DIFFERENCE_MS + SPREAD_MS {
+        if !self.fits(clock_ms) {
             self.begin_after(clock_ms);
         }
     }

@@ -3,9 +3,9 @@
 use crate::Settings;
 use anyhow::Result;
 use dynamo_client::Client;
-use dynamo_client::internal::{self, Answers, Book, Host, LOOK_UP_EVERY, Names, Routing, ask};
+use dynamo_client::internal::{self, Answers, Book, Host, LOOK_UP_EVERY, Names, SharedTable, ask};
 use dynamo_client::wire::caller::{Caller, PING_TIMEOUT};
-use dynamo_protocol::membership::{LayoutHash, View};
+use dynamo_protocol::membership::LayoutHash;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::thread;
@@ -14,8 +14,8 @@ use std::time::Duration;
 pub(crate) struct Lookups {
     book: RwLock<Book>,
     names: Names,
-    /// The latest layout that a connection has fetched, with its cluster.
-    layout: Mutex<Option<(LayoutHash, Routing)>>,
+    /// The routing table of all connections, with its cluster.
+    table: Mutex<Option<(LayoutHash, SharedTable)>>,
 }
 
 impl Lookups {
@@ -36,7 +36,7 @@ impl Lookups {
             return Ok(Arc::new(Lookups {
                 book: RwLock::new(book),
                 names,
-                layout: Mutex::default(),
+                table: Mutex::default(),
             }));
         };
         let mut caller = caller.sealed(settings.secrets.as_ref());
@@ -52,8 +52,7 @@ impl Lookups {
             answers = survey(&mut book);
         }
         book.check(&answers)?;
-        let lookups =
-            Arc::new(Lookups { book: RwLock::new(book), names, layout: Mutex::default() });
+        let lookups = Arc::new(Lookups { book: RwLock::new(book), names, table: Mutex::default() });
         let (weak, mut warned) = (Arc::downgrade(&lookups), lookups.names.warnings());
         warned.iter().for_each(|line| log(line));
         thread::Builder::new().spawn(move || {
@@ -79,21 +78,13 @@ impl Lookups {
         self.book.write().unwrap_or_else(PoisonError::into_inner).meet(cluster);
     }
 
-    /// Gives a new connection the latest layout, so that it need not fetch one, or takes that of
-    /// `client`. `shared` is the layout that the client had at the last call.
-    pub(crate) fn share_layout(&self, client: &mut Client, shared: &mut Option<View>) {
+    /// Gives `client` the routing table of its cluster, which all connections share.
+    pub(crate) fn share_table(&self, client: &mut Client) {
         let Some(cluster) = internal::cluster(client) else { return };
-        let Some(routing) = internal::routing(client) else { return };
-        if routing.view().is_some() && routing.view() == *shared {
-            return;
-        }
-        let mut latest = self.layout.lock().unwrap_or_else(PoisonError::into_inner);
-        match &*latest {
-            _ if routing.view().is_some() => *latest = Some((cluster, routing.clone())),
-            Some((its_cluster, its)) if *its_cluster == cluster => *routing = its.clone(),
-            _ => {}
-        }
-        *shared = routing.view();
+        let mut latest = self.table.lock().unwrap_or_else(PoisonError::into_inner);
+        latest.take_if(|(its_cluster, _)| *its_cluster != cluster);
+        let (_, table) = latest.get_or_insert_with(|| (cluster, SharedTable::default()));
+        internal::share_table(client, table);
     }
 
     /// Also asks the known members, if only other clusters answer.

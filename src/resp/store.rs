@@ -23,7 +23,7 @@ use crate::wire::{Outcome, Reply};
 use crate::writes::{Writes, Writing};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use dynamo_client::{Client, ClientError, Context, Key, Put, PutError, Read, Value, internal};
-use dynamo_protocol::membership::{LayoutHash, View};
+use dynamo_protocol::membership::LayoutHash;
 use dynamo_protocol::message::Refusal;
 use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
@@ -91,8 +91,6 @@ pub(crate) struct Store<'a> {
     nodes: Vec<SocketAddr>,
     /// The cluster that the contexts are from.
     cluster: Option<LayoutHash>,
-    /// The layout that this connection has last shared with the others.
-    shared_view: Option<View>,
     line: Line,
     writes: &'a Writes,
     pub(crate) width: Width,
@@ -125,7 +123,6 @@ impl Store<'_> {
             connection,
             nodes: settings.nodes.clone(),
             cluster: None,
-            shared_view: None,
             line,
             writes: &gateway.writes,
             width: Width::default(),
@@ -149,7 +146,7 @@ impl Store<'_> {
         }
         self.cluster = book.cluster();
         internal::set_cluster(&mut self.client, self.cluster);
-        self.lookups.share_layout(&mut self.client, &mut self.shared_view);
+        self.lookups.share_table(&mut self.client);
         if book.is_foreign(met) {
             self.forget_contexts();
         }

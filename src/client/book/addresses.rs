@@ -44,14 +44,6 @@ impl Addresses {
         self.members.values().flatten().copied()
     }
 
-    pub(crate) fn without_loopback(&self) -> Addresses {
-        let mut members = self.members.clone();
-        for addresses in members.values_mut() {
-            addresses.retain(|address| !address.ip().is_loopback());
-        }
-        Addresses { members, moved: self.moved.clone() }
-    }
-
     /// Takes the corrections of another node, and returns whether any is new. A member moves only
     /// once, so that a caller does not retry forever if nodes disagree about its address.
     pub(crate) fn correct(&mut self, other: &Addresses) -> bool {

@@ -35,7 +35,8 @@ impl Shell {
     /// Queues the notices for a client. Call it just before a pong or a reply.
     pub(super) fn notify(&mut self, client: SocketAddr) {
         let forgotten = self.lately_forgotten().map(Notice::Forgotten);
-        let stalls = (self.now.at < self.warns_until).then_some(Notice::Stalls);
+        let is_avoided = self.now.at < self.warns_until || self.is_in_minority();
+        let stalls = is_avoided.then_some(Notice::Stalls);
         let alias = self.alias_to_announce(client).map(Notice::Alias);
         for notice in [forgotten, stalls, alias].into_iter().flatten() {
             if !self.trusts(client) && !self.is_replaying() {

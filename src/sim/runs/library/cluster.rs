@@ -95,6 +95,11 @@ impl LibraryCluster {
         }
     }
 
+    /// Sets the clock of `node` ahead by `seconds`, or back if they are negative.
+    pub fn shift_clock(&self, node: u32, seconds: i64) {
+        self.0.world().hosts[node as usize].skew += seconds * 1_000_000;
+    }
+
     /// Restarts `node` on an empty disk.
     pub fn replace_disk(&self, node: u32) {
         let mut world = self.0.world();

@@ -2,6 +2,7 @@
 //! `Client`, in simulated time. `RUNS` sets the number of seeds, and `SEED` the first.
 
 mod forwards;
+mod routing;
 mod story;
 
 use dynamo_client::{Client, Count, Key, Level, PutError, Read, Value};
@@ -93,6 +94,21 @@ fn a_put_goes_to_an_owner_although_the_first_pings_to_both_healthy_owners_are_lo
     client.put(&key, Value::from("v"), None).unwrap();
     assert_eq!(cluster.count("forwarded-puts"), 0);
     assert!(cluster.now() < began + SECOND / 10, "{:?}", cluster.now() - began);
+}
+
+/// The client hears the node all the time, so it sends no ping before the last put.
+#[test]
+fn the_answer_to_a_get_tells_the_alias_of_a_new_disk() {
+    let cluster = started(0, 3);
+    let mut client = client_of_first_node().server_driven();
+    put(&mut client, 0).unwrap();
+    cluster.replace_disk(0);
+    let end = cluster.now() + SECOND;
+    while cluster.now() < end {
+        // The node refuses the first gets, while it checks its disk.
+        _ = client.get(&Key::from("0"));
+    }
+    put(&mut client, 1).unwrap();
 }
 
 #[test]

@@ -1,0 +1,140 @@
+//! The layout that a client knows, and when to ask for it again.
+//!
+//! As in the paper, the client asks a random node for the layout every [`POLL_EVERY`]. It usually
+//! learns of a change sooner, because every answer says which layout the node uses.
+//!
+//! The layout only orders the nodes. Their addresses come from the address book of the polled node.
+
+use crate::book::Addresses;
+use crate::wire::status::Status;
+use dynamo_protocol::ids::Key;
+use dynamo_protocol::membership::{Membership, Phase, View};
+use dynamo_protocol::ring::{Layout, PreferenceList, Ring};
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError, Weak};
+use std::time::{Duration, Instant};
+
+/// Interval between requests for the layout (§6.4).
+pub const POLL_EVERY: Duration = Duration::from_secs(10);
+
+/// The time before the client asks for the layout again, if its last request got no answer.
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The layout of one cluster, with the addresses of its members. Several clients can share it.
+#[derive(Debug, Default)]
+pub(super) struct Table {
+    known: Option<Arc<Known>>,
+    pub(super) addresses: Arc<Addresses>,
+    /// When to ask for the layout next; `None` before the first request for it.
+    due: Option<Instant>,
+    /// A node whose answer showed that it has a newer layout than this table. It gets the next request
+    /// for the layout.
+    pub(super) ahead: Option<SocketAddr>,
+}
+
+/// A membership, with the rings computed from it.
+#[derive(Debug)]
+struct Known {
+    membership: Arc<Membership>,
+    view: View,
+    /// The ring used to route get requests. During a layout change, this is the old or the new
+    /// ring, depending on the phase of the change.
+    gets: Ring,
+    /// The ring used to route put requests. During a layout change this is the new ring, because
+    /// the new owners will still store the key after the change. A put still needs a quorum in both
+    /// layouts.
+    puts: Ring,
+}
+
+impl Known {
+    /// The clients of a process share the rings, which are large and take long to build.
+    fn new(membership: Arc<Membership>) -> Arc<Known> {
+        static LATEST: Mutex<Weak<Known>> = Mutex::new(Weak::new());
+        let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(known) = latest.upgrade().filter(|known| known.membership == membership) {
+            return known;
+        }
+        let view = membership.view();
+        let change = membership.change().filter(|_| view.phase != Phase::Settled);
+        let next: &Layout = change.map_or(membership.current(), |change| &change.layout);
+        let read = if view.phase == Phase::Reading { next } else { membership.current() };
+        let known =
+            Arc::new(Known { view, gets: Ring::new(read), puts: Ring::new(next), membership });
+        *latest = Arc::downgrade(&known);
+        known
+    }
+
+    fn list(&self, key: &Key, is_put: bool) -> PreferenceList<'_> {
+        if is_put { &self.puts } else { &self.gets }.preference_list(key)
+    }
+}
+
+/// The clients of a process share equal address books, which then stay in the processor's cache.
+fn shared(addresses: Addresses) -> Arc<Addresses> {
+    static LATEST: LazyLock<Mutex<Arc<Addresses>>> = LazyLock::new(Mutex::default);
+    let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
+    if **latest != addresses {
+        *latest = Arc::new(addresses);
+    }
+    latest.clone()
+}
+
+impl Table {
+    /// Returns the preference list of `key`, if the layout is known.
+    pub(super) fn list(&self, key: &Key, is_put: bool) -> Option<PreferenceList<'_>> {
+        self.known.as_ref().map(|known| known.list(key, is_put))
+    }
+
+    pub(super) fn view(&self) -> Option<View> {
+        self.known.as_ref().map(|known| known.view)
+    }
+
+    /// Whether no client has asked for the layout yet, or a node is known to have a newer one.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.due.is_none() || self.ahead.is_some()
+    }
+
+    pub(super) fn is_poll_due(&self, now: Instant) -> bool {
+        self.due.is_none_or(|due| now >= due)
+    }
+
+    /// Records that a request for the layout leaves now.
+    pub(super) fn polls(&mut self, now: Instant) {
+        self.due = Some(now + RETRY_AFTER);
+    }
+
+    /// Handles the `view` (the layouts in use) that `node` reported in an answer.
+    ///
+    /// If that view is the next phase of a layout change that the client knows, the client computes
+    /// the layout itself. For any other newer view, the client immediately asks `node` for the
+    /// layout, because other nodes may not have it yet.
+    pub(super) fn compare(&mut self, node: SocketAddr, view: View, now: Instant) {
+        let Some(known) = &self.known else { return };
+        if view != known.view && !view.is_before(&known.view) && self.ahead.is_none() {
+            tracing::debug!("{node} acts on {view}, this client on {}", known.view);
+            match known.membership.advance() {
+                next if next.view() == view => self.known = Some(Known::new(Arc::new(next))),
+                _ => (self.ahead, self.due) = (Some(node), Some(now)),
+            }
+        }
+    }
+
+    /// Takes the layout from the `status` of the node at `asked`, unless it is older than the known one.
+    /// Takes the members' addresses only if `takes_addresses` is true.
+    pub(super) fn learn(
+        &mut self,
+        asked: SocketAddr,
+        status: &Status,
+        takes_addresses: bool,
+        now: Instant,
+    ) {
+        let Some(membership) = status.members.as_ref().map(|it| &it.membership) else { return };
+        self.due = Some(now + POLL_EVERY);
+        if self.view().is_none_or(|view| !membership.view().is_before(&view)) {
+            self.known = Some(Known::new(membership.clone()));
+            if takes_addresses {
+                self.addresses = shared(Addresses::told_by(asked, status));
+            }
+        }
+    }
+}

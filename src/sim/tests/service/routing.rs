@@ -1,0 +1,56 @@
+//! Tests which nodes a client asks when the nodes differ: in distance, in reach or in their clocks.
+
+use super::{SECOND, client, client_of_first_node, put, seeds, started};
+use dynamo_client::{Client, Count, Key, Read, Value};
+use dynamo_sim::internal::{LibraryCluster, NodeFault};
+
+fn key(number: usize) -> Key {
+    Key::from(number.to_string().as_str())
+}
+
+/// With three of five nodes, each key has an owner among the given nodes.
+#[test]
+fn a_client_asks_the_owners_that_it_was_given() {
+    let _cluster = started(0, 5);
+    let given = [0, 2, 3].map(LibraryCluster::address);
+    let mut client = Client::connect(&given).unwrap();
+    for number in 0..100 {
+        client.get(&key(number)).unwrap();
+        assert!(given.contains(&client.node()), "key {number}");
+    }
+}
+
+#[test]
+fn a_client_that_only_reads_avoids_a_node_that_is_cut_off() {
+    let cluster = started(0, 5);
+    cluster.set_fault(2, NodeFault::Deaf { hears_clients: true });
+    cluster.wait(10 * SECOND);
+    let (mut writer, mut reader) = (client(&cluster, 0), client(&cluster, 2));
+    reader.set_read_level(Count::Number(1));
+    let mut answers_of_the_lonely = 0;
+    for number in 0..200 {
+        writer.put(&key(number), Value::from("v"), None).unwrap();
+        cluster.wait(SECOND / 20);
+        let read = reader.get(&key(number)).unwrap();
+        if reader.node() == LibraryCluster::address(2) {
+            answers_of_the_lonely += 1;
+        } else {
+            assert!(matches!(read, Read::Found { .. }), "key {number}: {read:?}");
+        }
+    }
+    // The warning comes with the node's first answer.
+    assert_eq!(answers_of_the_lonely, 1);
+}
+
+#[test]
+fn one_node_with_a_wrong_clock_makes_no_put_fail() {
+    for seed in seeds(12) {
+        let cluster = started(seed, 5);
+        let seconds = [7, 30, 3600][seed as usize % 3] * if seed % 2 == 0 { 1 } else { -1 };
+        cluster.shift_clock(cluster.draw(5) as u32, seconds);
+        let mut client = client_of_first_node();
+        for number in 0..200 {
+            put(&mut client, number).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        }
+    }
+}
