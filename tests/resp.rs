@@ -241,6 +241,20 @@ fn a_put_in_doubt_does_not_undo_a_later_set() {
     assert_eq!(old.ask("GET k"), "second");
 }
 
+/// A second attempt would store the value a second time.
+#[test]
+fn a_write_that_has_used_up_its_timeout_is_not_tried_again() {
+    let plan = Plan { nodes: 2, request_timeout_ms: 60_000, ..Plan::default() };
+    let mut cluster = Cluster::start_plan(&Plan { cluster: Settings::new(2, 1, 2), ..plan });
+    let (_gateway, address) = gateway(&cluster, "--timeout-ms 2000");
+    let mut line = Line::to(address);
+    assert_eq!(line.ask("SET other v"), "OK");
+    cluster.kill(1);
+    let reply = line.ask("SET k v");
+    assert!(reply.starts_with("MAYBEAPPLIED"), "{reply}");
+    assert_eq!(cluster.values(0, "k"), ["v"]);
+}
+
 #[test]
 fn a_client_may_send_a_long_pipeline_before_it_reads() {
     let (_gateway, address) = gateway(&Cluster::start(1, 1, 1, 1), "");

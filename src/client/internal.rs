@@ -14,7 +14,7 @@ use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::LayoutHash;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Replaces the nodes that the client was given, and prefers the first. With none, all requests fail.
 pub fn set_nodes(client: &mut Client, nodes: &[SocketAddr]) {
@@ -25,6 +25,11 @@ pub fn set_nodes(client: &mut Client, nodes: &[SocketAddr]) {
 /// Tells the client that `nodes` have just answered, so that it gives them its whole timeout.
 pub fn set_alive(client: &mut Client, nodes: &[SocketAddr]) {
     nodes.iter().for_each(|node| client.heard(*node, system::now()));
+}
+
+/// Ends every wait of the client at `deadline`, until the next call.
+pub fn set_deadline(client: &mut Client, deadline: Option<Instant>) {
+    client.deadline = deadline;
 }
 
 /// The cluster that the client talks to; `None` until it has met one.

@@ -127,6 +127,8 @@ pub struct Client {
     is_partition_aware: bool,
     sessions: Sessions,
     timeout: Duration,
+    /// A time at which every wait for a node ends, even within the timeout. Only a gateway sets it.
+    deadline: Option<Instant>,
     quorum: Option<Quorum>,
     levels: levels::Levels,
     /// The id of the latest request.
@@ -165,6 +167,7 @@ impl Client {
             is_partition_aware: false,
             sessions: Sessions::new(session),
             timeout: DEFAULT_TIMEOUT,
+            deadline: None,
             quorum: None,
             levels: levels::Levels::default(),
             last: session.last_id(),

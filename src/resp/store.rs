@@ -94,8 +94,9 @@ pub(crate) struct Store<'a> {
     line: Line,
     writes: &'a Writes,
     pub(crate) width: Width,
-    /// How long the gateway keeps retrying a request.
-    persistence: Duration,
+    timeout: Duration,
+    /// When the gateway stops retrying the running commands.
+    deadline: Instant,
     contexts: BTreeMap<Key, Context>,
     older_contexts: BTreeMap<Key, Context>,
 }
@@ -116,9 +117,8 @@ impl Store<'_> {
         if gateway.is_server_driven {
             client = client.server_driven();
         }
-        let (client, persistence) = (client.with_timeout(settings.timeout), 2 * settings.timeout);
         Ok(Store {
-            client,
+            client: client.with_timeout(settings.timeout),
             lookups: &gateway.lookups,
             connection,
             nodes: settings.nodes.clone(),
@@ -126,7 +126,8 @@ impl Store<'_> {
             line,
             writes: &gateway.writes,
             width: Width::default(),
-            persistence,
+            timeout: settings.timeout,
+            deadline: Instant::now(),
             contexts: BTreeMap::new(),
             older_contexts: BTreeMap::new(),
         })
@@ -158,26 +159,33 @@ impl Store<'_> {
         self.older_contexts.clear();
     }
 
+    /// Starts the timeout of the next commands. If they write, the client stops waiting at its end too.
+    /// A later reply could come after a Redis library has given up, and has sent the write again.
+    fn start_timeout(&mut self, writes: bool) {
+        self.deadline = Instant::now() + self.timeout;
+        internal::set_deadline(&mut self.client, writes.then_some(self.deadline));
+    }
+
     /// Runs commands on distinct keys: all reads together, then all puts.
     pub(crate) fn run_batch(&mut self, batch: &[&Access<'_>]) -> Vec<Outcome> {
         let began = Timestamp::now();
         let written = Vec::from_iter(batch.iter().filter(|it| it.is_write()).map(|it| &it.key));
         let writing = (!written.is_empty()).then(|| self.writes.begin(written, Instant::now()));
+        self.start_timeout(writing.is_some());
         if writing.is_some() {
             // Check before the read whether the client has closed its sending half of the
             // connection. If the gateway noticed that only after a slow read, it would have to probe
             // the connection.
             self.line.poll();
         }
-        let may_write =
-            writing.as_ref().is_none_or(|it| it.wait(Instant::now() + self.persistence));
+        let may_write = writing.as_ref().is_none_or(|it| it.wait(self.deadline));
         let reads = self.read_all(&Vec::from_iter(batch.iter().map(|it| it.key.clone())));
         let (mut outcomes, mut writes) = (Vec::with_capacity(batch.len()), Vec::new());
         for (place, (access, read)) in batch.iter().zip(reads).enumerate() {
             // A `SET` in doubt replaces nothing, and its reply does not depend on the read.
             let is_set = matches!(access.action, Action::Set(_));
             outcomes.push(match if is_set { versions(read) } else { certain_versions(read) } {
-                Ok(_) if access.is_write() && !may_write => Err(BLOCKED.into()),
+                _ if access.is_write() && !may_write => Err(BLOCKED.into()),
                 Ok(versions) => {
                     let (reply, write) = self.prepare(place, access, versions, began);
                     writes.extend(write);
@@ -301,6 +309,7 @@ impl Store<'_> {
     /// Implements `DYNAMO.GET`: returns the key's context, then all siblings. The first sibling is
     /// the one that `GET` shows.
     pub(crate) fn siblings(&mut self, key: &[u8]) -> Outcome {
+        self.start_timeout(false);
         let (mut siblings, context) = self.read(&Key(key.into()))?;
         let first = latest(&siblings).map(|written| written.by);
         siblings.sort_by_key(|written| (Some(written.by) == first, written.by));
@@ -320,6 +329,7 @@ impl Store<'_> {
             return Err("ERR this is no context of DYNAMO.GET".into());
         }
         let (key, value) = (Key(key.into()), value.map(|value| Value(value.into())));
+        self.start_timeout(true);
         if self.lookups.book().cluster().is_none() {
             // A read settles the gateway's cluster, even if it finds no quorum.
             _ = self.read(&key);
@@ -327,7 +337,7 @@ impl Store<'_> {
         let mut after = vec![Timestamp::now().as_bound()];
         let writing = self.writes.begin(vec![&key], Instant::now());
         self.line.poll();
-        if !writing.wait(Instant::now() + self.persistence) {
+        if !writing.wait(self.deadline) {
             return Err(BLOCKED.into());
         }
         after.extend(self.writes.doubted(&key));
@@ -378,14 +388,14 @@ impl Store<'_> {
             }
             result.map(drop)
         };
-        let is_wanted = || !self.line.has_given_up(expected);
+        let is_wanted = || Instant::now() < self.deadline && !self.line.has_given_up(expected);
         self.client.put_all_while(puts, &is_wanted).into_iter().zip(puts).map(note).collect()
     }
 
     /// Returns a backoff function. Each call sleeps and returns true, or returns false if no time
     /// is left for another attempt.
     fn attempts(&self) -> impl FnMut() -> bool + use<> {
-        let (deadline, mut pause) = (Instant::now() + self.persistence, BACK_OFF);
+        let (deadline, mut pause) = (self.deadline, BACK_OFF);
         move || {
             let has_time = Instant::now() + pause < deadline;
             if has_time {
