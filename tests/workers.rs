@@ -112,6 +112,22 @@ fn a_search_goes_on_after_a_worker_was_killed() {
 }
 
 #[test]
+fn the_timeout_ends_the_wait_for_a_frozen_worker() {
+    let folder = tempfile::tempdir().unwrap();
+    let ((workers, _), spill) = (hosts(folder.path(), 2), folder.path().join("states"));
+    let question = format!("{ENDLESS} {workers} --timeout 3s --spill {}", spill.display());
+    let [mut first, mut frozen] =
+        [0, 1].map(|index| start(&format!("{question} --worker {index}")));
+    wait_until("the files of a worker", || spill.exists());
+    kill_process(Pid::from_child(&frozen), Signal::STOP).unwrap();
+    wait_until("worker 0 ends", || first.try_wait().unwrap().is_some());
+    frozen.kill().unwrap();
+    frozen.wait().unwrap();
+    let (code, stdout, _) = end(first);
+    assert!(code == Some(2) && stdout.contains("the same command continues"), "{stdout}");
+}
+
+#[test]
 fn ctrl_c_at_one_worker_ends_all_with_a_checkpoint() {
     let folder = tempfile::tempdir().unwrap();
     let spill = folder.path().join("states");

@@ -9,6 +9,8 @@
 #![warn(missing_docs)]
 
 mod hosts;
+#[doc(hidden)]
+pub mod internal;
 mod local;
 
 pub use hosts::Hosts;
@@ -42,6 +44,8 @@ pub struct Timely {
     size: usize,
     /// The running dataflow. It becomes `None` when the connection to any worker is lost.
     dataflow: Option<Dataflow>,
+    /// The end of the time limit of the search, if it has one.
+    deadline: Option<Instant>,
 }
 
 struct Dataflow {
@@ -56,6 +60,10 @@ struct Dataflow {
 
 /// How often a waiting worker checks for broken connections.
 const LOOK_EVERY: Option<Duration> = Some(Duration::from_secs(1));
+
+/// After the deadline, a worker that keeps the others waiting for this long counts as lost. The kernel of
+/// a frozen process keeps its connections alive, so nothing else would end the wait.
+const LAST_WAIT: Duration = Duration::from_secs(15);
 
 impl Timely {
     /// Starts the dataflow as worker number `index`. `sockets` has a connection to each other
@@ -81,6 +89,7 @@ impl Timely {
             index,
             size,
             dataflow: Some(Dataflow { input, probe, arrived, worker, threads }),
+            deadline: None,
         })
     }
 
@@ -124,7 +133,9 @@ impl Team for Timely {
 
     fn exchange(&mut self, parcels: Vec<Vec<u8>>) -> Result<Vec<Vec<u8>>, SpillError> {
         let (index, dataflow) = (self.index, self.dataflow.as_mut().ok_or(SpillError::Lost)?);
-        let arrived = panic::catch_unwind(AssertUnwindSafe(|| dataflow.exchange(index, parcels)));
+        let end = self.deadline.map(|deadline| deadline.max(Instant::now()) + LAST_WAIT);
+        let arrived =
+            panic::catch_unwind(AssertUnwindSafe(|| dataflow.exchange(index, parcels, end)));
         arrived.ok().filter(|arrived| arrived.len() == self.size).ok_or_else(|| {
             std::mem::forget(self.dataflow.take());
             SpillError::Lost
@@ -133,14 +144,21 @@ impl Team for Timely {
 }
 
 impl Dataflow {
-    fn exchange(&mut self, from: usize, parcels: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+    /// Sends one parcel to each worker. Returns the parcels of this round that arrive before `end`.
+    fn exchange(
+        &mut self,
+        from: usize,
+        parcels: Vec<Vec<u8>>,
+        end: Option<Instant>,
+    ) -> Vec<Vec<u8>> {
         let Dataflow { input, probe, arrived, worker, .. } = self;
         let time = *input.time();
         for (to, parcel) in parcels.into_iter().enumerate() {
             input.send((to, time, from, parcel.into()));
         }
         input.advance_to(time + 1);
-        worker.step_or_park_while(LOOK_EVERY, || probe.less_equal(&time));
+        let has_time = || end.is_none_or(|end| Instant::now() < end);
+        worker.step_or_park_while(LOOK_EVERY, || probe.less_equal(&time) && has_time());
         let mut arrived = arrived.borrow_mut();
         let mut parcels: Vec<_> = arrived.extract_if(.., |(_, at, ..)| *at == time).collect();
         parcels.sort_by_key(|(.., from, _)| *from);

@@ -153,7 +153,10 @@ impl Large {
         };
         match &self.workers {
             None => check(None),
-            Some(workers) => self.in_team(workers, folder, |team| check(Some(team))),
+            Some(workers) => {
+                let limit = args.timeout.map(|each| each.saturating_mul(scenarios.len() as u32));
+                self.in_team(workers, folder, limit, |team| check(Some(team)))
+            }
         }
     }
 }
@@ -164,6 +167,7 @@ impl Large {
         &self,
         _: &Workers,
         _: &std::path::Path,
+        _: Option<std::time::Duration>,
         _: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         anyhow::bail!(

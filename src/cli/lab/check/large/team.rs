@@ -5,14 +5,16 @@ use crate::{BAD_USAGE, is_interrupted, tell};
 use anyhow::Context as _;
 use dynamo_models::check::CheckError;
 use dynamo_models::search::{SpillError, Team};
-use dynamo_workers::{Children, Hosts};
+use dynamo_workers::{Children, Hosts, internal};
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 impl Large {
     pub(super) fn in_team<T>(
         &self,
         workers: &Workers,
         folder: &Path,
+        time_limit: Option<Duration>,
         work: impl FnOnce(&mut dyn Team) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         let (mut team, children) = match (workers, self.worker) {
@@ -30,11 +32,19 @@ impl Large {
                 (hosts.join(index, &mut waiting())?, Children::default())
             }
         };
+        let deadline = time_limit.and_then(|limit| Instant::now().checked_add(limit));
+        internal::set_deadline(&mut team, deadline);
         let result = work(&mut team);
+        let has_time = deadline.is_none_or(|deadline| Instant::now() < deadline);
         match &result {
             Ok(_) => team.finish(),
+            // A frozen child would never exit. So after the deadline, the children are dropped and killed.
             Err(error)
-                if matches!(error.downcast_ref(), Some(CheckError::Spill(SpillError::Lost))) => {}
+                if has_time
+                    && matches!(
+                        error.downcast_ref(),
+                        Some(CheckError::Spill(SpillError::Lost))
+                    ) => {}
             Err(_) => return result,
         }
         let has_failed = children.wait().contains(&BAD_USAGE.into());
@@ -46,12 +56,12 @@ impl Large {
 /// Returns a callback for use while this worker waits for other workers. Every ten seconds it
 /// prints which workers are missing. After Ctrl-C it returns an error.
 fn waiting() -> impl FnMut(&str) -> anyhow::Result<()> {
-    let mut told = std::time::Instant::now();
+    let mut told = Instant::now();
     move |whom| {
         anyhow::ensure!(!is_interrupted(), "interrupted while waiting for {whom}");
         if told.elapsed().as_secs() >= 10 {
             tell(format_args!("waiting for {whom}"));
-            told = std::time::Instant::now();
+            told = Instant::now();
         }
         Ok(())
     }
