@@ -1,11 +1,19 @@
-//! Decides whether the pieces for one receiver may leave in batches, many with one system call.
+//! Decides which datagrams may leave in batches, many with one system call.
 //!
 //! A queue, a filter or an address translation may take a batch for one long packet, and drop it
-//! without an error. Only missing acknowledgements show that. So only the pieces of large frames
-//! join a batch, and only at their first sending. If their repetitions arrive where they did not,
-//! batches pause, and are tried again later.
+//! without an error. So every repetition must leave alone.
+//!
+//! - The pieces of a large frame are acknowledged. If a batch of them is lost, and their repetitions
+//!   arrive, batches of pieces pause ([`BatchPause`]).
+//! - Small frames are not acknowledged. But whoever misses an answer sends a ping before it repeats the
+//!   request. So after a ping, the small frames of both sides leave alone for a while ([`RecentPings`]).
+//! - No ping follows a lost acknowledgement, so acknowledgements always leave alone.
 
+use super::codec::Frame;
+use crate::leg::Leg;
 use crate::moment::Moment;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The first pause is short, because the loss may have had another cause.
@@ -14,10 +22,13 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// Each further pause is four times as long as the one before, up to this time.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
+/// After a ping or a pong, small frames leave alone for this time. A waiting client pings more often.
+const AFTER_PING: Duration = Duration::from_millis(200);
+
 /// How a socket may send a datagram.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Batching {
-    /// The datagram leaves alone, because no acknowledgement would show the loss of its batch.
+    /// The datagram leaves alone, because it may repeat a datagram that was lost with its batch.
     #[default]
     Never,
     /// The datagram may join a batch.
@@ -26,7 +37,7 @@ pub enum Batching {
     Paused,
 }
 
-/// What a sender knows about the fate of its batches to one receiver.
+/// What a sender knows about the fate of its batches of pieces to one receiver.
 #[derive(Debug)]
 pub(super) struct BatchPause<T> {
     /// Whether a batch has timed out, and the receiver has not answered since.
@@ -67,14 +78,57 @@ impl<T: Moment> BatchPause<T> {
     }
 }
 
+/// The side of a link that waits for an answer, and so sends a ping.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Pinger {
+    We,
+    They,
+}
+
+/// The time of the last ping between this endpoint and each address, in each direction.
+#[derive(Debug, Default)]
+pub(super) struct RecentPings(BTreeMap<(SocketAddr, Pinger), Duration>);
+
+impl RecentPings {
+    pub(super) fn sent(&mut self, to: SocketAddr, frame: &Frame, now: Duration) {
+        if let Frame::Ping { .. } = frame {
+            self.0.insert((to, Pinger::We), now);
+        }
+    }
+
+    /// A pong counts like its ping, because the repetition follows the pong.
+    pub(super) fn received(&mut self, from: SocketAddr, frame: &Frame, now: Duration) {
+        match frame {
+            Frame::Ping { .. } => self.0.insert((from, Pinger::They), now),
+            Frame::Pong { .. } => self.0.insert((from, Pinger::We), now),
+            _ => None,
+        };
+    }
+
+    /// Returns how a datagram of whole frames may leave. A replica that only gets requests keeps sending
+    /// heartbeats, so its pings must not stop the batches of these requests.
+    pub(super) fn batching(&self, to: SocketAddr, leg: Leg, now: Duration) -> Batching {
+        let has_pinged = |side| self.0.get(&(to, side)).is_some_and(|at| now < *at + AFTER_PING);
+        let may_repeat = match leg {
+            Leg::Write | Leg::Read => has_pinged(Pinger::We),
+            Leg::Answer => has_pinged(Pinger::They),
+            // This leg has all other frames, requests as well as answers.
+            Leg::Acknowledgement => has_pinged(Pinger::We) || has_pinged(Pinger::They),
+        };
+        if may_repeat { Batching::Never } else { Batching::Allowed }
+    }
+
+    pub(super) fn forget_old(&mut self, now: Duration) {
+        self.0.retain(|_, at| now < *at + AFTER_PING);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::codec::Frame;
     use crate::wire::endpoint::{Endpoint, QUEUE_BYTES};
     use dynamo_protocol::ids::{ClientId, RequestId, Value};
     use dynamo_protocol::message::{Operation, Request};
-    use std::net::SocketAddr;
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
@@ -137,9 +191,36 @@ mod tests {
     }
 
     #[test]
-    fn all_frames_arrive_on_a_path_that_drops_batches() {
+    fn after_a_ping_the_small_frames_of_both_sides_leave_alone_for_a_while() {
+        for pinger in [0, 1] {
+            let mut path = Path::new(1);
+            path.ends[pinger].queue(address(1 - pinger), &Frame::Ping { nonce: 1 }, path.now);
+            assert_eq!(path.carry(pinger), 1);
+            path.deliver(30, 1000);
+            path.now += AFTER_PING;
+            (path.longest_batch, path.sent) = (usize::MAX, Vec::new());
+            path.deliver(30, 1000);
+            assert_eq!(path.share_of(Batching::Allowed), 1.0);
+        }
+    }
+
+    #[test]
+    fn a_ping_stops_the_batches_of_the_requests_of_its_sender_and_of_their_answers() {
+        let (mut pinger, mut pinged) = (RecentPings::default(), RecentPings::default());
+        let (ping, now) = (Frame::Ping { nonce: 1 }, Duration::ZERO);
+        pinger.sent(address(0), &ping, now);
+        pinged.received(address(0), &ping, now);
+        let alone = |side: &RecentPings| {
+            [Leg::Write, Leg::Read, Leg::Answer]
+                .map(|leg| side.batching(address(0), leg, now) == Batching::Never)
+        };
+        assert_eq!([alone(&pinger), alone(&pinged)], [[true, true, false], [false, false, true]]);
+    }
+
+    #[test]
+    fn large_frames_arrive_on_a_path_that_drops_batches() {
         for longest_batch in [1, 2, 12] {
-            for (count, bytes) in [(30, 1000), (1, 2000), (30, 2000), (1, 10_000), (2, 1_000_000)] {
+            for (count, bytes) in [(1, 2000), (30, 2000), (1, 10_000), (2, 1_000_000)] {
                 Path::new(longest_batch).deliver(count, bytes);
             }
         }

@@ -12,7 +12,7 @@ mod links;
 mod sharing;
 mod stamps;
 
-use super::batching::Batching;
+use super::batching::{Batching, RecentPings};
 use super::codec::{
     self, Acknowledgement, Datagram, Frame, Header, OUTLINES, Packed, Refused, SHARES,
 };
@@ -109,6 +109,7 @@ pub struct Endpoint {
     pub(crate) uploads: Option<Vec<Upload>>,
     /// How the datagram that [`Endpoint::next`] has last returned may be sent.
     pub(crate) batching: Batching,
+    pings: RecentPings,
     to_peers: Transfers<Duration>,
     to_clients: Transfers<Duration>,
     /// The number of the next frame, from which its id is made.
@@ -122,7 +123,7 @@ pub struct Endpoint {
     contacts: BTreeMap<SocketAddr, Contact>,
     stamps: Stamps,
     /// Datagrams that may be sent now.
-    ready: VecDeque<Datagram>,
+    ready: VecDeque<(Datagram, Batching)>,
     next_expiry: Duration,
     rooms: Rooms,
     /// The longest acceptable wait in a send queue. Once the oldest queued frame has waited longer,
@@ -149,6 +150,7 @@ impl Endpoint {
             from_clients: Fragments::new(CLIENT_LIMITS),
             uploads: None,
             batching: Batching::Never,
+            pings: RecentPings::default(),
             to_peers: Transfers::new(rooms.peers),
             to_clients: Transfers::new(rooms.clients),
             next_message: first >> 3 | SHARES | OUTLINES,
@@ -243,6 +245,7 @@ impl Endpoint {
         } else {
             return Ok(Vec::new());
         };
+        frames.iter().for_each(|frame| self.pings.received(from, frame, now));
         self.check_stamp(from, stamp, &mut frames, now);
         if self.is_for_other_node(header.message) {
             self.turn_away(from, &mut frames, now);
@@ -283,6 +286,7 @@ impl Endpoint {
         frame: &Frame,
         now: Duration,
     ) -> Option<Refused> {
+        self.pings.sent(to.0, frame, now);
         let (packed, shares) = match self.pack(to, frame, now) {
             Ok(packed) => packed,
             Err(why) => {
@@ -369,7 +373,8 @@ impl Endpoint {
         for ((to, node), packed) in self.queued.drain(..) {
             self.next_message += 1;
             let (leg, id) = (packed.leg(), frame_id(node.as_ref(), self.next_message));
-            self.ready.push_back(Datagram { to, leg, bytes: packed.into_datagram(id) });
+            let datagram = Datagram { to, leg, bytes: packed.into_datagram(id) };
+            self.ready.push_back((datagram, self.pings.batching(to, leg, now)));
         }
         self.to_peers.release(now);
         self.to_clients.release(now);
@@ -395,7 +400,7 @@ impl Endpoint {
         if self.ready.is_empty() {
             self.acknowledge(now);
         }
-        let next = self.ready.pop_front().map(|whole| (whole, Batching::Never));
+        let next = self.ready.pop_front();
         let next = next.or_else(|| self.to_peers.next_with_batching(now));
         let next = next.or_else(|| self.to_clients.next_with_batching(now));
         match next {
@@ -417,10 +422,12 @@ impl Endpoint {
         let acknowledged = self.from_peers.acknowledge().into_iter();
         for (to, bytes) in acknowledged.chain(self.from_clients.acknowledge()) {
             self.counters.count("acknowledgements");
-            self.ready.push_back(Datagram { to, leg: Leg::Acknowledgement, bytes });
+            let datagram = Datagram { to, leg: Leg::Acknowledgement, bytes };
+            self.ready.push_back((datagram, Batching::Never));
         }
         if now >= self.next_expiry {
             self.next_expiry = now + EXPIRE_EVERY;
+            self.pings.forget_old(now);
             let expired = self.from_peers.expire(now) + self.from_clients.expire(now);
             if expired > 0 {
                 self.counters.add("incomplete-frames", expired);
