@@ -143,11 +143,12 @@ impl<F: Files> Log<F> {
         let mut at = 0;
         loop {
             let intact = Batch::next(&bytes[at..], survey.life);
-            let damaged = match intact {
-                Some((skipped, _)) => &bytes[at..at + skipped],
-                None => &bytes[at..],
+            let (damaged, after) = match &intact {
+                Some((skipped, batch)) => (&bytes[at..at + skipped], Some(batch.commit)),
+                None => (&bytes[at..], None),
             };
-            let salvaged = Salvaged::read(damaged, survey.last, survey.life, survey.oldest);
+            let salvaged =
+                Salvaged::read(damaged, (survey.last, after), survey.life, survey.oldest);
             let (skipped, batch, damage) = match (&salvaged, intact) {
                 (Some(it), _) if it.batch().commit.number <= durable => (0, it.batch(), it.damage),
                 (_, Some((skipped, batch))) => (skipped, batch, Damage::None),

@@ -29,11 +29,11 @@ pub(super) struct Salvaged {
 }
 
 impl Salvaged {
-    /// Reads the batch at the start of `damaged`. `before` is the previous commit, `life` is a
-    /// generation of this store, and `oldest` is the oldest file that the previous commit needed.
+    /// Reads the batch at the start of `damaged`. `before` and `after` are the commits around these bytes.
+    /// `life` is a generation of this store, and `oldest` is the oldest file that `before` needed.
     pub(super) fn read(
         damaged: &[u8],
-        before: Option<Commit>,
+        (before, after): (Option<Commit>, Option<Commit>),
         life: Generation,
         oldest: u64,
     ) -> Option<Salvaged> {
@@ -43,13 +43,17 @@ impl Salvaged {
         if let Some(restored) = Salvaged::with_one_bit_restored(damaged) {
             return Some(restored);
         }
-        let end = batch::length_of(&damaged[..HEAD_BYTES])?.min(damaged.len());
+        let length = batch::length_of(&damaged[..HEAD_BYTES])?;
         let claimed = batch::commit_of(damaged);
         let follows = before.is_none_or(|before| before.number.wrapping_add(1) == claimed.number);
         if !follows || claimed.life.store() != life.store() {
             return None;
         }
-        // The rest of the header cannot be checked, so the previous commit stands in for it.
+        // If the next commit is intact, all the damaged bytes are this batch, whatever its length says.
+        let is_alone = after.is_some_and(|after| claimed.number.wrapping_add(1) == after.number);
+        let end = if is_alone { damaged.len() } else { length.min(damaged.len()) };
+        // The other fields of the header cannot be checked. So the batch keeps the generation and the
+        // oldest file of the previous commit, and claims no synced commit.
         let commit = Commit { life, number: claimed.number, durable: 0 };
         let entries = damaged[HEAD_BYTES..end].to_vec();
         Some(Salvaged { commit, oldest, entries, damage: Damage::Unknown })
@@ -57,7 +61,7 @@ impl Salvaged {
 
     fn with_one_bit_restored(damaged: &[u8]) -> Option<Salvaged> {
         let mut bytes = damaged.to_vec();
-        // The checksum cannot locate a bit that it does not cover, so each of those is tried.
+        // The checksum does not cover the magic, the length or itself, so each of their bits is tried too.
         for bit in flipped_bit(damaged).into_iter().chain(0..8 * CHECKED_FROM) {
             bytes[bit / 8] ^= 1 << (bit % 8);
             if let Some(Batch { commit, oldest, entries }) = Batch::parse(&bytes) {

@@ -82,6 +82,15 @@ fn greater_damage_within_a_record_costs_no_other_record() {
 }
 
 #[test]
+fn a_batch_with_a_wrong_length_keeps_its_records_and_can_be_repaired_in_place() {
+    let (mut bytes, records) = written();
+    for length in [0, 30, 0xff] {
+        bytes[4] = length;
+        assert_eq!(recovered(&bytes).0, records, "{length}");
+    }
+}
+
+#[test]
 fn no_damaged_byte_changes_a_record_or_removes_one_of_another_batch() {
     let (mut bytes, records) = written();
     for at in 0..bytes.len() {
