@@ -14,6 +14,7 @@
 //! safe to repeat, and never undoes a later write.
 
 use crate::book::{Addresses, Book};
+use crate::twins::refuse_twin;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
 use crate::wire::codec::Frame;
 use crate::wire::scan::{Copies, MAX_OBJECTS, Page, Scan, Span};
@@ -103,6 +104,7 @@ impl Bulk {
                     && cluster.is_none_or(|it| it == membership.cluster())
                 {
                     caller.keep_to(Some(membership.cluster()));
+                    refuse_twin(&mut caller, node, &membership, &addresses)?;
                     let ring = Ring::new(membership.current());
                     let (absent, missed, versioning) = Default::default();
                     return Ok(Bulk {

@@ -21,8 +21,7 @@ impl Client {
         let Some(routing) = self.routing.as_ref().filter(|_| !is_local) else {
             return self.suspects_last(self.given_nodes());
         };
-        // The given nodes may be the near ones. The first has answered most recently, so a put needs
-        // no ping.
+        // The user may have chosen the given nodes because they are near.
         let given = self.given_nodes();
         let preferred = if self.is_partition_aware { &[][..] } else { &given };
         let nodes = routing.order_from(preferred, (key, is_put), &given, system::now());
@@ -99,6 +98,7 @@ impl Client {
 /// not, a tunnel or an address translation is in between. The addresses of the layout then belong to
 /// another network, and here they may lead to another cluster that was founded from the same files.
 fn is_own_address(asked: SocketAddr, status: &Status) -> bool {
-    // The layout would not do: it lacks a former member, and has the old address of a moved one.
+    // The address comes from the node's file, because the layout lacks a former member, and has the old
+    // address of a moved one.
     status.members.as_ref().is_some_and(|members| members.me.address.parse() == Ok(asked))
 }

@@ -49,7 +49,8 @@ pub fn set_cluster(client: &mut Client, cluster: Option<LayoutHash>) {
 }
 
 /// Makes the client use `table`, which must be that of its cluster, until it follows another cluster.
-pub fn share_table(client: &mut Client, table: &SharedTable) {
+/// If `table` is `None`, it becomes the client's own.
+pub fn share_table(client: &mut Client, table: &mut Option<SharedTable>) {
     if let Some(routing) = &mut client.routing {
         routing.share(table);
     }

@@ -39,6 +39,7 @@ mod store;
 mod suspects;
 mod system;
 mod table;
+mod twins;
 mod watch;
 #[doc(hidden)]
 pub mod wire;

@@ -41,8 +41,9 @@ impl Routing {
         self.table.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Uses `table` from now on.
-    pub(super) fn share(&mut self, table: &SharedTable) {
+    /// Uses `table` from now on. If there is none yet, makes this client's table the shared one.
+    pub(super) fn share(&mut self, table: &mut Option<SharedTable>) {
+        let table = table.get_or_insert_with(|| self.table.clone());
         if !Arc::ptr_eq(&self.table.0, &table.0) {
             self.table = table.clone();
         }
@@ -242,11 +243,12 @@ mod tests {
 
     #[test]
     fn a_client_routes_by_the_layout_that_another_has_put_into_their_table() {
-        let (now, key, table) = (Instant::now(), Key::from("k"), SharedTable::default());
+        let (now, key, table) = (Instant::now(), Key::from("k"), &mut None);
         let [mut busy, mut idle] = [(); 2].map(|()| Routing::default());
-        busy.share(&table);
-        idle.share(&table);
         poll(&mut idle, &Membership::founding(layout(&[0, 1, 2]), &()), now);
+        idle.share(table);
+        busy.share(table);
+        assert!(busy.view().is_some(), "the first client brings its layout");
         let new = layout(&[4, 5, 6]);
         poll(&mut busy, &Membership::founding(new.clone(), &()), now);
         assert_eq!(idle.order_from(&[], (&key, false), &[], now)[..], list(&new, &key));

@@ -66,8 +66,8 @@ impl Sessions {
         self.groups.len() - 1
     }
 
-    /// Records that `node` has forgotten all sessions up to `last`. The notice precedes the node's
-    /// pong, so the node's group may still change.
+    /// Records that `node` has forgotten all sessions up to `last`. Their renewal waits for the next put,
+    /// because the pong that follows this notice may move the node to another group.
     pub(super) fn note_forgotten(&mut self, node: SocketAddr, last: ClientId) {
         self.forgotten.insert(node, last);
     }

@@ -15,7 +15,7 @@ pub(crate) struct Lookups {
     book: RwLock<Book>,
     names: Names,
     /// The routing table of all connections, with its cluster.
-    table: Mutex<Option<(LayoutHash, SharedTable)>>,
+    table: Mutex<Option<(LayoutHash, Option<SharedTable>)>>,
 }
 
 impl Lookups {
@@ -83,7 +83,7 @@ impl Lookups {
         let Some(cluster) = internal::cluster(client) else { return };
         let mut latest = self.table.lock().unwrap_or_else(PoisonError::into_inner);
         latest.take_if(|(its_cluster, _)| *its_cluster != cluster);
-        let (_, table) = latest.get_or_insert_with(|| (cluster, SharedTable::default()));
+        let (_, table) = latest.get_or_insert((cluster, None));
         internal::share_table(client, table);
     }
 

@@ -126,7 +126,17 @@ impl Caller {
     /// Pings a node. Returns its id and its clock in milliseconds since 1970, or `None` if it does
     /// not answer in time.
     pub fn ping(&mut self, node: SocketAddr, timeout: Duration) -> Result<Option<(NodeId, u64)>> {
-        let asked = PingFor::Id.nonce(system::random());
+        self.ping_for(PingFor::Id, node, timeout)
+    }
+
+    /// Like [`Caller::ping`], but the pong has the id or the alias, as `wanted`.
+    pub(crate) fn ping_for(
+        &mut self,
+        wanted: PingFor,
+        node: SocketAddr,
+        timeout: Duration,
+    ) -> Result<Option<(NodeId, u64)>> {
+        let asked = wanted.nonce(system::random());
         self.send(node, &Frame::Ping { nonce: asked })?;
         self.wait(node, timeout, |frame| match frame {
             Frame::Pong { nonce, node, clock_ms } if nonce == asked => Some((node, clock_ms)),

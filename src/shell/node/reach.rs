@@ -17,11 +17,11 @@ pub(super) struct Shortfall {
 }
 
 impl Shell {
-    /// Returns whether most of the other members do not answer this node. Its copies may then be stale,
+    /// Returns whether this node reaches fewer than half of the members, itself included. Its copies may then be stale,
     /// even if it still reaches the quorum of a get.
     pub(super) fn is_in_minority(&self) -> bool {
         let silent = self.detector.unanswering().count();
-        silent > 0 && 2 * silent >= self.node.ring().nodes().len()
+        silent > 0 && 2 * silent > self.node.ring().nodes().len()
     }
 
     /// Returns `None` if the request may succeed, or if the core has a better reason to refuse it.

@@ -42,6 +42,21 @@ fn a_client_that_only_reads_avoids_a_node_that_is_cut_off() {
     assert_eq!(answers_of_the_lonely, 1);
 }
 
+/// If both nodes warned, the client would leave its node for the other, which has not warned it yet.
+#[test]
+fn a_client_stays_with_its_node_if_that_is_half_of_the_cluster() {
+    let setup = toml::from_str("nodes = 2\ncluster = { n = 2, r = 1, w = 1 }").unwrap();
+    let cluster = LibraryCluster::new(setup, 0).unwrap();
+    cluster.wait(SECOND);
+    cluster.set_fault(0, NodeFault::Deaf { hears_clients: true });
+    cluster.wait(10 * SECOND);
+    let mut client = client_of_first_node();
+    for number in 0..20 {
+        client.get(&key(number)).unwrap();
+        assert_eq!(client.node(), LibraryCluster::address(0));
+    }
+}
+
 #[test]
 fn one_node_with_a_wrong_clock_makes_no_put_fail() {
     for seed in seeds(12) {
