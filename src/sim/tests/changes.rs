@@ -30,7 +30,7 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn every_procedure_happens_and_ends_with_a_whole_cluster() {
     // Few runs have reaping on for long enough, so the small samples are chosen.
-    for (file, seeds) in [("procedures.toml", 24..36), ("reaping.toml", 60..72)] {
+    for (file, seeds) in [("procedures.toml", 12..24), ("reaping.toml", 60..72)] {
         let all = safe_runs(&read(file), sample(seeds, 0..500));
         let has_own_test = |name: &&str| ["pair", "restart"].contains(name);
         let procedures = Procedure::ALL.iter().map(|it| it.name()).filter(|it| !has_own_test(it));

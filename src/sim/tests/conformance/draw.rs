@@ -70,11 +70,12 @@ pub(crate) fn scenario(seed: u64) -> Scenario {
     let random = &mut Random::new(seed);
     let (nodes, n) =
         random.one_of(&[(2, 1), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3)]);
+    // A small R makes stale reads likely, and the test needs enough runs that violate a property.
+    let r = 1 + random.below(n).saturating_sub(seed as usize % 2);
     let mut text = format!(
-        "format = 1\ntitle = 'seed {seed}'\n[cluster]\nnodes = {nodes}\nn = {n}\nr = {}\nw = {}\n\
+        "format = 1\ntitle = 'seed {seed}'\n[cluster]\nnodes = {nodes}\nn = {n}\nr = {r}\nw = {}\n\
          quorum = '{}'\nread-repair = '{}'\nversioning = '{}'\nanti-entropy = '{}'\n\
          partitions = {PARTITIONS}\n",
-        1 + random.below(n),
         1 + random.below(n),
         random.one_of(&["strict", "sloppy"]),
         random.one_of(&["off", "async", "blocking"]),
