@@ -23,7 +23,7 @@ pub(super) const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The layout of one cluster, with the addresses of its members. Several clients can share it.
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    known: Option<Arc<Known>>,
+    pub(super) known: Option<Arc<Known>>,
     pub(super) addresses: Arc<Addresses>,
     /// When to ask for the layout next; `None` before the first request for it.
     due: Option<Instant>,
@@ -34,8 +34,8 @@ pub(super) struct Table {
 
 /// A membership, with the rings computed from it.
 #[derive(Debug)]
-struct Known {
-    membership: Arc<Membership>,
+pub(super) struct Known {
+    pub(super) membership: Arc<Membership>,
     view: View,
     /// The ring used to route get requests. During a layout change, this is the old or the new
     /// ring, depending on the phase of the change.
