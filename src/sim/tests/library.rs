@@ -30,7 +30,7 @@ fn a_put_is_applied_at_most_once_whatever_the_clocks_show() {
     let mut simulation = read("library.toml");
     for skew_ms in [0, 5_000, MAX_SKEW_MS] {
         simulation.setup.machines.clock_skew_ms = skew_ms;
-        let all = safe_runs(&simulation, 0..sample(20, 1_000));
+        let all = safe_runs(&simulation, 0..sample(100, 1_000));
         for name in ["faults-lost-disks", "puts-for-other-nodes", "messages-for-other-nodes"] {
             assert!(all.counts[name] > 0, "{skew_ms} ms: {name}");
         }
@@ -43,7 +43,8 @@ fn a_node_with_durable_writes_applies_a_put_at_most_once() {
     let mut simulation = read("library.toml");
     simulation.setup.cluster.settings.durability = DurabilityMode::Durable;
     simulation.setup.may_fail.clear();
-    safe_runs(&simulation, 0..sample(20, 1_000));
+    // Only about one run in 70 would notice an alias that outlives its disk.
+    safe_runs(&simulation, 0..sample(150, 1_000));
 }
 
 /// A put that the history checker does not recognise would violate `unique-dots` when it is read.

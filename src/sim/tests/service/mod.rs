@@ -63,8 +63,9 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 #[test]
 fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
-    // With the last seed, a get is lost, and so is a piece of the layout that the client has asked for.
-    for seed in seeds(24).chain([201]) {
+    // With seed 201, a get is lost, and so is a piece of the layout that the client has asked for.
+    // With seed 358, the client needs its early second ping.
+    for seed in seeds(24).chain([201, 358]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
             wrong.push(format!("seed {seed}: {findings:?}"));
