@@ -90,6 +90,7 @@ enum Pinger {
 pub(super) struct RecentPings(BTreeMap<(SocketAddr, Pinger), Duration>);
 
 impl RecentPings {
+    #[inline]
     pub(super) fn sent(&mut self, to: SocketAddr, frame: &Frame, now: Duration) {
         if let Frame::Ping { .. } = frame {
             self.0.insert((to, Pinger::We), now);
@@ -97,6 +98,7 @@ impl RecentPings {
     }
 
     /// A pong counts like its ping, because the repetition follows the pong.
+    #[inline]
     pub(super) fn received(&mut self, from: SocketAddr, frame: &Frame, now: Duration) {
         match frame {
             Frame::Ping { .. } => self.0.insert((from, Pinger::They), now),

@@ -370,11 +370,14 @@ impl Endpoint {
     /// Allows the queued frames to be sent. A node must commit its writes before it calls this.
     pub fn release(&mut self, now: Duration) {
         self.open.clear();
+        let is_alone = self.queued.len() == 1;
         for ((to, node), packed) in self.queued.drain(..) {
             self.next_message += 1;
             let (leg, id) = (packed.leg(), frame_id(node.as_ref(), self.next_message));
             let datagram = Datagram { to, leg, bytes: packed.into_datagram(id) };
-            self.ready.push_back((datagram, self.pings.batching(to, leg, now)));
+            let batching =
+                if is_alone { Batching::Never } else { self.pings.batching(to, leg, now) };
+            self.ready.push_back((datagram, batching));
         }
         self.to_peers.release(now);
         self.to_clients.release(now);
