@@ -163,10 +163,13 @@ impl Shell {
         if !is_suspect {
             self.step(Input::Suspect(node));
         }
-        // Some puts were forwarded to the suspected node. Make them time out now, so that their
-        // clients get "maybe applied" without further waiting.
+        // The puts that were forwarded to the suspect time out early, so that their clients get "maybe
+        // applied" without further waiting. Like a ping, each put has one round to be answered, because
+        // the suspect may have come back since the last ping.
         for id in Vec::from_iter(self.node.forwarded_to(node)) {
-            self.timers.bring_forward(Timer::Request(id), self.now.at);
+            let sent = self.repeats.first_sent(node, id).unwrap_or_default();
+            let end = self.now.at.max(sent + self.detector.round);
+            self.timers.bring_forward(Timer::Request(id), end);
         }
     }
 }

@@ -47,6 +47,14 @@ fn a_node_with_durable_writes_applies_a_put_at_most_once() {
     safe_runs(&simulation, 0..sample(150, 1_000));
 }
 
+/// In this run, a node forwards a put just before it suspects the coordinator, which is back by then.
+#[test]
+fn a_put_that_is_forwarded_after_the_last_missed_ping_gets_its_answer() {
+    let mut simulation = read("library.toml");
+    simulation.setup.machines.clock_skew_ms = 0;
+    assert!(safe_runs(&simulation, 223..224).counts["forwarded-puts"] > 0);
+}
+
 /// A put that the history checker does not recognise would violate `unique-dots` when it is read.
 #[test]
 fn the_history_checker_recognises_a_put_of_several_datagrams() {

@@ -35,15 +35,6 @@ impl World {
             // its receiver a suspect. A forwarded put waits longest: 2.5 timeouts.
             self.run_for(3.0 * self.setup.timers.request_timeout_ms as f64);
         }
-        if self.sockets.is_some() {
-            // A clogged link may still hold a pong with an old alias, and a forwarder keeps that alias until
-            // its next heartbeat. Only runs with the library wait for this, so older files keep their results.
-            let clogs = self.plan.iter().filter(|event| event.clog.is_some());
-            let end_ms = clogs.map(|event| event.at_ms + event.for_ms).fold(0.0, f64::max);
-            self.run_for(
-                (end_ms - self.now.ms()).max(0.0) + self.setup.timers.request_timeout_ms as f64,
-            );
-        }
         let latest = stopped.after_ms(self.setup.settle_ms as f64);
         while !self.are_in_touch() && self.step(latest) {}
         self.await_whole()?;
