@@ -65,7 +65,8 @@ fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
     // With seed 201, a get is lost, and so is a piece of the layout that the client has asked for.
     // With seed 358, the client needs its early second ping.
-    for seed in seeds(24).chain([201, 358]) {
+    // With seed 216, earlier losses must not lengthen the wait for a get that is lost three times.
+    for seed in seeds(24).chain([201, 216, 358]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
             wrong.push(format!("seed {seed}: {findings:?}"));
