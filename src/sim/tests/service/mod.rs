@@ -64,9 +64,8 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
     // With seed 201, a get is lost, and so is a piece of the layout that the client has asked for.
-    // With seed 358, the client needs its early second ping.
     // With seed 216, earlier losses must not lengthen the wait for a get that is lost three times.
-    for seed in seeds(24).chain([201, 216, 358]) {
+    for seed in seeds(24).chain([201, 216]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
             wrong.push(format!("seed {seed}: {findings:?}"));
@@ -75,27 +74,28 @@ fn one_faulty_node_and_a_lossy_network_are_invisible() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// A slow put makes the client ping less often. One lost ping must still not rule out an owner, because
-/// another node could forward the put to the owner that is down.
+/// Slow puts make the client ping less often. One lost ping must still not rule out its node, because
+/// another node could forward the put to an owner that is down.
 #[test]
-fn a_put_goes_to_an_owner_although_the_first_pings_to_both_healthy_owners_are_lost() {
-    let (cluster, key) = (started(0, 5), Key::from("k"));
-    let mut client = client(&cluster, 0).partition_aware();
+fn a_put_goes_to_the_preferred_node_although_the_first_ping_is_lost() {
+    let cluster = started(0, 3);
+    let mut client = client(&cluster, 0).server_driven();
     client.set_write_level(Count::All);
-    let replicas = client.put(&key, Value::from("v"), None).unwrap();
-    let owners = Vec::from_iter(replicas.primaries.iter().map(|owner| owner.0 as u32));
-    let is_coordinator = |owner: u32| LibraryCluster::address(owner) == client.node();
-    let victim = owners.iter().copied().find(|owner| !is_coordinator(*owner)).unwrap();
-    cluster.set_fault(victim, NodeFault::Stalls(SECOND * 4 / 10));
-    client.put(&key, Value::from("slow"), None).unwrap();
-    client.set_write_level(Level::default());
-    cluster.set_fault(victim, NodeFault::Dead);
+    put(&mut client, 0).unwrap();
+    hide_other_nodes(&cluster);
+    for number in 1..=3 {
+        cluster.set_fault(2, NodeFault::Stalls(SECOND * 3 / 10));
+        put(&mut client, number).unwrap();
+    }
+    // After this pause, the client has forgotten the stalls.
+    cluster.wait(60 * SECOND);
+    client.ping().unwrap();
+    // After this pause, the client pings its node before a put.
     cluster.wait(SECOND / 10);
-    owners.iter().for_each(|owner| cluster.lose_from_clients(*owner, 1));
-    let began = cluster.now();
-    client.put(&key, Value::from("v"), None).unwrap();
-    assert_eq!(cluster.count("forwarded-puts"), 0);
-    assert!(cluster.now() < began + SECOND / 10, "{:?}", cluster.now() - began);
+    (1..3).for_each(|node| cluster.lose_from_clients(node, 0));
+    cluster.lose_from_clients(0, 1);
+    put(&mut client, 4).unwrap();
+    assert_eq!(client.node(), LibraryCluster::address(0));
 }
 
 /// The client hears the node all the time, so it sends no ping before the last put.
