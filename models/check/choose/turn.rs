@@ -124,7 +124,12 @@ impl Turn<'_> {
     pub(super) fn is_small(&self) -> bool {
         let first = self.question.tasks_for(self.goal).take(1);
         first.flat_map(|task| &task.records).any(|record| {
-            matches!(record.plan.search, Search::Full | Search::Coarse(_))
+            // In a change, real runs also test what no premise of the coarse form does.
+            let is_enough = match record.plan.search {
+                Search::Coarse(_) => self.question.scenario.membership.is_none(),
+                search => search == Search::Full,
+            };
+            is_enough
                 && record.cleared.contains(&self.goal)
                 && cost(record) * self.placements() <= FIRST_STATES
         })

@@ -1,0 +1,273 @@
+//! Finds what gossip can do to a node. The protocol code decides that, and no list of cases does.
+//!
+//! A node hears the entries of the board, and fires its gossip timers, in any order and with repetitions.
+//! Such a step is *quiet* if it only changes which peers have confirmed the stage or are behind, and sends
+//! only what the board already has. Every other step is *loud*.
+//!
+//! Quiet steps are not steps of the search. The search takes each loud step, from each node state that
+//! quiet steps reach. So a confirmation is postponed until a loud step needs it. That loses no run if the
+//! node's other steps ignore stored confirmations, which `premises/confirmations.rs` checks.
+
+use crate::abstraction::caches::{Caches, cached};
+use crate::abstraction::{AbstractState, Abstraction};
+use crate::packed::PackedAction;
+use crate::packed::cache::{Cache, List, Lists, key};
+use crate::packed::parts::Packet;
+use crate::rules::network::is_gossip;
+use crate::state::event::{self, Event};
+use crate::state::hashed::{fingerprint, long_fingerprint};
+use crate::state::{Action, Hashed, Host, Process};
+use dynamo_protocol::door::{Ambient, Effect, Timer};
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::internal::{forget_confirmations, forget_peers_behind};
+use dynamo_scenario::Kind;
+use smallvec::SmallVec;
+
+/// A loud step, and the interned node state in which it begins.
+#[derive(Clone, Copy)]
+pub(super) struct Hearing {
+    pub(super) host: u32,
+    pub(super) action: PackedAction,
+}
+
+/// One thread's cache of gossip steps.
+#[derive(Default)]
+pub(in crate::abstraction) struct GossipSteps {
+    /// The node states that gossip has reached. The search visits few of them, so they are not interned
+    /// with its own. A *listener* is an index into this list.
+    listeners: Vec<Listener>,
+    indexes: Cache<u32>,
+    steps: Cache<Step>,
+    gossip: Lists<Packet>,
+    /// For a board and a node, the deliveries that the board allows.
+    deliveries: Cache<List>,
+    hearings: Cache<List>,
+    hearing_lists: Lists<Hearing>,
+    /// A listener and a copy of its state. Most steps change nothing, so the next step reuses the copy.
+    spare: Option<(u32, Host)>,
+}
+
+struct Listener {
+    host: Hashed<Host>,
+    /// A hash of the state without the parts that quiet steps may change.
+    rest: u128,
+}
+
+/// The result of one gossip message or gossip timer.
+#[derive(Clone, Copy)]
+struct Step {
+    listener: u32,
+    gossip: List,
+    /// A hash of the other messages and of the replies to clients, if there are any.
+    others: Option<u64>,
+}
+
+struct LoudStep {
+    before: u32,
+    action: PackedAction,
+    result: Step,
+    /// The board after the step.
+    board: u32,
+}
+
+/// The listeners that quiet steps reach from one listener, nearest first, and all loud steps from them.
+struct QuietRuns {
+    listeners: Vec<u32>,
+    /// For each listener, the steps that lead to it.
+    paths: Vec<Vec<PackedAction>>,
+    loud: Vec<LoudStep>,
+}
+
+impl GossipSteps {
+    fn listener(&mut self, host: Hashed<Host>) -> u32 {
+        self.indexes.answer(long_fingerprint(&host), || {
+            let mut rest = Host::clone(&host);
+            if let Process::Up(node) = &mut rest.process {
+                forget_confirmations(node);
+                forget_peers_behind(node, &[]);
+            }
+            self.listeners.push(Listener { host, rest: long_fingerprint(&rest) });
+            self.listeners.len() as u32 - 1
+        })
+    }
+
+    fn host(&self, listener: u32) -> &Hashed<Host> {
+        &self.listeners[listener as usize].host
+    }
+
+    /// Whether two listeners differ at most in what quiet steps may change.
+    fn are_alike(&self, one: u32, other: u32) -> bool {
+        self.listeners[one as usize].rest == self.listeners[other as usize].rest
+    }
+}
+
+impl Abstraction {
+    /// Returns the loud steps of `node`.
+    ///
+    /// The caller tries each step after all silent merges, so the steps of the present node state usually
+    /// suffice. If a merge changes which steps are loud, the result has the steps after that merge too.
+    pub(super) fn hearings_at(
+        &self,
+        caches: &mut Caches,
+        state: &AbstractState,
+        node: u8,
+    ) -> SmallVec<[Hearing; 8]> {
+        let mut all = SmallVec::<[Hearing; 8]>::new();
+        let mut unmerged = None;
+        for host in self.closure_at(caches, state, node) {
+            let ask = |caches: &mut Caches| {
+                let hearings = self.hearings(caches, node, host, state.board);
+                caches.abstraction.gossip.hearing_lists.add(hearings)
+            };
+            let read = key([host, state.board, 0, 0]);
+            let list = cached(caches, |all| &mut all.gossip.hearings, read, ask);
+            let hearings = caches.abstraction.gossip.hearing_lists.get(list);
+            let action = |hearing: &Hearing| hearing.action;
+            let is_same =
+                |count: usize| all[..count].iter().map(action).eq(hearings.iter().map(action));
+            if !unmerged.is_some_and(is_same) {
+                all.extend_from_slice(hearings);
+            }
+            unmerged.get_or_insert(hearings.len());
+        }
+        all
+    }
+
+    /// Returns the loud steps of `host`. Omits a step if a kept one sends the same messages, and quiet
+    /// steps lead from the kept result to its result. It is not enough that the results are alike: a
+    /// confirmation that survives a stage by mistake must stay in the search.
+    fn hearings(&self, caches: &mut Caches, node: u8, host: u32, board: u32) -> Vec<Hearing> {
+        let whole = &self.real.parts.hosts[host].host;
+        let Some(up) = whole.up() else { return Vec::new() };
+        // A message ends the suspicion of its sender. That matters if a new view restarts a request.
+        let does_sender_matter = up.pending().next().is_some() && self.most_faults() > 0;
+        let sender = |step: &LoudStep| {
+            let is_message = step.action.kind == Kind::Deliver;
+            (does_sender_matter && is_message).then(|| self.real.envelope(step.action.number).from)
+        };
+        let first = caches.abstraction.gossip.listener(whole.clone());
+        let runs = self.quiet_runs(caches, node, first, board);
+        for path in &runs.paths[1..] {
+            self.note_quiet_path(caches, host, path);
+        }
+        // Each kept step comes with the listeners that quiet steps reach from its result, once needed.
+        let mut kept: Vec<(LoudStep, Option<Vec<u32>>)> = Vec::new();
+        for step in runs.loud {
+            let after = step.result.listener;
+            let mut is_covered = false;
+            for (other, reached) in &mut kept {
+                let sends_the_same = (other.result.others, other.board, sender(other))
+                    == (step.result.others, step.board, sender(&step));
+                let start = other.result.listener;
+                if !sends_the_same || !caches.abstraction.gossip.are_alike(start, after) {
+                    continue;
+                }
+                let reach = || self.quiet_runs(caches, node, start, step.board).listeners;
+                if start == after || reached.get_or_insert_with(reach).contains(&after) {
+                    is_covered = true;
+                    break;
+                }
+            }
+            if !is_covered {
+                kept.push((step, None));
+            }
+        }
+        let hearing = |(step, _): (LoudStep, _)| Hearing {
+            host: self.real.pack_host(node.into(), caches.abstraction.gossip.host(step.before)),
+            action: step.action,
+        };
+        kept.into_iter().map(hearing).collect()
+    }
+
+    fn quiet_runs(&self, caches: &mut Caches, node: u8, first: u32, board: u32) -> QuietRuns {
+        let actions = self.gossip_actions(caches, node, first, board);
+        let mut runs =
+            QuietRuns { listeners: vec![first], paths: vec![Vec::new()], loud: Vec::new() };
+        let mut index = 0;
+        while let Some(&before) = runs.listeners.get(index) {
+            for &action in &actions {
+                let result = self.gossip_step(caches, before, action);
+                let mut grown = board;
+                for sent in 0..caches.abstraction.gossip.gossip.get(result.gossip).len() {
+                    let packet = caches.abstraction.gossip.gossip.get(result.gossip)[sent];
+                    grown = self.board_with(caches, grown, packet);
+                }
+                let is_alike = caches.abstraction.gossip.are_alike(first, result.listener);
+                if !is_alike || grown != board || result.others.is_some() {
+                    runs.loud.push(LoudStep { before, action, result, board: grown });
+                } else if !runs.listeners.contains(&result.listener) {
+                    runs.listeners.push(result.listener);
+                    runs.paths.push([&runs.paths[index][..], &[action]].concat());
+                }
+            }
+            index += 1;
+        }
+        runs
+    }
+
+    /// Returns the delivery of each message that `listener` can hear, and each of its gossip timers.
+    fn gossip_actions(
+        &self,
+        caches: &mut Caches,
+        node: u8,
+        listener: u32,
+        board: u32,
+    ) -> Vec<PackedAction> {
+        let id = NodeId(node.into());
+        let ask = |caches: &mut Caches| {
+            let delivery = |envelope| self.real.pack_envelope(&envelope).action(Kind::Deliver);
+            caches.abstraction.actions.add(self.audible(id, board).into_iter().map(delivery))
+        };
+        let read = key([board, node.into(), 0, 0]);
+        let list = cached(caches, |all| &mut all.gossip.deliveries, read, ask);
+        let mut actions = caches.abstraction.actions.get(list).to_vec();
+        for &timer in &caches.abstraction.gossip.host(listener).timers {
+            if matches!(timer, Timer::Gossip(_)) {
+                let fire = Action::Fire { node: id, timer, premature: false };
+                actions.push(self.real.pack_action(fire));
+            }
+        }
+        actions
+    }
+
+    /// Returns the event of a delivery from the board, or of a gossip timer.
+    pub(in crate::abstraction) fn gossip_event(&self, action: PackedAction) -> Event {
+        if action.kind == Kind::Deliver {
+            return Event::Message(self.real.envelope(action.number).clone(), Ambient::default());
+        }
+        match self.real.unpack_action(action) {
+            Action::Fire { timer, .. } => Event::Timer(timer),
+            _ => unreachable!("gossip has only messages and timers"),
+        }
+    }
+
+    /// Runs the protocol code for one gossip message or gossip timer.
+    fn gossip_step(&self, caches: &mut Caches, listener: u32, action: PackedAction) -> Step {
+        let ask = |caches: &mut Caches| {
+            let cache = &mut caches.abstraction.gossip;
+            let mut after = match cache.spare.take() {
+                Some((of, copy)) if of == listener => copy,
+                _ => Host::clone(cache.host(listener)),
+            };
+            let event = self.gossip_event(action);
+            let mut effects = after.take(self.model().variant(), &event).expect("the node runs");
+            let listener = if after == **cache.host(listener) {
+                cache.spare = Some((listener, after));
+                listener
+            } else {
+                cache.listener(Hashed::new(after))
+            };
+            let sent = event::sent(&effects, NodeId(action.node.into()));
+            let gossip = sent.filter(|envelope| is_gossip(&envelope.message));
+            let gossip = cache.gossip.add(gossip.map(|sent| self.real.pack_envelope(&sent)));
+            effects.0.retain(|effect| match effect {
+                Effect::Send { message, .. } => !is_gossip(message),
+                _ => matches!(effect, Effect::Reply { .. }),
+            });
+            let others = (!effects.0.is_empty()).then(|| fingerprint(&effects.0));
+            Step { listener, gossip, others }
+        };
+        let read = key([listener, action.number, action.kind as u32, 0]);
+        cached(caches, |all| &mut all.gossip.steps, read, ask)
+    }
+}

@@ -1,0 +1,130 @@
+//! Checks the premise of `change/hearing.rs`: the other steps of a node ignore its stored confirmations.
+//!
+//! The search postpones quiet gossip until a loud step needs it. A real node may hear that gossip first,
+//! and then take any other step. This check runs both orders on the protocol code. The step after the
+//! gossip must give the same state and messages as the step followed by a part of that gossip.
+
+use crate::abstraction::Abstraction;
+use crate::abstraction::change::board::is_announced;
+use crate::abstraction::met::Met;
+use crate::packed::premise::{Checked, GoesOn, each, ensure};
+use crate::rules::network::is_gossip;
+use crate::state::event::{self, Event};
+use crate::state::hashed::fingerprint;
+use crate::state::{Envelope, Hashed, Host, Process};
+use dynamo_engine::Threads;
+use dynamo_protocol::door::Effect;
+use dynamo_protocol::ids::NodeId;
+use dynamo_protocol::internal::forget_peers_behind;
+use std::collections::BTreeSet;
+
+/// A node state, and what the steps that led to it have sent.
+#[derive(Clone)]
+struct Course {
+    host: Host,
+    gossip: Vec<Hashed<Envelope>>,
+    /// The hashes of the other messages, and of the replies to clients.
+    others: BTreeSet<u64>,
+}
+
+impl Abstraction {
+    pub(super) fn confirmations_commute(
+        &self,
+        threads: (Threads, GoesOn<'_>),
+        met: &Met,
+    ) -> Checked {
+        let work = Vec::from_iter(&met.quiet_paths);
+        let checked = each::<_, ()>(threads, &work, |&(number, paths), _| {
+            let host = Host::clone(&self.real.parts.hosts[*number].host);
+            let start = Course { host, gossip: Vec::new(), others: BTreeSet::new() };
+            let events = met.events.get(number).into_iter().flatten();
+            let events = events.filter(|event| !is_gossip_event(event));
+            let alone = Vec::from_iter(events.map(|event| (event, self.followed(&start, event))));
+            let mut errors = Vec::new();
+            for path in paths {
+                let gossip = Vec::from_iter(path.iter().map(|action| self.gossip_event(*action)));
+                let heard = gossip.iter().fold(start.clone(), |at, next| self.followed(&at, next));
+                let heard = Course { host: heard.host, ..start.clone() };
+                for (event, postponed) in &alone {
+                    let real = self.followed(&heard, event);
+                    errors.extend(self.is_reached(&start.host, postponed, &gossip, &real).err());
+                }
+            }
+            errors.into_iter().min().map_or(Ok(()), Err)
+        });
+        checked.map(drop)
+    }
+
+    /// Checks that a beginning of `gossip` leads from `postponed` to the result `real`.
+    fn is_reached(
+        &self,
+        start: &Host,
+        postponed: &Course,
+        gossip: &[Event],
+        real: &Course,
+    ) -> Checked {
+        let covers = |course: &Course| {
+            let is_on_board = |sent: &Hashed<Envelope>| {
+                course.gossip.contains(sent)
+                    || is_announced(&[start, &postponed.host, &course.host], sent)
+            };
+            self.is_same(&course.host, &real.host)
+                && course.others == real.others
+                && real.gossip.iter().all(is_on_board)
+        };
+        let mut course = postponed.clone();
+        for next in gossip {
+            if covers(&course) {
+                return Ok(());
+            }
+            course = self.followed(&course, next);
+        }
+        ensure(covers(&course), || {
+            let node = start.up().map_or(0, |node| node.id().0);
+            format!("a stored confirmation changes another step of n{node}")
+        })
+    }
+
+    /// Whether two node states are equal, apart from two lists that the search can fill again.
+    ///
+    /// One list has the suspects, which the coarse form chooses before each step. The other has the peers
+    /// that are behind, but for which no request waits any more. Only a later request can use that list,
+    /// and the board then still has the old gossip of those peers.
+    fn is_same(&self, one: &Host, other: &Host) -> bool {
+        let without_lists = |host: &Host| {
+            let mut host = host.clone();
+            self.forget(&mut host, &|_| false);
+            if let Process::Up(node) = &mut host.process {
+                let peers = self.nodes().map(|peer| NodeId(peer.into()));
+                let awaited = Vec::from_iter(peers.filter(|peer| node.waits_for(*peer)));
+                forget_peers_behind(node, &awaited);
+            }
+            host
+        };
+        one == other || without_lists(one) == without_lists(other)
+    }
+
+    fn followed(&self, before: &Course, event: &Event) -> Course {
+        let mut after = before.clone();
+        let effects = after.host.take(self.model().variant(), event).unwrap_or_default();
+        let Some(node) = after.host.up() else { return after };
+        for sent in event::sent(&effects, node.id()) {
+            if is_gossip(&sent.message) {
+                after.gossip.push(sent);
+            } else {
+                after.others.insert(sent.short_hash());
+            }
+        }
+        let replies = effects.0.iter().filter(|effect| matches!(effect, Effect::Reply { .. }));
+        after.others.extend(replies.map(fingerprint));
+        after
+    }
+}
+
+/// The search itself tries gossip after all quiet steps.
+fn is_gossip_event(event: &Event) -> bool {
+    match event {
+        Event::Message(envelope, _) => is_gossip(&envelope.message),
+        _ => matches!(event, Event::Timer(dynamo_protocol::door::Timer::Gossip(_))),
+    }
+}
