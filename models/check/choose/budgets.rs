@@ -62,6 +62,11 @@ pub(crate) fn estimate(search: Search, states: impl Fn(Search) -> u64) -> u64 {
     }
 }
 
+/// The probable states with this many `delays`, from the states of the search without a delay.
+pub(crate) fn bounded_states(without_delays: u64, delays: u8) -> u64 {
+    without_delays.saturating_mul(STATES_PER_DELAY.pow(delays.into()))
+}
+
 /// The cost of this many states in one task.
 pub(crate) fn effort(states: u64) -> u64 {
     states + (COLD_FACTOR - 1) * states.min(COLD_STATES)

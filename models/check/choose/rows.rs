@@ -2,6 +2,7 @@
 
 use super::budgets::{
     BOUND_SHARE, FIRST_BUDGET, GROWTH, LARGE_BOUND_SHARE, QUICK_BUDGET, SAMPLE_SHARE, UNLIMITED,
+    bounded_states,
 };
 use super::goal::Goal;
 use super::record::Search::{self, Delays, Heartbeats};
@@ -19,6 +20,8 @@ const SHORTEST_LEVELS: usize = 3;
 const LEAST_STEPS: u64 = 500;
 /// Most candidates of the coarse form come within this many states.
 const COARSE_STATES: u64 = 4_000;
+/// A bounded search of this many states takes longer than the coarse form of a change usually does.
+const SLOW_BOUND_STATES: u64 = 100_000;
 /// The most states for the real runs of one candidate.
 const CANDIDATE_STATES: u64 = 250_000;
 
@@ -84,6 +87,11 @@ pub(super) fn coarse(turn: &Turn<'_>) -> Option<Plan> {
     let form @ Search::Coarse(_) = turn.pending_form()? else { return None };
     let budget = match turn.phase {
         Phase::Opening if !turn.is_first_placement() => return None,
+        // With gossip, a state takes many times as long, and the bounded searches need their turn.
+        Phase::Opening if turn.has_gossip() => COARSE_STATES / turn.cost_of_gossip(),
+        Phase::Rounds if turn.has_gossip() => {
+            turn.budget.min(QUICK_BUDGET / GROWTH) / turn.cost_of_gossip()
+        }
         // One counterexample decides, so the first placement gets the budget of all.
         Phase::Opening => FIRST_BUDGET.min(COARSE_STATES * turn.placements()),
         // A quick check keeps half of its effort for the bounded searches.
@@ -120,6 +128,35 @@ pub(super) fn delays(turn: &Turn<'_>) -> Option<Plan> {
     let is_overdue = search == Delays(1) && turn.budget >= QUICK_BUDGET;
     let share = if is_overdue { LARGE_BOUND_SHARE } else { BOUND_SHARE };
     turn.plan_if_it_fits(search, turn.budget / share)
+}
+
+/// A "holds" without a bound also answers a question with one. In a change, the coarse form is often
+/// faster than a search with two delays. It gets a part of the states that this search would need.
+pub(super) fn beyond_bound(turn: &Turn<'_>) -> Option<Plan> {
+    let Turn { question, task, goal, .. } = *turn;
+    if !turn.has_gossip()
+        || !question.chooses_freely()
+        || question.actors.is_some()
+        || !task.has_reached_all()
+    {
+        return None;
+    }
+    // The bounded search must run anyway if another goal needs it, or after an alarm in any placement.
+    let is_needed =
+        |other: &Goal| question.is_open(task, *other) && task.coarse_form(*other).is_none();
+    let mut records = question.tasks_for(goal).flat_map(|other| &other.records);
+    let is_alarm = |record: &Record| {
+        record.doubt.is_some() || record.candidates.iter().any(|one| one.goal == goal)
+    };
+    if task.goals.iter().any(is_needed) || records.any(is_alarm) {
+        return None;
+    }
+    let bounded = bounded_states(turn.states(Delays(0)), question.scenario.delays()?);
+    if bounded < SLOW_BOUND_STATES {
+        return None;
+    }
+    let share = bounded.min(turn.half_the_limit()) / BOUND_SHARE / turn.cost_of_gossip();
+    turn.plan(task.coarse_form(goal)?, share.min(QUICK_BUDGET / GROWTH))
 }
 
 /// Raises the delays up to the scenario's bound.

@@ -5,6 +5,7 @@ use super::goal::Goal;
 use super::question::Task;
 use super::record::{End, Plan, Record, Search};
 use crate::cluster_model::Class;
+use crate::cluster_model::internal::coarse_form;
 use crate::search::{Marks, Space};
 use std::collections::BTreeMap;
 
@@ -15,6 +16,12 @@ impl Task {
             return None;
         }
         Some(Plan { search, budget, is_extra: false, row: "" })
+    }
+
+    /// The search of the coarse form for `goal`, if that form applies.
+    pub(crate) fn coarse_form(&self, goal: Goal) -> Option<Search> {
+        let (Goal::Violation(property) | Goal::Lemma(property)) = goal else { return None };
+        coarse_form(&self.model, property).map(Search::Coarse)
     }
 
     pub(crate) fn complete(&self, search: Search) -> Option<&Record> {

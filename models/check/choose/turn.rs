@@ -1,12 +1,13 @@
 //! What a row of the schedule may ask about one goal.
 
-use super::budgets::{FIRST_STATES, UNLIMITED, cost, estimate};
+use super::budgets::{FIRST_STATES, GROWTH, UNLIMITED, cost, estimate};
 use super::goal::Goal;
 use super::question::{Question, Task};
 use super::record::{Plan, Search};
 use crate::cluster_model::Class::Availability;
-use crate::cluster_model::internal::coarse_form;
 use crate::scenario::MAX_BUDGET;
+
+const LARGE_NODES: u8 = 5;
 
 /// `docs/search.md` explains the phases and the modes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,14 +103,24 @@ impl Turn<'_> {
         if !goal.has_flag() || !task.has_reached_all() {
             return None;
         }
-        let coarse = match (goal, self.mode) {
-            (Goal::Violation(property) | Goal::Lemma(property), Mode::Usual) => {
-                coarse_form(&task.model, property)
-            }
-            _ => None,
-        };
-        let mut forms = coarse.map(Search::Coarse).into_iter().chain([Search::Abstraction]);
+        let coarse = if self.mode == Mode::Usual { task.coarse_form(goal) } else { None };
+        let mut forms = coarse.into_iter().chain([Search::Abstraction]);
         forms.find(|form| self.plan(*form, UNLIMITED).is_some())
+    }
+
+    pub(super) fn has_gossip(&self) -> bool {
+        self.question.scenario.membership.is_some()
+    }
+
+    /// Whether the cluster is so large that one delay in all its placements takes minutes.
+    pub(super) fn is_large(&self) -> bool {
+        self.question.scenario.cluster.nodes >= LARGE_NODES
+    }
+
+    /// The divisor for the budgets of the coarse form in a change. Each further node doubles the sets of
+    /// confirmations that a state stands for, and the form rarely ends in a large cluster.
+    pub(super) fn cost_of_gossip(&self) -> u64 {
+        if self.is_large() { GROWTH * GROWTH } else { 1 }
     }
 
     pub(super) fn placements(&self) -> u64 {
@@ -126,7 +137,7 @@ impl Turn<'_> {
         first.flat_map(|task| &task.records).any(|record| {
             // In a change, real runs also test what no premise of the coarse form does.
             let is_enough = match record.plan.search {
-                Search::Coarse(_) => self.question.scenario.membership.is_none(),
+                Search::Coarse(_) => !self.has_gossip(),
                 search => search == Search::Full,
             };
             is_enough

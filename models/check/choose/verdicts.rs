@@ -7,7 +7,7 @@ use super::goal::Goal;
 use super::question::{Aim, Pass, Question, Task};
 use super::record::{Candidate, Record, Run, Search};
 use crate::check::{Runs, Verdict};
-use crate::scenario::FaultCounts;
+use crate::scenario::{FaultCounts, Scenario};
 use crate::search::Stopped;
 
 /// The search that gave a verdict.
@@ -36,6 +36,11 @@ impl Method {
             Method::Narrowed => "narrowed",
             Method::Bounded => "bounded",
         }
+    }
+
+    /// The bound on delays that limits a verdict of this method. The abstraction ignores the scenario's bound.
+    pub(crate) fn bound(self, scenario: &Scenario) -> Option<u8> {
+        if self == Method::Abstraction { None } else { scenario.delays() }
     }
 }
 
@@ -116,7 +121,7 @@ impl Question<'_> {
     fn holds(&self, goal: Goal) -> Option<Method> {
         let methods: Option<Vec<_>> =
             self.tasks_for(goal).map(|it| self.holds_in(it, goal)).collect();
-        methods?.into_iter().max_by_key(|it| *it == Method::Abstraction)
+        methods?.into_iter().max_by_key(|it| (*it == Method::Bounded, *it == Method::Abstraction))
     }
 
     /// A premise never holds, because some step was seen to violate it.

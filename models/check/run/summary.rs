@@ -111,7 +111,7 @@ impl Question<'_> {
 
     pub(crate) fn cleared_in_each(&self, goal: Goal) -> impl Iterator<Item = Cleared> {
         // A "holds" names the bound of the heartbeats as a gap.
-        let bound = self.scenario.delays().filter(|_| self.verdict(goal).1.is_some());
+        let bound = self.verdict(goal).1.and_then(|method| method.bound(self.scenario));
         self.tasks_for(goal).map(move |task| {
             let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
             let written = task.bound(Search::Delays, goal);

@@ -53,7 +53,7 @@ pub struct Conclusion {
     pub searched: Option<String>,
     /// The theorem that covers an inconclusive property.
     pub theorem: Option<Theorem>,
-    /// The scenario's bound on delays.
+    /// The scenario's bound on delays, unless the verdict holds without it.
     pub delays: Option<u8>,
 }
 
@@ -321,6 +321,11 @@ impl Report {
 
     /// Adds all that limits a verdict without a run.
     fn narrow(&self, it: &mut Conclusion) {
+        if it.goal.has_flag()
+            && let Some(method) = self.method(it.goal.flag())
+        {
+            it.delays = method.bound(self.model.scenario());
+        }
         if let Some(delays) = it.delays {
             it.scope += &format!(" {}", with_delays(delays));
         }

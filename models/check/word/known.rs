@@ -130,10 +130,10 @@ impl Question<'_> {
             Goal::Outcome(_) => ["possible", "never"],
             _ => ["reached", "unreachable"],
         };
-        let verdict = self.verdict(goal).0;
+        let (verdict, method) = self.verdict(goal);
         let is_open = verdict == Verdict::Inconclusive;
         let (finished, placements) = (self.finished_placements(goal), self.tasks_for(goal).count());
-        let words = match (verdict, self.scenario.delays()) {
+        let words = match (verdict, method.and_then(|method| method.bound(self.scenario))) {
             (Verdict::Refuted(_), _) => with_run.into(),
             (Verdict::Holds, None) => without.into(),
             (Verdict::Holds, Some(delays)) => format!("{without} {}", with_delays(delays)),
