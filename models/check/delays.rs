@@ -1,5 +1,6 @@
 //! What the searches with a bound on delays have shown.
 
+use super::run::small_change::Omitted;
 use super::{Method, Report, Verdict};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::Property;
@@ -16,6 +17,8 @@ pub struct Cleared {
     /// If `runs` is [`Runs::None`] only for lack of a search with heartbeats: the delays that were
     /// searched without missed heartbeats, and without a check of the disk that the scenario lacks.
     pub delays_without_heartbeats: Option<u8>,
+    /// If the search `small-change` has found no violation in this placement, what that search left out.
+    pub(crate) small_change: Option<Omitted>,
 }
 
 /// A set of runs in which a property has no violation.

@@ -20,6 +20,8 @@ const SHORTEST_LEVELS: usize = 3;
 const LEAST_STEPS: u64 = 500;
 /// Most candidates of the coarse form come within this many states.
 const COARSE_STATES: u64 = 4_000;
+/// The search `small-change` needs up to this many states on six nodes.
+const SMALL_CHANGE_STATES: u64 = 500_000;
 /// A bounded search of this many states takes longer than the coarse form of a change usually does.
 const SLOW_BOUND_STATES: u64 = 100_000;
 /// The most states for the real runs of one candidate.
@@ -61,6 +63,21 @@ pub(super) fn first_walks(turn: &Turn<'_>) -> Option<Plan> {
         return None;
     }
     turn.task.untried(Search::Walks, turn.goal, (turn.budget / turn.placements()).max(LEAST_STEPS))
+}
+
+/// Without this row, a check of a change on five nodes can know nothing after a minute.
+pub(super) fn small_change(turn: &Turn<'_>) -> Option<Plan> {
+    let Turn { task, goal, .. } = *turn;
+    // The first placement is one in which a key moves, if any does.
+    let is_large_change = turn.is_large() && turn.is_first_placement() && task.model.moves_a_key();
+    if !is_large_change || !goal.has_flag() || goal.class() == Availability {
+        return None;
+    }
+    // A continued run has its own start, and a lemma has no open verdict to show.
+    if turn.question.past.is_some() || matches!(goal, Goal::Lemma(_)) {
+        return None;
+    }
+    turn.plan(Search::SmallChange, SMALL_CHANGE_STATES.min(turn.half_the_limit() / BOUND_SHARE))
 }
 
 pub(super) fn candidates(turn: &Turn<'_>) -> Option<Plan> {

@@ -52,7 +52,11 @@ impl Early<'_> {
                 Vec::from_iter(record.cleared.iter().filter(is_new).map(|it| it.flag()));
             if !properties.is_empty() {
                 let placement = task.model.placement();
-                tell(&properties, &Cleared { placement, runs, delays_without_heartbeats: None });
+                let (delays_without_heartbeats, small_change) = (None, None);
+                tell(
+                    &properties,
+                    &Cleared { placement, runs, delays_without_heartbeats, small_change },
+                );
             }
         }
         for goal in goals {

@@ -1,5 +1,6 @@
 //! Converts the records to the released types [`Report`] and [`Decision`].
 
+use super::small_change::Omitted;
 use crate::check::choose::budgets::UNLIMITED;
 use crate::check::choose::goal::Goal;
 use crate::check::choose::placed::Placed;
@@ -117,7 +118,15 @@ impl Question<'_> {
             let written = task.bound(Search::Delays, goal);
             let delays_without_heartbeats =
                 written.filter(|delays| *delays > 0 && runs == Runs::None);
-            Cleared { placement: task.model.placement(), runs, delays_without_heartbeats }
+            let mut small = task.tries(Search::SmallChange, goal);
+            let is_cleared = small.any(|record| record.cleared.contains(&goal));
+            let small_change = is_cleared.then(|| Omitted::of(task.model.scenario()));
+            Cleared {
+                placement: task.model.placement(),
+                runs,
+                delays_without_heartbeats,
+                small_change,
+            }
         })
     }
 

@@ -8,6 +8,7 @@ use crate::cluster_model::numbers::grouped;
 use crate::guarantees::proved::{CONVERGENCE, theorems_for};
 use crate::scenario::{Scenario, Sought};
 use crate::trace::Trace;
+use dynamo_protocol::words::listed;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -76,10 +77,13 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
         Goal::Outcome(Sought::Unlisted) => "no other outcome",
         _ => "not found",
     };
-    let all = placements.len();
-    if all <= 1 {
-        return placements.first().filter(|it| !it.is_empty()).map(|it| it.words(absence));
+    if placements.iter().all(Cleared::is_empty) {
+        return placements.iter().find_map(|cleared| small_change(absence, cleared));
     }
+    if let [only] = placements {
+        return Some(only.words(absence));
+    }
+    let all = placements.len();
     let mut counts = BTreeMap::new();
     for extent in placements.iter().filter_map(Extent::of) {
         *counts.entry(extent).or_insert(0) += 1;
@@ -90,6 +94,20 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
         text += &format!(", and {} in {count} more", extent.words());
     }
     Some(text)
+}
+
+/// Such as `no violation with up to 1 delay and no fault, for k on n0 n1 -> n0 n2`.
+fn small_change(absence: &str, cleared: &Cleared) -> Option<String> {
+    let omitted = cleared.small_change?;
+    let mut limits = vec![with_delays(1)];
+    if omitted.contacts {
+        limits.push("fixed nodes for the clients".into());
+    }
+    if omitted.faults {
+        limits.push("no fault".into());
+    }
+    let owners = cleared.placement.as_ref()?;
+    Some(format!("{absence} {}, for {owners}", listed(limits, " and ")))
 }
 
 /// One goal of a running check.
