@@ -63,7 +63,8 @@ struct Step {
 }
 
 struct LoudStep {
-    before: u32,
+    /// The index of the quiet steps before it, in [`QuietRuns::paths`].
+    path: usize,
     action: PackedAction,
     result: Step,
     /// The board after the step.
@@ -133,14 +134,53 @@ impl Abstraction {
         all
     }
 
-    /// Returns the loud steps of `host`. Omits a step if a kept one sends the same messages, and quiet
-    /// steps lead from the kept result to its result. It is not enough that the results are alike: a
-    /// confirmation that survives a stage by mistake must stay in the search.
+    /// Returns the loud steps of `host`, from an earlier placement if possible (`shared.rs`).
     fn hearings(&self, caches: &mut Caches, node: u8, host: u32, board: u32) -> Vec<Hearing> {
         let whole = &self.real.parts.hosts[host].host;
-        let Some(up) = whole.up() else { return Vec::new() };
+        if whole.up().is_none() {
+            return Vec::new();
+        }
+        let situation = self.situation(whole, board);
+        let first = caches.abstraction.gossip.listener(whole.clone());
+        let paths = if let Some(known) = self.known_paths(whole, situation) {
+            let packed = |action: &Action| self.real.pack_action(action.clone());
+            known.iter().map(|path| path.iter().map(packed).collect()).collect()
+        } else {
+            let paths = self.loud_paths(caches, node, host, board);
+            let unpacked = |action: &PackedAction| self.real.unpack_action(*action);
+            let found = paths.iter().map(|path| path.iter().map(unpacked).collect());
+            self.note_paths(situation, found.collect());
+            paths
+        };
+        let mut hearings = Vec::new();
+        for path in paths {
+            let (&action, quiet) = path.split_last().expect("a path ends with its loud step");
+            let mut listener = first;
+            for &step in quiet {
+                listener = self.gossip_step(caches, listener, step).listener;
+            }
+            let host = self.real.pack_host(node.into(), caches.abstraction.gossip.host(listener));
+            hearings.push(Hearing { host, action });
+        }
+        hearings
+    }
+
+    /// Tries all gossip at `host`, and returns each loud step after the quiet steps that it needs.
+    ///
+    /// Omits a step if a kept one sends the same messages, and quiet
+    /// steps lead from the kept result to its result. It is not enough that the results are alike: a
+    /// confirmation that survives a stage by mistake must stay in the search.
+    fn loud_paths(
+        &self,
+        caches: &mut Caches,
+        node: u8,
+        host: u32,
+        board: u32,
+    ) -> Vec<Vec<PackedAction>> {
+        let whole = &self.real.parts.hosts[host].host;
+        let has_requests = whole.up().is_some_and(|up| up.pending().next().is_some());
         // A message ends the suspicion of its sender. That matters if a new view restarts a request.
-        let does_sender_matter = up.pending().next().is_some() && self.most_faults() > 0;
+        let does_sender_matter = has_requests && self.most_faults() > 0;
         let sender = |step: &LoudStep| {
             let is_message = step.action.kind == Kind::Deliver;
             (does_sender_matter && is_message).then(|| self.real.envelope(step.action.number).from)
@@ -172,11 +212,8 @@ impl Abstraction {
                 kept.push((step, None));
             }
         }
-        let hearing = |(step, _): (LoudStep, _)| Hearing {
-            host: self.real.pack_host(node.into(), caches.abstraction.gossip.host(step.before)),
-            action: step.action,
-        };
-        kept.into_iter().map(hearing).collect()
+        let path = |(step, _): (LoudStep, _)| [&runs.paths[step.path][..], &[step.action]].concat();
+        kept.into_iter().map(path).collect()
     }
 
     fn quiet_runs(&self, caches: &mut Caches, node: u8, first: u32, board: u32) -> QuietRuns {
@@ -194,7 +231,7 @@ impl Abstraction {
                 }
                 let is_alike = caches.abstraction.gossip.are_alike(first, result.listener);
                 if !is_alike || grown != board || result.others.is_some() {
-                    runs.loud.push(LoudStep { before, action, result, board: grown });
+                    runs.loud.push(LoudStep { path: index, action, result, board: grown });
                 } else if !runs.listeners.contains(&result.listener) {
                     runs.listeners.push(result.listener);
                     runs.paths.push([&runs.paths[index][..], &[action]].concat());

@@ -8,6 +8,8 @@
 //! | `hearing.rs` | a node stores each confirmation when it arrives | a node hears confirmations only right before a step that needs them |
 //! | `views.rs`, `repeats.rs` | a replica drops a request of another view, and the coordinator repeats it | the request stays in flight until the replica has that view |
 //!
+//! `shared.rs` lets the placements of one check share the work of `hearing.rs`.
+//!
 //! An operator's command is a real step. So are each page of a refill, each handoff and the cleanup.
 //!
 //! A node can hear a lost message from the board, and can hear a message twice. That only adds runs,
@@ -17,6 +19,7 @@
 pub(super) mod board;
 pub(super) mod hearing;
 mod repeats;
+pub(crate) mod shared;
 pub(super) mod views;
 
 use crate::abstraction::caches::Caches;
