@@ -6,9 +6,10 @@ use crate::support::{dynamo, file, out};
 use serde_json::Value;
 use std::process::Command;
 
+/// The coarse form takes no vector clocks, so only the bounded searches can say something of this join.
 const JOIN: &str = r#"format = 1
 title = "A third node joins"
-cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16 }
+cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16, versioning = "vector-clock" }
 membership = { founders = 2, operators = [["join 2@0"]] }
 client = [{ steps = ["put k@0", "get k@1"] }]
 "#;
@@ -133,4 +134,66 @@ fn a_quick_check_of_the_default_join_has_one_delay_for_each_property() {
     let (code, report) = default_join("--quick");
     assert_eq!((code, &report["limited-by"]), (Some(2), &"the effort of a quick check".into()));
     assert_eq!(with_one_delay(&report).iter().filter(|it| **it >= 3).count(), 12);
+}
+
+/// Checks a file with this `text`, and returns the output without its line breaks.
+fn answer(name: &str, text: &str, flags: &str) -> String {
+    let path = file(&format!("{name}.toml"), text);
+    let output = out(&dynamo(&format!("check {} {flags}", path.display())));
+    Vec::from_iter(output.split_whitespace()).join(" ")
+}
+
+/// A join whose search with three delays would have millions of states.
+const SLOW_JOIN: &str = r#"format = 1
+cluster = { nodes = 3, n = 2, r = 1, w = 2, partitions = 16 }
+membership = { founders = 2, operators = [["join 2@0"]] }
+client = [{ steps = ["put k", "get k"] }]
+search = { delays = 3 }
+"#;
+
+#[test]
+fn a_slow_bounded_check_of_safety_is_answered_without_the_bound() {
+    let output = answer("slow-join", SLOW_JOIN, "--property regular");
+    assert!(output.contains("regular holds: "), "{output}");
+    for flags in ["--property regular --reductions off", "--property no-false-failure"] {
+        let output = answer("slow-join", SLOW_JOIN, &format!("{flags} --max-states 20000 --json"));
+        assert!(output.contains("inconclusive") && !output.contains("coarse"), "{output}");
+    }
+}
+
+#[test]
+fn a_never_in_a_change_follows_from_regular() {
+    let text = format!("{SLOW_JOIN}outcomes = {{ 'c0.1 = stored, c0.2 = none' = 'never' }}");
+    let output = answer("never-in-a-join", &text.replace("search = { delays = 3 }", ""), "--quick");
+    assert!(output.contains("Never: ") && output.contains("follows from regular"), "{output}");
+}
+
+#[test]
+fn a_large_change_reports_its_small_search() {
+    let text = r#"format = 1
+cluster = { nodes = 5, n = 3, r = 2, w = 2, partitions = 16 }
+membership = { founders = 5, operators = [["leave 4@0"]] }
+client = [{ steps = ["put k"] }]
+faults = { crashes = 1 }
+"#;
+    let output =
+        answer("large-leave", text, "--property no-lost-write --quick --max-states 200000");
+    let limits = "with up to 1 delay, fixed nodes for the clients and no fault, for k";
+    let (_, owners) = output.split_once(limits).unwrap_or_else(|| panic!("{output}"));
+    assert!(owners.split("->").next().unwrap().contains("n4"), "the key must move: {output}");
+}
+
+/// The walks find this run only because they keep the put away from the nodes that the candidate does.
+#[test]
+fn walks_that_withhold_a_copy_confirm_a_candidate() {
+    let text = r#"format = 1
+cluster = { nodes = 3, n = 3, r = 2, w = 2 }
+client = [{ steps = ["put k"] }, { steps = ["get k", "put k"] }]
+faults = { disk-losses = 1, partitions = 1 }
+"#;
+    let output = answer("withheld", text, "--property linearizable --json");
+    let report: Value = serde_json::from_str(&output).unwrap();
+    let searches = report["searches"].as_array().unwrap();
+    let refuting = searches.iter().find(|search| search["refuted"][0] == "linearizable").unwrap();
+    assert_eq!(refuting["kind"], "candidate-walks");
 }

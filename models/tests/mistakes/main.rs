@@ -35,6 +35,9 @@ const ONLY_BY_PREMISE: [(&str, &str); 2] = [
     ("a-new-disk-refuses-every-session", "a new client"),
 ];
 
+/// The mistake of `hidden/` that stops a layout change. The coarse form does not judge that.
+const STOPS_A_CHANGE: &str = "only-a-new-confirmation-opens-a-stage";
+
 /// The check that detected a planted bug, with its message. `None` if no check detected the bug.
 type Found = Option<(Catcher, String)>;
 
@@ -137,8 +140,11 @@ fn no_reduction_hides_a_mistake() {
     for file in std::fs::read_dir(workspace.join("models/tests/mistakes/hidden")).unwrap() {
         let file = file.unwrap().path();
         let place = all.iter().position(|it| *it.name == *file.file_stem().unwrap()).unwrap();
+        if !all[place].is_selected(place + 1) {
+            continue;
+        }
         let (verdicts, coarse) = copy.answers(0, &file);
-        assert!(!coarse.is_empty(), "the coarse form does not apply to {file:?}");
+        assert_eq!(coarse.is_empty(), all[place].name == STOPS_A_CHANGE, "{file:?}: {coarse}");
         assert!(verdicts.contains(": holds") && !coarse.contains("Broken"), "{file:?}");
         let (verdicts, coarse) = copy.answers(place + 1, &file);
         assert!(!verdicts.contains(": holds") && !coarse.contains(": holds"), "{file:?}");

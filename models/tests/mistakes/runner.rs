@@ -11,11 +11,12 @@
 
 use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
-use dynamo_models::cluster_model::internal::{coarse, coarse_form};
-use dynamo_models::cluster_model::Abstraction;
+use dynamo_models::cluster_model::internal::{KnownGossip, RealPuts, coarse, coarse_form, model_like};
+use dynamo_models::cluster_model::placements::Placements;
+use dynamo_models::cluster_model::{Abstraction, ClusterModel};
 use dynamo_models::search::{Exhaust as _, Limits, Threads};
 use dynamo_models::analyses::families::internal::draws;
-use dynamo_models::scenario::{Scenario, Tier};
+use dynamo_models::scenario::{Property, Scenario, Tier};
 use dynamo_models::trace::{Trace, text::text};
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -114,20 +115,41 @@ fn tell(report: &Report) {
 /// Prints what the coarse form says alone. In a check, a search of real runs may come first.
 fn tell_coarse(report: &Report) {
     for property in report.model.asked() {
-        let model = &report.model_of(property);
-        let Some(puts) = coarse_form(model, property) else { continue };
-        let mut space = coarse(model, puts).expect("it applies");
-        space.judge_only(&[property]);
-        let limits = Limits { states: Some(1_000_000), ..Limits::default() };
-        let found = space.in_memory(&[Abstraction::stand_in(property)], false, limits, &mut |_| true);
-        if found.stopped.is_some() || !found.refuted.is_empty() {
-            println!("coarse: {property}: open");
-        } else if let Err(error) = space.check_premises(Threads::new(None), &|| true) {
-            println!("coarse: {property}: {error:?}");
+        let model = report.model_of(property);
+        let scenario = report.model.scenario();
+        // A check does not trust the form with this property in a change, but the form should still notice.
+        let is_forced = scenario.membership.is_some() && property == Property::NoFalseFailure;
+        let forced = is_forced.then_some(RealPuts::All);
+        let Some(puts) = coarse_form(&model, property).or(forced) else { continue };
+        // The placements of a change share their gossip, so the form takes them all, as in a check.
+        let mut models = Vec::new();
+        if scenario.membership.is_some() {
+            let all = Placements::of(scenario).expect("it was checked").scenarios;
+            models.extend(all.iter().map(|one| model_like(&model, one).expect("it was checked")));
         } else {
-            println!("coarse: {property}: holds");
+            models.push(model);
         }
+        let mut known = KnownGossip::default();
+        let mut doubts = models.iter().filter_map(|one| doubt(one, puts, property, &mut known));
+        println!("coarse: {property}: {}", doubts.next().unwrap_or("holds".into()));
     }
+}
+
+/// Returns why the coarse form does not clear `property`, or `None` if it does.
+fn doubt(model: &ClusterModel, puts: RealPuts, property: Property, known: &mut KnownGossip) -> Option<String> {
+    let mut space = coarse(model, puts).expect("it applies");
+    known.lend_to(&mut space);
+    space.judge_only(&[property]);
+    let limits = Limits { states: Some(1_000_000), ..Limits::default() };
+    let found = space.in_memory(&[Abstraction::stand_in(property)], false, limits, &mut |_| true);
+    if found.stopped.is_some() || !found.refuted.is_empty() {
+        return Some("open".into());
+    }
+    if let Err(error) = space.check_premises(Threads::new(None), &|| true) {
+        return Some(format!("{error:?}"));
+    }
+    known.learn_from(&space);
+    None
 }
 
 /// Parses a line of the golden file into a scenario's name and its number of states.

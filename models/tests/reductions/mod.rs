@@ -4,6 +4,7 @@
 //! the compact form that searches use. Other tests show that a wrong reduction is noticed.
 
 mod abstraction;
+mod changes;
 mod coarse;
 mod later;
 mod messages;

@@ -233,3 +233,41 @@ pub(super) fn ordinary(seed: u64) -> Option<Scenario> {
     scenario.expect.push((Property::NoSiblings, None));
     ClusterModel::new(&scenario).is_ok().then_some(scenario)
 }
+
+/// A layout change on three nodes, with one placement of its key.
+pub(super) fn change(seed: u64) -> Option<Scenario> {
+    let rng = &mut Rng::seed_from_u64(seed);
+    let n: u8 = rng.random_range(1..=2);
+    let membership = one_of(
+        rng,
+        &[
+            "founders = 2, operators = [['join 2@0']]",
+            "founders = 2, operators = [['join 2@1']]",
+            "founders = 3, operators = [['leave 2@0']]",
+            "founders = 3, operators = [['leave 0@0']]",
+            "founders = 2, operators = [['replace 1 2@0']]",
+            "founders = 2, operators = [['join 2@0'], ['abort@1']]",
+            "founders = 3, operators = [['leave 2@0', 'down 1@0']]",
+            "founders = 3, operators = [['replication 2 1 2@0']]",
+            "founders = 3, operators = [['replication 1 1 1@1']]",
+            "founders = 2, operators = [['join 2 replication 3 2 2@0']]",
+        ],
+    );
+    let mut text = format!(
+        "format = 1\ntitle = 'Seed {seed}'\nmembership = {{ {membership} }}\nsearch.keys = 'pinned'\n\
+         cluster = {{ nodes=3, n={n}, r={}, w={}, quorum='{}', read-repair='{}', anti-entropy='{}', partitions=16 }}\n",
+        rng.random_range(1..=n),
+        rng.random_range(1..=n + 1).min(n),
+        one_of(rng, &["sloppy", "strict"]),
+        one_of(rng, &["async", "off"]),
+        one_of(rng, &["on", "off"]),
+    );
+    let key = one_of(rng, &["a", "b", "c", "d", "e", "f"]);
+    text += &clients(rng, 3, &[key]);
+    let faults = ["crashes", "drops", "timeouts", "partitions", "suspicions", "disk-losses"];
+    if rng.random_bool(0.6) {
+        text += &format!("[faults]\n{} = 1\n", one_of(rng, &faults));
+    }
+    let scenario = Scenario::parse(&text, "a change").ok()?;
+    ClusterModel::new(&scenario).is_ok().then_some(scenario)
+}
