@@ -7,6 +7,7 @@
 use crate::abstraction::Abstraction;
 use crate::abstraction::change::board::is_announced;
 use crate::abstraction::met::Met;
+use crate::abstraction::roles::Role;
 use crate::packed::premise::{Checked, GoesOn, each, ensure};
 use crate::rules::network::is_gossip;
 use crate::state::event::{self, Event};
@@ -23,7 +24,7 @@ use std::collections::BTreeSet;
 struct Course {
     host: Host,
     gossip: Vec<Hashed<Envelope>>,
-    /// The hashes of the other messages, and of the replies to clients.
+    /// The hashes of the replies to clients, and of the other messages that silent merges do not stand for.
     others: BTreeSet<u64>,
 }
 
@@ -111,7 +112,7 @@ impl Abstraction {
         for sent in event::sent(&effects, node.id()) {
             if is_gossip(&sent.message) {
                 after.gossip.push(sent);
-            } else {
+            } else if self.role(&sent) != Role::Repair {
                 after.others.insert(sent.short_hash());
             }
         }
