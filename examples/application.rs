@@ -108,9 +108,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let address = |usual: &str| words.get(1).map_or(usual, String::as_str).parse::<SocketAddr>();
     match words.first().map(String::as_str) {
         Some("check") => {
-            let report = check_counter()?;
-            let trace = report.finding("both count").and_then(|finding| finding.trace);
-            println!("The counter:\n{report}\n\n{}", trace.ok_or("no counterexample")?);
+            println!("The counter:\n{}\n", check_counter()?);
             println!("The mended one:\n{}", check_mended()?);
             Ok(())
         }
@@ -134,10 +132,8 @@ fn the_counter_loses_an_increment_and_the_explorer_opens_at_that_run() {
 }
 
 #[test]
-#[ignore = "slow: `.ci/run slow` runs it"]
 fn the_mended_counter_holds() {
-    let report = check_mended().unwrap();
-    assert!(report.to_string().starts_with("both count: holds\n"), "{report}");
+    check_mended().unwrap().assert_holds();
 }
 
 #[test]

@@ -27,13 +27,23 @@
 //! | file | job |
 //! |---|---|
 //! | `program.rs` | runs the user's code on given replies |
-//! | `endings.rs` | lists each way in which the clients could end, if a get might return any earlier puts |
+//! | `points.rs` | presents that code to the ideal store (`ideal_store/`) |
+//! | `logs.rs` | the requests and answers of one run |
+//! | `endings.rs` | lists each way in which the clients could end on that store |
 //! | `scripts.rs` | turns one ending into a scenario and a line of `[outcomes]`, and a run back into replies |
+//! | `reenact.rs` | repeats a run of the ideal store on the shipped nodes |
+//! | `requests.rs` | describes a run by its requests |
 //! | `search.rs` | asks `Check` which of the endings that matter are real |
-//! | `verdicts.rs` | chooses the bounds, and derives the verdicts |
+//! | `gather.rs` | chooses the searches and their bounds |
+//! | `verdicts.rs` | derives the verdicts |
 
 mod endings;
+mod gather;
+mod logs;
+mod points;
 mod program;
+mod reenact;
+mod requests;
 mod scripts;
 mod search;
 mod verdicts;
@@ -53,7 +63,7 @@ pub const NO_PANIC: &str = "no panic";
 /// A builder that checks some clients, each a function of a [`Store`] that returns a `T`.
 ///
 /// The check runs each client many times, and stops it at a request by unwinding. So a client must be
-/// deterministic, and have no effect outside its store.
+/// deterministic, and must share no state with another client or with a condition.
 #[must_use]
 #[non_exhaustive]
 pub struct Application<'a, T> {
@@ -103,10 +113,14 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
             limits: Limits::default(),
             progress: Box::new(|_| true),
         };
-        Ok(Application { closures: Closures { clients: Vec::new(), conditions: Vec::new() }, plan })
+        let (clients, conditions, results) = Default::default();
+        Ok(Application { closures: Closures { clients, conditions, results }, plan })
     }
 
-    /// Adds a client that races with the one before it. There can be four, with up to eight requests each.
+    /// Adds a client that races with the one before it.
+    ///
+    /// Unless the cluster is known to be regular (`docs/applications.md`), there can be four clients, and a
+    /// "holds" covers up to eight requests of each.
     pub fn client(mut self, code: impl Fn(&mut dyn Store) -> T + 'a) -> Self {
         let stages = &mut self.plan.setting.stages;
         stages.push(stages.last().copied().unwrap_or(0));
@@ -167,11 +181,38 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
     }
 }
 
+/// Not part of the API.
+#[doc(hidden)]
+pub mod internal {
+    use super::endings::{FEW_REPLIES, Scope, possible};
+    use super::points::Points;
+    use super::{Application, ApplicationError, Debug};
+    use crate::ideal_store::{Bounds, Rule};
+    use std::collections::BTreeSet;
+
+    /// Returns the indexes of the conditions whose goal some run of the ideal store meets. No node takes part.
+    pub fn met_on_ideal_store<T: Debug + PartialEq>(
+        application: &Application<'_, T>,
+    ) -> Result<BTreeSet<usize>, ApplicationError> {
+        let Application { closures, plan } = application;
+        let mut points = Points::new(closures, &plan.setting.stages, true)?;
+        let bounds = Bounds { requests: usize::MAX, failures: None, has_instant_gets: false };
+        let scope = Scope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
+        possible(&mut points, scope, &(0..plan.conditions.len()).collect(), &mut |_| None)
+    }
+}
+
 impl Plan<'_> {
     fn refuse_unsupported(&self) -> Result<(), ApplicationError> {
         let clients = self.setting.stages.len();
-        if !(1..=MAX_CLIENTS).contains(&clients) {
-            let why = format!("the application has {clients} clients: give it 1 to {MAX_CLIENTS}");
+        if clients == 0 {
+            let why = "the application has 0 clients: add one with `client`";
+            return Err(ApplicationError::Unsupported(why.into()));
+        }
+        if clients > MAX_CLIENTS && !gather::is_ideal(&self.setting.scenario) {
+            let why = format!(
+                "the application has {clients} clients: give it at most {MAX_CLIENTS}, or strict quorums with R + W > N"
+            );
             return Err(ApplicationError::Unsupported(why));
         }
         let mut names = vec![NO_PANIC];

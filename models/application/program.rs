@@ -27,6 +27,9 @@ pub(super) enum Next<T> {
     Panics(String),
 }
 
+/// The number of a result that a client has returned.
+pub(super) type ResultId = usize;
+
 /// What the conditions say about one ending.
 #[derive(Default)]
 pub(super) struct Judged {
@@ -38,10 +41,12 @@ pub(super) struct Judged {
 
 /// The user's code, without the type of its results.
 pub(super) trait Program {
-    fn next(&self, client: usize, replies: &Replies) -> Result<Next<()>, ApplicationError>;
+    /// Runs `client` on `replies`, and keeps its result if it returns.
+    fn next(&self, client: usize, replies: &Replies) -> Result<Next<ResultId>, ApplicationError>;
 
-    /// An ending in which a client has more to send meets no goal, unless another one panics.
-    fn judge(&self, all: &[Replies]) -> Result<Judged, ApplicationError>;
+    /// Asks the conditions about an ending in which the clients do `last`. An ending in which a client has
+    /// more to send meets no goal, unless another client panics. Only with `describes` does it get words.
+    fn judge(&self, last: &[&Next<ResultId>], describes: bool) -> Judged;
 }
 
 type Client<'a, T> = Box<dyn Fn(&mut dyn Store) -> T + 'a>;
@@ -51,6 +56,8 @@ pub(super) struct Closures<'a, T> {
     pub(super) clients: Vec<Client<'a, T>>,
     /// Each condition, and the value that makes a run worth showing: false for an `always`.
     pub(super) conditions: Vec<(Condition<'a, T>, bool)>,
+    /// The results by their ids. A result cannot be cloned, so it leaves this list while a condition reads it.
+    pub(super) results: RefCell<Vec<Option<T>>>,
 }
 
 impl<T: Debug + PartialEq> Closures<'_, T> {
@@ -70,36 +77,47 @@ impl<T: Debug + PartialEq> Closures<'_, T> {
 }
 
 impl<T: Debug + PartialEq> Program for Closures<'_, T> {
-    fn next(&self, client: usize, replies: &Replies) -> Result<Next<()>, ApplicationError> {
-        Ok(match self.replay(client, replies)? {
+    fn next(&self, client: usize, replies: &Replies) -> Result<Next<ResultId>, ApplicationError> {
+        let first = self.replay(client, replies)?;
+        // The next replay repeats a request anyway, but nothing would repeat the client's end.
+        if !matches!(first, Next::Sends(_)) {
+            let second = self.replay(client, replies)?;
+            if first != second && !matches!((&first, &second), (Next::Panics(_), Next::Panics(_))) {
+                return Err(deviation(client, &first, &second));
+            }
+        }
+        Ok(match first {
             Next::Sends(request) => Next::Sends(request),
-            Next::Returns(_) => Next::Returns(()),
             Next::Panics(message) => Next::Panics(message),
+            Next::Returns(result) => {
+                let mut results = self.results.borrow_mut();
+                results.push(Some(result));
+                Next::Returns(results.len() - 1)
+            }
         })
     }
 
-    fn judge(&self, all: &[Replies]) -> Result<Judged, ApplicationError> {
-        let panic = self.conditions.len();
-        let mut results = Vec::new();
-        for (client, replies) in all.iter().enumerate() {
-            let (first, second) = (self.replay(client, replies)?, self.replay(client, replies)?);
-            match (first, second) {
-                (Next::Panics(message), Next::Panics(_)) => {
+    fn judge(&self, last: &[&Next<ResultId>], describes: bool) -> Judged {
+        let (panic, mut ids) = (self.conditions.len(), Vec::new());
+        for (client, next) in last.iter().enumerate() {
+            match next {
+                Next::Panics(message) => {
                     let words = format!("client c{client} panics {message}");
-                    return Ok(Judged { goals: vec![panic], words });
+                    return Judged { goals: vec![panic], words };
                 }
-                (first, second) if first != second => {
-                    return Err(deviation(client, &first, &second));
-                }
-                (Next::Returns(result), _) => results.push(result),
-                _ => {}
+                Next::Returns(id) => ids.push(*id),
+                Next::Sends(_) => {}
             }
         }
-        if results.len() < self.clients.len() {
-            return Ok(Judged::default());
+        let mut judged = Judged::default();
+        if ids.len() < self.clients.len() {
+            return judged;
         }
-        let mut judged =
-            Judged { goals: Vec::new(), words: format!("the clients return {results:?}") };
+        let mut kept = self.results.borrow_mut();
+        let results = Vec::from_iter(ids.iter().filter_map(|id| kept[*id].take()));
+        if describes {
+            judged.words = format!("the clients return {results:?}");
+        }
         for (goal, (condition, sought)) in self.conditions.iter().enumerate() {
             match quietly(|| condition(&results)) {
                 Ok(value) => judged.goals.extend((value == *sought).then_some(goal)),
@@ -110,7 +128,10 @@ impl<T: Debug + PartialEq> Program for Closures<'_, T> {
                 }
             }
         }
-        Ok(judged)
+        for (id, result) in ids.into_iter().zip(results) {
+            kept[id] = Some(result);
+        }
+        judged
     }
 }
 
@@ -194,6 +215,14 @@ impl Request {
     pub(super) fn key(&self) -> &str {
         let (Request::Get(key) | Request::Put(key, _) | Request::Delete(key)) = self;
         key
+    }
+
+    pub(super) fn verb(&self) -> &'static str {
+        match self {
+            Request::Get(_) => "get",
+            Request::Put(..) => "put",
+            Request::Delete(_) => "delete",
+        }
     }
 
     pub(super) fn is_write(&self) -> bool {

@@ -1,17 +1,22 @@
 //! Turns an ending into a scenario and a line of `[outcomes]`, and a run of that scenario back into replies.
 
-use super::endings::{Answer, Logs, Place};
+use super::logs::{Answer, Logs, Place};
 use super::program::{Replies, Request};
 use super::{ApplicationError, Failed};
 use crate::scenario::internal::{UNTITLED, has_questions};
 use crate::scenario::{ClientOutcome, MAX_KEY_CHARS, Scenario};
 use crate::trace::{Event, Trace};
+use dynamo_judge::small::MAX_PUTS;
 use dynamo_protocol::internal::PutResult;
 use dynamo_protocol::message;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A trace shows this many characters of a value.
 const SHOWN_CHARS: usize = 40;
+
+/// The most requests and clients of one run. The model numbers them in small bit sets.
+const MAX_REENACTED_REQUESTS: usize = 63;
+const MAX_REENACTED_CLIENTS: usize = 15;
 
 /// The cluster and its faults, and the order of the clients.
 pub(super) struct Setting {
@@ -50,17 +55,8 @@ impl Setting {
 
     /// The table `[[client]]` for each log.
     pub(super) fn scripts(&self, logs: &Logs) -> String {
-        let (names, mut text) = (key_names(logs), String::new());
-        for (client, log) in logs.0.iter().enumerate() {
-            let mut steps = Vec::new();
-            for (request, _) in log {
-                let op = match request {
-                    Request::Get(_) => "get",
-                    Request::Put(..) => "put",
-                    Request::Delete(_) => "delete",
-                };
-                steps.push(format!("{op} {}", names[request.key()]));
-            }
+        let mut text = String::new();
+        for (client, mut steps) in steps_of(logs).into_iter().enumerate() {
             for earlier in
                 (0..client).filter(|other| self.stages[*other] + 1 == self.stages[client])
             {
@@ -75,6 +71,30 @@ impl Setting {
     pub(super) fn with_scripts(&self, scripts: &str) -> Result<Scenario, ApplicationError> {
         parse(&self.text, scripts)
     }
+
+    /// Returns a scenario in which the clients send the requests of `logs`, for one run. It may have more
+    /// clients and steps than a search could take. Returns `None` if even one run has too many.
+    pub(super) fn scenario_of(&self, logs: &Logs) -> Option<Scenario> {
+        if logs.fits_a_scenario() {
+            return self.with_scripts(&self.scripts(logs)).ok();
+        }
+        if logs.writes().count() > MAX_PUTS
+            || logs.entries().count() > MAX_REENACTED_REQUESTS
+            || logs.0.len() > MAX_REENACTED_CLIENTS
+        {
+            return None;
+        }
+        let parsed = |steps: Vec<String>| steps.iter().map(|step| step.parse().ok()).collect();
+        let clients = steps_of(logs).into_iter().map(parsed).collect::<Option<_>>()?;
+        Some(Scenario { clients, ..self.scenario.clone() })
+    }
+}
+
+/// Returns each client's requests as the steps of a scenario.
+fn steps_of(logs: &Logs) -> Vec<Vec<String>> {
+    let names = key_names(logs);
+    let step = |(request, _): &(Request, _)| format!("{} {}", request.verb(), names[request.key()]);
+    logs.0.iter().map(|log| log.iter().map(step).collect()).collect()
 }
 
 fn parse(setting: &str, scripts: &str) -> Result<Scenario, ApplicationError> {
@@ -91,7 +111,7 @@ fn parse(setting: &str, scripts: &str) -> Result<Scenario, ApplicationError> {
 }
 
 /// The name of each key in a scenario. A key keeps its own if a step can have it, and no label is a part of it.
-fn key_names(logs: &Logs) -> BTreeMap<&str, String> {
+pub(super) fn key_names(logs: &Logs) -> BTreeMap<&str, String> {
     let is_label = |word: &str| {
         let number = word.strip_prefix('v').or(word.strip_prefix("key"));
         number.is_some_and(|number| number.parse::<usize>().is_ok())
@@ -152,7 +172,7 @@ pub(super) fn labels(logs: &Logs) -> BTreeMap<String, String> {
     labels
 }
 
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     match text.char_indices().nth(SHOWN_CHARS) {
         Some((end, _)) => format!("{:?}", format!("{}…", &text[..end])),
         None => format!("{text:?}"),
@@ -172,12 +192,19 @@ pub(super) fn replies_in(run: &Trace, logs: &Logs) -> Vec<Replies> {
                 _ => None,
             });
             let request = logs.0[client][replies.len()].0.clone();
-            let reply =
-                if request.is_write() { end_of_write(answer) } else { end_of_get(answer, logs) };
-            replies.push((request, reply));
+            replies.push((request, reply_of(answer, logs, (client, replies.len()))));
         }
     }
     all
+}
+
+/// Returns what the client sees if the request at `place` gets `answer` from a node, or gets none.
+pub(super) fn reply_of(
+    answer: Option<&message::Answer>,
+    logs: &Logs,
+    (client, step): Place,
+) -> Result<Vec<String>, Failed> {
+    if logs.0[client][step].0.is_write() { end_of_write(answer) } else { end_of_get(answer, logs) }
 }
 
 fn end_of_write(answer: Option<&message::Answer>) -> Result<Vec<String>, Failed> {

@@ -4,13 +4,15 @@
 //! them all. Only if it does not hold does each ending get a search of its own.
 
 use super::ApplicationError;
-use super::endings::Logs;
+use super::logs::Logs;
 use super::program::Program;
+use super::requests::lines_of_run;
 use super::scripts::{Setting, labels, line, replies_in};
 use crate::check::choose::lemmas::ruling_out;
+use crate::check::word::summed::ShownRun;
 use crate::check::{Check, Deadline, Report, Status};
+use crate::cluster_model::Action;
 use crate::cluster_model::internal::of_application;
-use crate::cluster_model::{Action, ClusterModel, Kind};
 use crate::scenario::{ClientOutcome, Property, Scenario};
 use crate::search::{Exploration, Limits, Progress, Stopped};
 use crate::trace::Trace;
@@ -21,9 +23,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const TURNS: [u64; 4] = [400_000, 1_600_000, 6_400_000, 25_600_000];
 /// The most lines of one check. It builds a model for each line in each placement.
 const LINES_A_CHECK: usize = 16;
-/// The most queries, and the most steps of each, that a search for a run without failures tries by hand.
-const CALM_QUERIES: usize = 16;
-const CALM_STEPS: usize = 400;
 
 /// An ending, and the goals that it meets.
 struct Candidate {
@@ -66,7 +65,7 @@ pub(super) fn queries(
 ) -> Result<Vec<Query>, ApplicationError> {
     let mut by_scripts = BTreeMap::<String, BTreeMap<&Logs, Vec<usize>>>::new();
     for (goal, endings) in meeting {
-        for logs in endings {
+        for logs in endings.iter().filter(|logs| logs.fits_a_scenario()) {
             by_scripts
                 .entry(setting.scripts(logs))
                 .or_default()
@@ -113,34 +112,6 @@ impl Searches<'_> {
         queries.iter_mut().try_for_each(|query| self.ask(query, Some(states)))
     }
 
-    /// Runs the scripts once without a fault, one request after the other. That is most often a witness.
-    pub(super) fn try_calm_runs(&mut self, queries: &[Query]) -> Result<(), ApplicationError> {
-        for query in queries.iter().take(CALM_QUERIES) {
-            let model =
-                ClusterModel::new(&query.scenario).map_err(crate::check::CheckError::from)?;
-            let mut run = Trace::new(&model, None, &[]);
-            while run.steps.len() < CALM_STEPS && !model.has_ended(run.last()) {
-                let calm =
-                    model.actions(run.last()).into_iter().filter(|action| !action.is_fault());
-                let order = [Kind::Deliver, Kind::Lose, Kind::Call, Kind::RequestTimeout];
-                let rank =
-                    |action: &Action| order.iter().position(|kind| *kind == Kind::of(action));
-                let Some(next) = calm.min_by_key(|action| rank(action).unwrap_or(order.len()))
-                else {
-                    break;
-                };
-                run.push(next);
-            }
-            let outcome = run.outcome();
-            if let Some(met) = query.open.iter().find(|candidate| outcome.includes(&candidate.line))
-            {
-                self.add_run(met, run);
-                break;
-            }
-        }
-        Ok(())
-    }
-
     fn ask(&mut self, query: &mut Query, mut states: Option<u64>) -> Result<(), ApplicationError> {
         query.open.retain(|candidate| self.matters(candidate));
         if let (Some(lemma), false) = (query.lemma, query.open.is_empty()) {
@@ -170,7 +141,7 @@ impl Searches<'_> {
             let mut left = Vec::new();
             for (candidate, line) in asked.into_iter().zip(report.outcomes()) {
                 match (&line.finding.trace, line.finding.status) {
-                    (Some(run), _) => self.add_run(&candidate, run.clone()),
+                    (Some(run), _) => self.add_run(&candidate.goals, run, &candidate.logs),
                     (_, Status::Unreachable) => self.clear(&[candidate], &line.search.report),
                     _ => left.push(candidate),
                 }
@@ -186,7 +157,7 @@ impl Searches<'_> {
     }
 
     /// `None` if the time is up, or the user has interrupted.
-    fn check(
+    pub(super) fn check(
         &mut self,
         scenario: &Scenario,
         states: Option<u64>,
@@ -211,6 +182,21 @@ impl Searches<'_> {
         Ok(Some(report))
     }
 
+    /// Reports the progress of a search on the ideal store, and returns the limit that has come, if any.
+    pub(super) fn watch(&mut self, replies: usize) -> Option<Stopped> {
+        let now = Progress { generated: replies as u64, ..Progress::default() };
+        let goes_on = (self.progress)(&self.counts.progress.and(&now));
+        if let Some(limit) = self.deadline.met().or((!goes_on).then_some(Stopped::Interrupted)) {
+            self.counts.stopped = Some(limit);
+        }
+        self.counts.stopped.filter(|_| self.is_stopped())
+    }
+
+    /// The goals that have a run.
+    pub(super) fn found(&self) -> BTreeSet<usize> {
+        self.evidence.iter().filter(|entry| entry.1.run.is_some()).map(|entry| *entry.0).collect()
+    }
+
     fn is_stopped(&self) -> bool {
         matches!(self.counts.stopped, Some(Stopped::Time | Stopped::Interrupted))
     }
@@ -228,25 +214,30 @@ impl Searches<'_> {
         }
     }
 
-    fn add_run(&mut self, candidate: &Candidate, run: Trace) {
-        for goal in &candidate.goals {
+    pub(super) fn add_run(&mut self, goals: &[usize], run: &Trace, logs: &Logs) {
+        for goal in goals {
             let evidence = self.evidence.entry(*goal).or_default();
-            evidence.run.get_or_insert_with(|| (run.clone(), candidate.logs.clone()));
+            evidence.run.get_or_insert_with(|| (run.clone(), logs.clone()));
         }
     }
 }
 
-/// Runs the user's code on the answers in `run`. Returns the run with the real values, and the results.
+/// Runs the user's code on the answers in `run`. Returns the run with the real values, and its description.
 pub(super) fn confirm(
     program: &dyn Program,
     goal: Option<usize>,
     (run, logs): (Trace, Logs),
-) -> Result<(Trace, String), ApplicationError> {
-    let judged = program.judge(&replies_in(&run, &logs))?;
+) -> Result<ShownRun, ApplicationError> {
+    let replies = replies_in(&run, &logs);
+    let last = replies.iter().enumerate().map(|(client, replies)| program.next(client, replies));
+    let last = last.collect::<Result<Vec<_>, _>>()?;
+    let judged = program.judge(&Vec::from_iter(&last), true);
     if goal.is_some_and(|goal| !judged.goals.contains(&goal)) {
         let why =
             format!("a condition is not deterministic: it changes its mind when {}", judged.words);
         return Err(ApplicationError::NotDeterministic(why));
     }
-    Ok((of_application(run, labels(&logs), judged.words.clone()), judged.words))
+    let requests = lines_of_run(&run, &replies);
+    let trace = of_application(run, labels(&logs), judged.words.clone());
+    Ok(ShownRun { trace, requests, results: judged.words })
 }

@@ -157,7 +157,7 @@ impl Report {
             Some((format!("{}{bound}", gap.what()), Some(gap.setting(scenario)?)))
         };
         let of_clients = self.summed.iter().flat_map(|summed| &summed.gaps).map(|(what, fault)| {
-            (what.to_string(), Some(format!("{} = 1 in [faults]", fault.budget())))
+            (what.to_string(), fault.map(|fault| format!("{} = 1 in [faults]", fault.budget())))
         });
         let assumed = self.assumptions().into_iter();
         let assumed = assumed.map(|one| (one.what.into(), one.setting.map(String::from)));

@@ -27,9 +27,6 @@ pub fn main() -> Result<(), Box<dyn Error>> {
         .always("both count", |results| !matches!(results, [Ok(_), Ok(_), Ok(0 | 1)]))
         .run()?;
     println!("{report}");
-    if let Some(trace) = report.finding("both count").and_then(|finding| finding.trace) {
-        println!("{trace}");
-    }
     Ok(())
 }
 
@@ -93,10 +90,8 @@ fn the_applications_of_the_manual_have_their_verdicts() {
         |report: Report| String::from_iter(report.findings().map(|it| format!("{:?} ", it.status)));
     main().unwrap();
     assert_eq!(statuses(retry().unwrap()), "Refuted ");
-    if dynamo_sample::is_thorough() {
-        assert_eq!(statuses(cart().unwrap()), "Holds ");
-        assert_eq!(statuses(name().unwrap()), "Holds Reached ");
-    }
+    assert_eq!(statuses(cart().unwrap()), "Holds ");
+    assert_eq!(statuses(name().unwrap()), "Holds Reached ");
     let cluster = dynamo_harness::Cluster::start(3, 3, 2, 2);
     let wins = || over_udp(&cluster.address(0).to_string()).unwrap();
     assert_eq!([wins(), wins()], [true, false]);

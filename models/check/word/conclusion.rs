@@ -31,6 +31,8 @@ pub struct Conclusion {
     pub(super) remarks: Vec<String>,
     /// The verdict as a clause, such as `a get is stale`.
     pub(crate) words: String,
+    /// For an application, one line for each request of the run.
+    pub(super) requests: Vec<String>,
     line: Option<&'static ClientOutcome>,
     /// The words that narrow a verdict without a run, such as ` with up to 1 delay`.
     pub(super) scope: String,
@@ -295,6 +297,7 @@ impl Report {
             outcome,
             remarks,
             words,
+            requests: Vec::new(),
             line,
             scope: String::new(),
             empty: None,

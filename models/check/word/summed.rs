@@ -13,21 +13,36 @@ use std::fmt;
 const OFF_THE_RUN: &str = "The values are those of the run that is shown. In other runs, the clients here \
     repeat its requests, and do not run your code.";
 
+/// A run that meets a condition's goal.
+pub(crate) struct ShownRun {
+    pub(crate) trace: Trace,
+    /// One line for each request.
+    pub(crate) requests: Vec<String>,
+    /// A clause on what the clients return.
+    pub(crate) results: String,
+}
+
+/// The limit that has left some runs open, and a clause on how far the searches came.
+pub(crate) type Open = (&'static str, String);
+
 /// The result for one condition of an application.
+#[derive(Default)]
 pub(crate) struct Condition {
     pub(crate) name: &'static str,
     pub(crate) is_wanted: bool,
-    /// A run that meets the condition's goal, and what the clients return in it.
-    pub(crate) run: Option<(Trace, String)>,
+    pub(crate) run: Option<ShownRun>,
+    /// The requests of an ending that would meet the goal, but that has no run on the nodes.
+    pub(crate) unconfirmed: Vec<String>,
+    /// What a verdict without a run rests on, besides `bases`.
+    pub(crate) basis: Option<&'static str>,
     /// The checks that have ruled out the other runs.
     pub(crate) bases: Vec<Report>,
-    /// The limit that has left some runs open, and a clause on those that are not.
-    pub(crate) open: Option<(&'static str, String)>,
+    pub(crate) open: Option<Open>,
     /// The user's own bound, such as ` with up to 1 failed request`.
     pub(crate) scope: String,
     pub(crate) empty: Option<String>,
-    /// Failures of real clients that could meet the goal, each with a fault that the scenario could add.
-    pub(crate) gaps: Vec<(&'static str, Fault)>,
+    /// Failures of real clients that could meet the goal, each with the fault that would add it.
+    pub(crate) gaps: Vec<(&'static str, Option<Fault>)>,
 }
 
 #[derive(Clone, Default)]
@@ -36,7 +51,7 @@ pub(crate) struct Summed {
     pub(crate) conclusions: Vec<Conclusion>,
     /// The checks on which the verdicts without a run rest.
     pub(crate) bases: Vec<Report>,
-    pub(crate) gaps: BTreeSet<(&'static str, Fault)>,
+    pub(crate) gaps: BTreeSet<(&'static str, Option<Fault>)>,
     /// The clients' part of the bounds.
     pub(crate) clients: String,
 }
@@ -56,15 +71,17 @@ impl Condition {
             (None, None, false) => Status::Holds,
             (None, None, true) => Status::Unreachable,
         };
-        let trace = self.run.as_ref().map(|(trace, _)| trace.clone());
+        let trace = self.run.as_ref().map(|run| run.trace.clone());
         Finding { name: self.name, status, trace, cleared: Vec::new() }
     }
 }
 
 impl Conclusion {
-    /// The results of an application's run, or how far its search came.
+    /// The lines below an application's verdict: how far its search came, the requests of its run, and their
+    /// results or the basis of a "holds".
     pub(crate) fn details(&self) -> impl Iterator<Item = &String> {
-        [&self.words].into_iter().chain(&self.searched).filter(|detail| !detail.is_empty())
+        let all = self.searched.iter().chain(&self.requests).chain([&self.words]);
+        all.filter(|detail| !detail.is_empty())
     }
 }
 
@@ -97,8 +114,8 @@ impl Report {
         let (finding, Condition { name, is_wanted, .. }) = (condition.finding(), &condition);
         let goal = Goal::Own { name, is_wanted: *is_wanted, is_liveness: false };
         let mut conclusion = self.conclude(goal, finding.status, finding.trace);
-        if let Some((_, results)) = condition.run {
-            conclusion.words = results;
+        if let Some(run) = condition.run {
+            (conclusion.requests, conclusion.words) = (run.requests, run.results);
             conclusion.remarks.push(OFF_THE_RUN.into());
             return conclusion;
         }
@@ -106,8 +123,10 @@ impl Report {
         conclusion.empty = condition.empty.or_else(is_idle);
         if let Some((limit, searched)) = condition.open {
             (conclusion.limit, conclusion.searched) = (Some(limit), Some(searched));
+            conclusion.requests = condition.unconfirmed;
             return conclusion;
         }
+        conclusion.words = condition.basis.unwrap_or_default().into();
         conclusion.scope += &condition.scope;
         if let Some(base) = condition.bases.iter().find(|base| base.placed.missed > 0) {
             conclusion.scope += " in the searched placements";

@@ -127,6 +127,14 @@ impl Copy {
         (verdicts.into(), coarse)
     }
 
+    /// Checks a correct application with the planted bug `mistake`, and returns the report.
+    pub(crate) fn application(&self, mistake: usize) -> String {
+        let mut runner = Command::new(self.0.join("target/release/examples/runner"));
+        let output =
+            runner.arg("--application").env("DYNAMO_MISTAKE", mistake.to_string()).output();
+        String::from_utf8(output.expect("it was built").stdout).expect("text")
+    }
+
     /// Enables the planted bug `mistake`, and checks that nodes follow the proved model
     /// (`refines`). Searches up to `states` states of each scenario. Returns the first forbidden
     /// step, if any.
@@ -205,18 +213,25 @@ impl Copy {
 
     /// Runs the tests of limits and verdicts. Returns the first failure.
     pub(crate) fn verdicts(&self, mistake: usize) -> Option<String> {
-        ["conclusions::", "a_limit_before", "a_bound_without", "false_holds::", "limits::"]
-            .into_iter()
-            .find_map(|tests| {
-                run(
-                    self.cargo().env_remove("THOROUGH").args(REDUCTION_TESTS).args([
-                        tests,
-                        "--",
-                        "--include-ignored",
-                    ]),
-                    mistake,
-                )
-            })
+        [
+            "conclusions::",
+            "a_limit_before",
+            "a_bound_without",
+            "false_holds::",
+            "limits::",
+            "own_code::ideal",
+        ]
+        .into_iter()
+        .find_map(|tests| {
+            run(
+                self.cargo().env_remove("THOROUGH").args(REDUCTION_TESTS).args([
+                    tests,
+                    "--",
+                    "--include-ignored",
+                ]),
+                mistake,
+            )
+        })
     }
 
     fn cargo(&self) -> Command {

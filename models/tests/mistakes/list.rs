@@ -60,7 +60,7 @@ pub(crate) const CLIENT: &[&str] = &["src/client"];
 pub(crate) const REDUCTIONS: &[&str] = &["models/cluster_model"];
 
 /// The sources that derive verdicts.
-pub(crate) const CHECK: &[&str] = &["models/check"];
+pub(crate) const CHECK: &[&str] = &["models/check", "models/application"];
 
 /// The check that should be the first to detect a planted bug.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]

@@ -154,6 +154,19 @@ fn no_reduction_hides_a_mistake() {
     }
 }
 
+/// The ideal store has no code of the core, so the check on one key must notice a mistake there.
+#[test]
+#[ignore = "builds a copy of the core; `.ci/thorough` runs it"]
+fn the_ideal_store_hides_no_mistake() {
+    let (workspace, all) = everything();
+    let copy = Copy::new(&workspace, &all);
+    copy.build(&RUNNER);
+    assert!(copy.application(0).starts_with("both stay: holds\n  on a regular store"));
+    let index = all.iter().position(|one| one.name == "a-get-returns-the-newest-copy").unwrap();
+    let report = copy.application(index + 1);
+    assert!(report.starts_with("both stay: refuted"), "{report}");
+}
+
 /// Returns the path of the workspace, and the list of all bugs to plant.
 fn everything() -> (PathBuf, Vec<Mistake>) {
     let models = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../models"));

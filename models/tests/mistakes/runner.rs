@@ -7,8 +7,10 @@
 //! This program is compiled in the copy of the workspace that contains the mistakes, as an example
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are
 //! scenarios or folders; without arguments it checks the default suite. For named scenarios it also
-//! prints the setup, and the counterexamples of unexpected verdicts.
+//! prints the setup, and the counterexamples of unexpected verdicts. With the argument `--application`, it
+//! checks one correct application instead.
 
+use dynamo_models::application::{Application, Store};
 use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Outcome, Report, Verdict};
 use dynamo_models::cluster_model::internal::{KnownGossip, RealPuts, coarse, coarse_form, model_like};
@@ -27,6 +29,10 @@ const STUCK: &str = "its setup is impossible";
 fn main() -> ExitCode {
     let here = env!("CARGO_MANIFEST_DIR");
     let mut paths: Vec<String> = std::env::args().skip(1).collect();
+    if paths == ["--application"] {
+        println!("{}", correct_application());
+        return ExitCode::SUCCESS;
+    }
     let tells = !paths.is_empty();
     if !tells {
         paths.push(format!("{here}/scenarios"));
@@ -82,6 +88,19 @@ fn main() -> ExitCode {
         }
     }
     ExitCode::SUCCESS
+}
+
+/// Checks an application that is correct on the ideal store: a get returns both of two concurrent puts.
+fn correct_application() -> Report {
+    let put = |store: &mut dyn Store, value| store.put("k", value).map(|()| 0);
+    Application::on("cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = 'strict' }")
+        .expect("it is a cluster")
+        .client(|store| put(store, "a"))
+        .client(|store| put(store, "b"))
+        .then(|store| store.get("k").map(|siblings| siblings.len()))
+        .always("both stay", |all| !matches!(all, [Ok(_), Ok(_), Ok(0 | 1)]))
+        .run()
+        .expect("the code is deterministic")
 }
 
 /// Returns the unexpected results in `report`. If `DYNAMO_PROPERTY` is set, only a refutation of

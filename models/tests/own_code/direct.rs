@@ -3,12 +3,13 @@
 //! The plain search has real values, clients that branch as they go, and every order of the messages. It shares
 //! only the protocol with the checker: no scripts, no outcomes, no lemma and no reduction.
 
+use super::drawn::{Call, Drawn, Seen};
 use dynamo_models::application::{Application, Failed, Store};
 use dynamo_models::check::internal::needs_stale_read;
 use dynamo_models::check::{Check, Status};
 use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::cluster_model::{ClusterModel, Disk, Variant};
-use dynamo_models::scenario::{ClientOutcome, Scenario};
+use dynamo_models::scenario::ClientOutcome;
 use dynamo_protocol::door::{Ambient, Effect, Input};
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId, Value};
 use dynamo_protocol::message::{Answer, Operation, Request};
@@ -17,96 +18,9 @@ use dynamo_protocol::versions::{Context, Epoch, Stamp};
 use dynamo_sample::is_thorough;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// What a client has seen. It is also its result.
-type Seen = Vec<Result<Vec<String>, Failed>>;
-
 /// Each condition forbids one of this many classes of results.
 const CLASSES: u64 = 24;
 const CONDITIONS: [&str; 4] = ["0", "1", "2", "3"];
-
-enum Call {
-    Get(&'static str),
-    Put(&'static str, &'static str),
-    Delete(&'static str),
-}
-
-/// An application as a random decision tree, on a random cluster.
-#[derive(Debug)]
-struct Drawn {
-    seed: u64,
-    /// The most requests of each client.
-    lengths: Vec<usize>,
-    /// The clients after these start in turn.
-    racing: usize,
-    loses_an_answer: bool,
-    setting: String,
-}
-
-impl Drawn {
-    fn new(seed: u64) -> Drawn {
-        let pick = |what: &str, count: u64| (fingerprint(&(seed, what)) % count) as usize;
-        let shapes: [(&[usize], usize); 5] =
-            [(&[2, 2], 2), (&[3, 1], 2), (&[1, 2, 1], 2), (&[3, 2], 1), (&[1, 2, 1], 1)];
-        let (lengths, racing) = shapes[pick("shape", 5)];
-        let quorums = ["r = 1, w = 1", "r = 1, w = 2", "r = 2, w = 1"][pick("quorums", 3)];
-        let versioning = ["dotted", "dotted", "last-writer-wins"][pick("versioning", 3)];
-        let loses_an_answer = pick("faults", 3) == 0;
-        let setting = format!(
-            "cluster = {{ nodes = 2, n = 2, {quorums}, quorum = 'strict', anti-entropy = 'off', \
-             read-repair = 'off', versioning = '{versioning}' }}\nfaults = {{ lost-answers = {} }}",
-            u8::from(loses_an_answer)
-        );
-        Drawn { seed, lengths: lengths.into(), racing, loses_an_answer, setting }
-    }
-
-    /// `None` if the client returns.
-    fn next(&self, client: usize, seen: &Seen) -> Option<Call> {
-        let pick = |what: &str, count: u64| fingerprint(&(self.seed, client, seen, what)) % count;
-        let key = if self.seed.is_multiple_of(4) && pick("key", 3) == 0 { "b" } else { "a" };
-        let is_last_client = client + 1 == self.lengths.len();
-        Some(match pick("call", 8) {
-            _ if seen.len() == self.lengths[client] => return None,
-            _ if is_last_client && seen.len() + 1 == self.lengths[client] => Call::Get(key),
-            0 if !seen.is_empty() && !is_last_client => return None,
-            0..=2 => Call::Get(key),
-            3 => Call::Delete(key),
-            _ => Call::Put(key, if pick("value", 2) == 0 { "x" } else { "y" }),
-        })
-    }
-
-    fn run(&self, client: usize, store: &mut dyn Store) -> Seen {
-        let mut seen = Seen::new();
-        while let Some(call) = self.next(client, &seen) {
-            seen.push(match call {
-                Call::Get(key) => store.get(key),
-                Call::Put(key, value) => store.put(key, value).map(|()| Vec::new()),
-                Call::Delete(key) => store.delete(key).map(|()| Vec::new()),
-            });
-        }
-        seen
-    }
-
-    fn application(&self) -> Application<'_, Seen> {
-        let mut application = Application::on(&self.setting).unwrap();
-        for client in 0..self.lengths.len() {
-            let code = move |store: &mut dyn Store| self.run(client, store);
-            application = if client < self.racing {
-                application.client(code)
-            } else {
-                application.then(code)
-            };
-        }
-        application
-    }
-
-    fn scenario(&self, scripts: &str) -> Scenario {
-        let text = format!(
-            "format = 1\n{}\nclient = [{scripts}]\nexpect = {{ regular = '?' }}",
-            self.setting
-        );
-        Scenario::parse(&text, "drawn").unwrap()
-    }
-}
 
 #[derive(Clone, Default, Hash)]
 struct Client {
@@ -137,12 +51,15 @@ struct Plain {
     inputs: Vec<(usize, Input)>,
     numbers: HashMap<u64, usize>,
     steps: HashMap<(usize, usize), Handled>,
+    /// Whether a put whose answer is lost may reach its node at any later time.
+    has_late_puts: bool,
 }
 
 impl Plain {
     /// The results of all runs.
-    fn results(drawn: &Drawn) -> BTreeSet<Vec<Seen>> {
-        let (mut plain, mut results) = (Plain::default(), BTreeSet::new());
+    fn results(drawn: &Drawn, has_late_puts: bool) -> BTreeSet<Vec<Seen>> {
+        let (mut plain, mut results) =
+            (Plain { has_late_puts, ..Plain::default() }, BTreeSet::new());
         let founded =
             ClusterModel::new(&drawn.scenario("{ steps = ['get a'] }")).unwrap().initial();
         let nodes = [0, 1].map(|node| plain.node(founded.nodes[node].up().unwrap().clone()));
@@ -211,7 +128,12 @@ impl Plain {
                 continue;
             }
             let input = self.input(node, Input::Client { request: request.clone(), ambient });
-            self.handle(&mut after, input);
+            if is_lost && !is_get && self.has_late_puts {
+                after.network.push(input);
+                after.network.sort_unstable();
+            } else {
+                self.handle(&mut after, input);
+            }
             all.push(after);
         }
         all
@@ -278,12 +200,15 @@ impl Plain {
     }
 }
 
-/// Each real result must be reached, and some classes of the others must not.
+/// Each real result must be reached, and some classes of the others must not. On an ideal store, a result
+/// that needs a late put leaves its condition open.
 #[test]
 fn a_plain_search_of_drawn_applications_agrees() {
     let (seeds, mut counts) = (if is_thorough() { 200 } else { 12 }, [0, 0]);
     for drawn in (0..seeds).map(Drawn::new) {
-        let real = Plain::results(&drawn);
+        let real = Plain::results(&drawn, false);
+        let is_ideal = drawn.setting.contains("dotted") && !drawn.setting.contains("r = 1, w = 1");
+        let late = Plain::results(&drawn, is_ideal && drawn.loses_an_answer);
         let class = |results: &[Seen]| fingerprint(&(drawn.seed, results)) % CLASSES;
         let mut application = drawn.application();
         for (number, name) in (0..).zip(CONDITIONS) {
@@ -298,6 +223,9 @@ fn a_plain_search_of_drawn_applications_agrees() {
             let wanted = match real.iter().any(|results| class(results) == number) {
                 _ if finding.name.starts_with("real") => Status::Reached,
                 true => Status::Refuted,
+                false if late.iter().any(|results| class(results) == number) => {
+                    Status::Inconclusive
+                }
                 false => Status::Holds,
             };
             assert_eq!(finding.status, wanted, "{}: {drawn:?}\n{report}\n{real:?}", finding.name);

@@ -4,11 +4,17 @@
 //! |---|---|
 //! | this one | what a verdict says, and what it does not |
 //! | `questions.rs` | counters, carts, retries and names, whose verdicts are known |
-//! | `direct.rs` | drawn applications, against a search that runs them on the nodes themselves |
+//! | `ideal.rs` | the verdicts that rest on the ideal store, and the runs that are repeated from it |
+//! | `direct.rs` | drawn applications (`drawn.rs`), against a search that runs them on the nodes themselves |
+//! | `simulated.rs` | the ideal store, against drawn applications on simulated nodes |
 //! | `values.rs` | the premise that nodes ignore values |
 
 mod direct;
+mod drawn;
+mod ideal;
 mod questions;
+#[cfg(unix)]
+mod simulated;
 mod values;
 
 use dynamo_models::application::{Application, ApplicationError, Failed, NO_PANIC, Store};
@@ -20,6 +26,12 @@ use std::fmt::Debug;
 /// Two nodes, of which a put needs both.
 fn tiny<'a, T: Debug + PartialEq>(rest: &str) -> Application<'a, T> {
     let cluster = "{ nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off' }";
+    Application::on(&format!("cluster = {cluster}\n{rest}")).unwrap()
+}
+
+/// Like [`tiny`], but no theorem says that the cluster is regular, so each ending needs a search.
+fn sloppy<'a, T: Debug + PartialEq>(rest: &str) -> Application<'a, T> {
+    let cluster = "{ nodes = 2, n = 2, r = 1, w = 2, anti-entropy = 'off' }";
     Application::on(&format!("cluster = {cluster}\n{rest}")).unwrap()
 }
 
@@ -162,11 +174,20 @@ fn a_client_that_is_cut_never_plainly_holds() {
     let reads = |times: usize| {
         let client =
             move |store: &mut dyn Store| (0..times).try_for_each(|_| store.get("k").map(drop));
-        tiny("").client(client).max_failures(1).always("true", |_| true).run().unwrap()
+        sloppy("").client(client).max_failures(1).always("true", |_| true).run().unwrap()
     };
     assert_eq!(status(&reads(8), "true"), Status::Holds);
     assert_eq!(status(&reads(9), "true"), Status::Inconclusive);
     demand_text(&reads(9), "no violation with up to 8 requests of each client");
+    assert!(!reads(9).to_string().contains("no run lets"));
+
+    let waits = |store: &mut dyn Store| while store.get("k").is_ok_and(|read| read.is_empty()) {};
+    let application = tiny("").client(waits).client(|store| _ = store.put("k", "x"));
+    let report = application.always("true", |_| true).run().unwrap();
+    demand_text(
+        &report,
+        "true: inconclusive\n  no violation with up to 100 requests of each client",
+    );
 }
 
 #[test]
@@ -187,7 +208,7 @@ fn a_verdict_is_empty_if_no_run_succeeds() {
 
 #[test]
 fn a_verdict_beside_an_open_one_can_be_empty() {
-    let report = tiny("faults = { down = 1 }")
+    let report = sloppy("faults = { down = 1 }")
         .client(put_and_get)
         .always("it reads", |all| all[0] != Ok(Vec::new()))
         .always("true", |_| true)
@@ -222,20 +243,29 @@ fn a_get_in_doubt_is_named_as_a_gap() {
 
 #[test]
 fn a_limit_leaves_a_condition_inconclusive() {
-    let application =
-        || tiny("").client(put_and_get).always("it reads", |all| all[0] != Ok(Vec::new()));
+    let application = |cluster: Application<'static, _>| {
+        cluster.client(put_and_get).always("it reads", |all| all[0] != Ok(Vec::new()))
+    };
     let few = Limits { states: Some(1), ..Limits::default() };
     let late = Limits { time: Some(std::time::Duration::ZERO), ..Limits::default() };
     for (limits, limit) in [(few, "the limit of states"), (late, "the limit of time")] {
-        let report = application().limits(limits).run().unwrap();
-        assert_eq!((report.outcome(), report.limited_by()), (Outcome::Inconclusive, Some(limit)));
-        demand_text(&report, "0 of 1 ending");
+        for (cluster, far) in
+            [(sloppy(""), "0 of 1 ending"), (tiny(""), "before the check of the code")]
+        {
+            let report = application(cluster).limits(limits).run().unwrap();
+            assert_eq!(
+                (report.outcome(), report.limited_by()),
+                (Outcome::Inconclusive, Some(limit))
+            );
+            demand_text(&report, far);
+        }
     }
 }
 
 #[test]
 fn a_verdict_names_the_gaps_and_bounds_of_its_searches() {
-    let application = tiny("faults = { crashes = 1 }\nsearch = { delays = 1 }").client(put_and_get);
+    let application =
+        sloppy("faults = { crashes = 1 }\nsearch = { delays = 1 }").client(put_and_get);
     let report = application.always("it reads", |all| all[0] != Ok(Vec::new())).run().unwrap();
     demand_text(&report, "it reads: holds with up to 1 delay\n");
     demand_text(&report, "not covered: an early timeout");
@@ -255,7 +285,7 @@ fn wrong_input_gets_one_sentence() {
     );
     demand_text(&tiny::<()>("").run().unwrap_err(), "has 0 clients");
     demand_text(&tiny("").client(|_| ()).run().unwrap_err(), "client c0 sends no request");
-    let with = |clients| (0..clients).fold(tiny(""), |all, _| all.client(|store| store.get("k")));
+    let with = |clients| (0..clients).fold(sloppy(""), |all, _| all.client(|store| store.get("k")));
     assert_eq!(with(4).run().unwrap().outcome(), Outcome::AsExpected);
     demand_text(&with(5).run().unwrap_err(), "has 5 clients");
     demand_text(

@@ -1,4 +1,4 @@
-//! Ten questions whose verdicts follow from short arguments. `THOROUGH=1` adds the four that take seconds.
+//! Ten questions whose verdicts follow from short arguments. `THOROUGH=1` adds the two that take seconds.
 
 use dynamo_models::application::{Application, Failed, Store};
 use dynamo_models::check::Status::{self, Holds, Refuted};
@@ -81,9 +81,7 @@ fn a_cart_that_keeps_the_longest_sibling_loses_an_item() {
 
 #[test]
 fn a_cart_that_merges_by_union_keeps_both_items() {
-    if is_thorough() {
-        carts(|siblings| siblings.concat().chars().collect(), Holds);
-    }
+    carts(|siblings| siblings.concat().chars().collect(), Holds);
 }
 
 fn is_at_most_one(all: &[Count]) -> bool {
@@ -102,7 +100,10 @@ fn a_repeated_put_counts_once() {
         let next = (count(store)? + 1).to_string();
         store.put("n", &next).or_else(|_| store.put("n", &next)).map(|()| 1)
     };
-    demand(on(STRICT, "timeouts = 1").client(again).then(count), is_at_most_one, Holds);
+    let application = on(STRICT, "timeouts = 1").client(again).then(count);
+    let report = application.always("good", is_at_most_one).run().unwrap();
+    // Both puts have the same value, so even a store that loses or repeats puts cannot count twice.
+    assert!(report.to_string().starts_with("good: holds, but no answers at all"), "{report}");
 }
 
 fn names(application: Application<'_, Count>, wanted: Status) {
@@ -120,9 +121,7 @@ fn names(application: Application<'_, Count>, wanted: Status) {
 
 #[test]
 fn a_name_that_is_read_back_has_one_winner() {
-    if is_thorough() {
-        names(on(STRICT, "crashes = 1"), Holds);
-    }
+    names(on(STRICT, "crashes = 1"), Holds);
 }
 
 #[test]

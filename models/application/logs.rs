@@ -1,0 +1,108 @@
+//! The requests of an application's clients in one run, with their answers.
+
+use super::Failed;
+use super::program::Request;
+use crate::scenario::{MAX_CLIENTS, MAX_STEPS};
+use std::collections::BTreeSet;
+
+/// A client, and the index of one of its requests.
+pub(super) type Place = (usize, usize);
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Answer {
+    /// `None` if the kind of failure makes no difference.
+    Failed(Option<Failed>),
+    Stored,
+    /// A get returns the values of these puts. A client cannot see a tombstone beside them, but a line can.
+    Read {
+        puts: Vec<Place>,
+        has_tombstone: bool,
+    },
+}
+
+/// For each client, its requests with their answers.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Logs(pub(super) Vec<Vec<(Request, Answer)>>);
+
+impl Logs {
+    pub(super) fn entries(&self) -> impl Iterator<Item = (Place, &Request, &Answer)> {
+        self.0.iter().enumerate().flat_map(|(client, log)| {
+            let steps = log.iter().enumerate();
+            steps.map(move |(step, (request, answer))| ((client, step), request, answer))
+        })
+    }
+
+    /// The puts and deletes, in the order in which a scenario numbers them.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (Place, &Request)> {
+        let writes = self.entries().filter(|(_, request, _)| request.is_write());
+        writes.map(|(place, request, _)| (place, request))
+    }
+
+    pub(super) fn failures(&self) -> usize {
+        self.entries().filter(|(.., answer)| matches!(answer, Answer::Failed(_))).count()
+    }
+
+    pub(super) fn has_failed_get(&self) -> bool {
+        self.entries()
+            .any(|(_, request, answer)| !request.is_write() && matches!(answer, Answer::Failed(_)))
+    }
+
+    /// Whether this ending needs a refused write, and no get returns such a write.
+    pub(super) fn needs_true_refusal(&self) -> bool {
+        let (mut refused, mut returned) = (BTreeSet::new(), BTreeSet::new());
+        for (place, _, answer) in self.entries() {
+            match answer {
+                Answer::Failed(Some(Failed::NotApplied)) => _ = refused.insert(place),
+                Answer::Read { puts, .. } => returned.extend(puts.iter().copied()),
+                _ => {}
+            }
+        }
+        !refused.is_empty() && refused.is_disjoint(&returned)
+    }
+
+    /// Whether a write fails, and a get of its key that may come later misses it. Only then can it matter
+    /// that the write reaches its node after the client has given up.
+    pub(super) fn may_need_late_put(&self) -> bool {
+        for (place @ (writer, step), write, answer) in self.entries() {
+            let is_in_doubt =
+                matches!(answer, Answer::Failed(kind) if *kind != Some(Failed::NotApplied));
+            if !write.is_write() || !is_in_doubt {
+                continue;
+            }
+            for ((reader, read_step), get, answer) in self.entries() {
+                let Answer::Read { puts, has_tombstone } = answer else { continue };
+                let is_earlier = reader == writer && read_step < step;
+                let misses = match write.value() {
+                    Some(_) => !puts.contains(&place),
+                    None => !has_tombstone && !puts.is_empty(),
+                };
+                if get.key() == write.key() && !is_earlier && misses {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    /// Whether a scenario can have these clients, so that a check can search for this ending.
+    pub(super) fn fits_a_scenario(&self) -> bool {
+        self.0.len() <= MAX_CLIENTS && self.0.iter().all(|log| log.len() <= MAX_STEPS)
+    }
+
+    /// Returns what the client sees of the request at `place`.
+    pub(super) fn reply(&self, (client, step): Place) -> Result<Vec<String>, Failed> {
+        match &self.0[client][step].1 {
+            Answer::Failed(kind) => Err(kind.unwrap_or(Failed::NotApplied)),
+            Answer::Stored => Ok(Vec::new()),
+            Answer::Read { puts, .. } => Ok(self.values(puts.iter().copied())),
+        }
+    }
+
+    /// The values of these puts, sorted.
+    pub(super) fn values(&self, puts: impl Iterator<Item = Place>) -> Vec<String> {
+        let values = puts.filter_map(|(client, step)| self.0[client][step].0.value().cloned());
+        let mut values = Vec::from_iter(values);
+        values.sort();
+        values
+    }
+}
