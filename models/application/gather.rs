@@ -17,7 +17,7 @@ use crate::check::Status;
 use crate::guarantees::proved::theorems_for;
 use crate::ideal_store::{Bounds, Rule};
 use crate::scenario::internal::{Down, is_calm};
-use crate::scenario::{FaultCounts, MAX_STEPS, Property, Scenario, Versioning};
+use crate::scenario::{FaultCounts, Faults, MAX_STEPS, Property, Scenario, Versioning};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most requests of one client on the ideal store. A client with more probably waits in a loop.
@@ -29,12 +29,16 @@ const MAX_REENACTMENTS: usize = 8;
 /// The most failed requests in a run that is repeated on the nodes. The checker takes the other runs.
 const MAX_REENACTED_FAILURES: usize = 2;
 
-/// These scripts test `regular` with a put that replaces another, and with two concurrent puts.
-const SCRIPTS_ON_ONE_KEY: &str =
-    "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k', 'put k']";
-/// With more than three owners, a check of those scripts takes minutes. These take about a second.
-const SCRIPTS_FOR_MANY_OWNERS: &str =
-    "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k']";
+/// These scripts test `regular` with a put that replaces another, and with two concurrent puts. Their check
+/// is quick only without faults, and with at most `MAX_OWNERS_FOR_TWO_PUTS` owners.
+const TWO_PUTS: &str =
+    "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k', 'put k', 'get k']";
+const MAX_OWNERS_FOR_TWO_PUTS: usize = 3;
+/// These scripts test `regular` under the user's faults.
+const ONE_PUT: &str = "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k']";
+/// The most states of a check on one key. If the core is broken, the abstraction may not apply, and a search
+/// of all runs would not end.
+const MAX_STATES_ON_ONE_KEY: u64 = 5_000_000;
 
 /// Why the endings that a listing leaves out cannot happen.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -113,7 +117,7 @@ impl Gatherer<'_, '_> {
             open.insert(panic);
         }
         if !open.is_empty() {
-            match self.check_one_key(has_no_fault)? {
+            match self.check_one_key()? {
                 Status::Holds => {}
                 Status::Refuted => {
                     self.forget_cleared_endings();
@@ -230,22 +234,30 @@ impl Gatherer<'_, '_> {
         possible(&mut self.points, scope, goals, &mut |replies| self.searches.watch(replies))
     }
 
-    /// Checks on one key that the shipped code has the properties of the ideal store. Returns the worst verdict.
-    fn check_one_key(&mut self, has_no_fault: bool) -> Result<Status, ApplicationError> {
-        let has_many_owners = self.setting.scenario.cluster.n > 3;
-        let scripts = if has_many_owners { SCRIPTS_FOR_MANY_OWNERS } else { SCRIPTS_ON_ONE_KEY };
-        let mut scenario = self.setting.with_scripts(scripts)?;
-        scenario.expect = vec![(Property::Regular, None), (Property::NoFalseConcurrency, None)];
-        if has_no_fault {
-            scenario.expect.push((Property::NoFalseFailure, None));
+    /// Checks on one key that the shipped code has the properties of the ideal store. Returns the first
+    /// verdict that is not "holds".
+    fn check_one_key(&mut self) -> Result<Status, ApplicationError> {
+        let mut scenarios = vec![self.setting.with_scripts(ONE_PUT)?];
+        if usize::from(self.setting.scenario.cluster.n) <= MAX_OWNERS_FOR_TWO_PUTS {
+            let faults = Faults::default();
+            scenarios.push(Scenario { faults, ..self.setting.with_scripts(TWO_PUTS)? });
         }
-        let states = self.searches.deadline.limits.states;
-        let Some(report) = self.searches.check(&scenario, states)? else {
-            return Ok(Status::Inconclusive);
-        };
-        let statuses = Vec::from_iter(report.findings().map(|finding| finding.status));
-        let worst =
-            [Status::Refuted, Status::Inconclusive].into_iter().find(|it| statuses.contains(it));
-        Ok(worst.unwrap_or(Status::Holds))
+        let users_limit = self.searches.deadline.limits.states.unwrap_or(u64::MAX);
+        let states = Some(users_limit.min(MAX_STATES_ON_ONE_KEY));
+        for mut scenario in scenarios {
+            scenario.expect = vec![(Property::Regular, None), (Property::NoFalseConcurrency, None)];
+            if is_calm(&scenario.faults) {
+                scenario.expect.push((Property::NoFalseFailure, None));
+            }
+            let Some(report) = self.searches.check(&scenario, states)? else {
+                return Ok(Status::Inconclusive);
+            };
+            for status in [Status::Refuted, Status::Inconclusive] {
+                if report.findings().any(|finding| finding.status == status) {
+                    return Ok(status);
+                }
+            }
+        }
+        Ok(Status::Holds)
     }
 }
