@@ -1,12 +1,13 @@
 //! Tests the generated scenarios. `dynamo check` runs many more of them, and `mistakes/` measures
 //! which planted mistakes they detect.
 
-use dynamo_models::analyses::families::internal::pairs;
+use dynamo_models::analyses::families::internal::{Draw, draws, pairs};
 use dynamo_models::analyses::families::{FAMILIES, SCENARIOS, sample};
 use dynamo_models::check::{Status, Verdict};
+use dynamo_models::scenario::internal::SCHEMA;
 use dynamo_models::scenario::{Fault, Property, Scenario};
 use dynamo_models::trace::{Trace, TraceFile, replay_on_core};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[test]
 fn they_are_scenario_files_with_every_fault_and_every_guarantee() {
@@ -20,6 +21,59 @@ fn they_are_scenario_files_with_every_fault_and_every_guarantee() {
     properties.extend([Property::Linearizable, Property::CanConverge]);
     properties.extend(Property::ALL.iter().filter(|property| property.is_of_application()));
     assert_eq!((faults.len(), properties.len()), (Fault::ALL.len(), Property::ALL.len()));
+}
+
+/// The keys of a scenario that the generator never sets, each with the reason.
+const NEVER_DRAWN: &[(&[&str], &str)] = &[
+    (&["note", "tier", "name"], "it changes no run"),
+    (&["schedule", "total", "lasting", "zone-loss", "gossips"], "it only removes runs"),
+    (&["search", "delays", "keys", "clocks", "numbering"], "it selects among the searches"),
+    (&["skewed-clocks"], "only a search tries the skews, and the stamps promise no safety"),
+    (&["setup", "past", "writes"], "random runs reach these states, and `changes.rs` has setups"),
+    (&["reaches", "outcomes"], "only an author knows what to expect"),
+    (&["policy"], "its other choices are bugs"),
+    (&["expiry", "tombstones", "hints"], "real nodes have no expiry"),
+    (&["cart"], "a cart is a value, which nodes do not read"),
+];
+
+#[test]
+fn the_generator_varies_each_key_of_the_language_or_gives_a_reason() {
+    let mut values = BTreeMap::<String, BTreeSet<(u64, String)>>::new();
+    for seed in 0..600 {
+        let file: toml::Table = Draw::of_generator(seed).scenario().to_toml().parse().unwrap();
+        let clients = file["client"].as_array().unwrap();
+        let tables = file.values().chain(&clients[..1]).filter_map(toml::Value::as_table);
+        for (key, value) in tables.flatten().chain(&file) {
+            values.entry(key.clone()).or_default().insert((seed, value.to_string()));
+        }
+    }
+    let varies = |key: &str| {
+        let Some(all) = values.get(key) else { return false };
+        let is_sometimes_absent =
+            all.iter().map(|(seed, _)| seed).collect::<BTreeSet<_>>().len() < 600;
+        is_sometimes_absent || all.iter().any(|(_, value)| *value != all.first().unwrap().1)
+    };
+    let of_scenarios =
+        SCHEMA.iter().filter(|(place, _)| !place.contains("exhibit") && !place.contains("museum"));
+    for key in of_scenarios.flat_map(|(_, keys)| *keys).filter(|key| **key != "format") {
+        let has_reason = NEVER_DRAWN.iter().any(|(keys, _)| keys.contains(key));
+        assert_ne!(varies(key), has_reason, "{key}");
+    }
+}
+
+#[test]
+fn the_generator_draws_each_command_and_a_second_operator() {
+    let plans = (0..300).filter_map(|seed| Draw::of_generator(seed).scenario().membership);
+    let (mut verbs, mut most_operators, mut most_changes) = (BTreeSet::new(), 0, 0);
+    for plan in plans {
+        let commands = Vec::from_iter(plan.operators[0].iter().flat_map(|order| &order.what));
+        verbs.extend(
+            commands.iter().map(|what| what.to_string().split(' ').next().map(String::from)),
+        );
+        most_changes = most_changes.max(commands.iter().filter(|what| what.is_planned()).count());
+        most_operators = most_operators.max(plan.operators.len());
+    }
+    assert_eq!((verbs.len(), most_operators, most_changes), (7, 2, 3), "{verbs:?}");
 }
 
 #[test]
@@ -56,15 +110,11 @@ fn their_runs_find_bugs_of_the_museum() {
 
 #[test]
 fn the_small_scenarios_refute_nothing() {
-    let mut small = dynamo_models::analyses::families::internal::draws(1);
-    small.retain(|draw| {
-        let name = draw.name();
-        let (kind, _) = name.rsplit_once('-').unwrap();
-        kind != "pairs" && FAMILIES.iter().all(|family| family.name != kind)
-    });
+    let mut small = draws(1);
+    small.retain(|draw| !draw.name().starts_with("pairs-") && !draw.name().starts_with("drawn-"));
     assert_eq!(small.len(), 146);
     for draw in small.iter().step_by(if crate::is_thorough() { 1 } else { 9 }) {
-        let sample = draw.sample();
+        let sample = draw.test().sample;
         assert!(sample.refuted.is_none(), "{} refutes a property", draw.name());
         assert!(sample.steps > 5 * sample.runs, "{} has only short runs", draw.name());
     }

@@ -53,6 +53,7 @@ fn each_wrong_decision_is_shown() {
             "restored-counters",
             "first-fallback",
             "small-batches",
+            "refill-at-restart",
         ]
         .contains(&it.0)
     }) {

@@ -57,7 +57,7 @@ pub(crate) const FULL: u8 = 6;
 pub(crate) const NAME: u8 = 7;
 
 /// The decisions that the headers of earlier versions lack, each with their choice.
-const LATER_DECISIONS: [(&str, &str); 7] = [
+const LATER_DECISIONS: [(&str, &str); 8] = [
     ("ended-cleanup", "repeated"),
     ("new-disk-counter", "next"),
     ("new-keys", "chased"),
@@ -65,6 +65,7 @@ const LATER_DECISIONS: [(&str, &str); 7] = [
     ("moving-fallback", "dropped"),
     ("restored-counters", "kept"),
     ("first-fallback", "next-on-ring"),
+    ("refill-at-restart", "kept"),
 ];
 
 /// Identifies the node that wrote a journal, and holds its configuration.

@@ -349,5 +349,9 @@ decisions! {
         // Correct: with `batches = "small"`, a limit of bytes ends the batches of the nodes with odd numbers.
         // Earlier releases: the count ends all of them. That only tests less, and their traces need it.
         "small-batches": "count-or-bytes", SmallBatchesByCount = "count";
+
+        // Correct: a node that restarts ends a refill that has nobody left to ask.
+        // Earlier releases: such a refill stays without a timer. Their journals need that.
+        "refill-at-restart": "reviewed", RefillNotReviewed = "kept";
     }
 }

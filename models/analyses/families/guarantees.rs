@@ -2,30 +2,37 @@
 //! faults. These rules share no code with the protocol.
 
 use crate::cluster_model::internal::{may_refuse_falsely, uncompared};
+use crate::scenario::internal::Down;
 use crate::scenario::{
-    Durability, Expectation, Fault, FaultMode, Property, Quorum, ReadRepair, Scenario, Versioning,
+    Durability, Expectation, Fault, FaultMode, Move, Property, Quorum, ReadRepair, Scenario,
+    Versioning,
 };
+use std::collections::BTreeSet;
 
 /// Makes the scenario expect `holds` for each property that its settings guarantee. Also sets `f`,
-/// the number of additional failures that the cluster must tolerate. `f` is W - 1, minus the number
-/// of copies that the scenario's faults can destroy.
+/// the number of additional failures that the cluster must tolerate. `f` is the least W of any put, minus
+/// one, minus the number of copies that the scenario can destroy.
 pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let (cluster, faults) = (scenario.cluster, scenario.faults);
     let is_dotted = cluster.versioning == Versioning::Dotted;
-    let is_durable = cluster.durability == Durability::Durable && !faults.restored_disks;
-    // The number of faults that can remove an acknowledged copy from a disk.
-    let losses = faults[Fault::DiskLoss] + if is_durable { 0 } else { faults[Fault::Crash] };
+    let (losses, least_w) = (lost_disks(&scenario), least_w(&scenario));
+    // The new owners fetch nothing from a member that is declared down, so its copy is lost too.
+    let lost_copies = losses + declared_down(&scenario).len() as u8;
     let has_durable_copy = cluster.durability == Durability::OneDurable
         && cluster.w == cluster.n
+        && least_w == cluster.w
+        && !scenario.declares_down()
         && !faults.restored_disks
         && faults[Fault::DiskLoss] == 0;
-    let keeps_writes = is_dotted && (losses < cluster.w || has_durable_copy);
+    let keeps_writes = is_dotted && (lost_copies < least_w || has_durable_copy);
     let has_only = |kinds: &[Fault]| faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault));
     // A node detects a rollback of its disk only if all its neighbours answer. So detection is
     // certain in just one case: there is at most one rollback, and no other fault can stop a
     // neighbour's answer.
     let is_told = losses == 0
-        || (losses == 1 && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
+        || (losses == 1
+            && Down::of(&faults).is_none()
+            && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
     // Read and write quorums are sure to share a copy only if a node that loses data fetches it
     // again from its peers. That can fail in three ways. The fetch skips peers that an operator has
     // declared down. A node does not notice the loss of buffered writes, so it fetches nothing. And
@@ -37,19 +44,31 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let levels = || scenario.clients.iter().flatten().filter_map(|it| it.quorum?.level());
     // A later layout can have any N, R and W.
     let may_be_weak = levels().any(|it| (1..=cluster.nodes).any(|n| it.can_be_below(n, n)));
+    let is_fixed = scenario.membership.is_none();
+    // In a layout change, one lost disk can cause a stale get (`docs/membership.md`).
     let overlaps = is_strict
+        && (is_fixed || losses == 0)
         && !may_be_weak
         && cluster.r + cluster.w > cluster.n
         && knows_its_losses
         && losses < cluster.w;
-    let misses_nothing =
-        has_only(&[Fault::Duplicate, Fault::Timeout, Fault::LostAnswer, Fault::RepeatedPut]);
-    let is_fixed = scenario.membership.is_none();
+    // An owner with an open get keeps a tombstone that the others remove, and only anti-entropy repairs that.
+    let misses_nothing = !cluster.reap
+        && Down::of(&faults).is_none()
+        && has_only(&[Fault::Duplicate, Fault::Timeout, Fault::LostAnswer, Fault::RepeatedPut]);
     let reachable = if is_strict { cluster.n } else { cluster.nodes };
     let spare_nodes = reachable - cluster.r.max(cluster.w);
-    scenario.f = cluster.w.saturating_sub(losses + 1);
-    let is_available =
-        is_fixed && losses == 0 && faults[Fault::FullDisk] == 0 && scenario.f <= spare_nodes;
+    scenario.f = least_w.saturating_sub(lost_copies + 1);
+    // With zones, `f` counts zones, and one zone may have a whole quorum.
+    let has_zones = !scenario.placement.zones.is_empty();
+    let has_own_quorums = scenario.clients.iter().flatten().any(|step| step.quorum.is_some());
+    let is_available = is_fixed
+        && !has_zones
+        && Down::of(&faults).is_none()
+        && !has_own_quorums
+        && losses == 0
+        && faults[Fault::FullDisk] == 0
+        && scenario.f <= spare_nodes;
     let holds = |property: &Property| match property {
         Property::OnlyMerges => true,
         // A node refuses a local level if its zone has no owner.
@@ -61,7 +80,7 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
             is_dotted
         }
         Property::NoLostWrite => keeps_writes,
-        Property::DurableF => is_dotted && scenario.f > 0 && is_fixed,
+        Property::DurableF => is_dotted && scenario.f > 0 && is_fixed && !has_zones,
         Property::NoResurrection => is_dotted && losses == 0,
         Property::ReadYourWrites | Property::Regular => is_dotted && overlaps,
         Property::MonotonicReads => {
@@ -74,7 +93,9 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         {
             false
         }
-        Property::Converges => cluster.anti_entropy || (misses_nothing && is_fixed),
+        Property::Converges => {
+            cluster.handoff && (cluster.anti_entropy || (misses_nothing && is_fixed))
+        }
         Property::AvailableWrites | Property::AvailableReads => is_available,
         Property::Linearizable | Property::CanConverge => false,
         Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem => false,
@@ -82,4 +103,63 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let held = Vec::from_iter(Property::ALL.iter().copied().filter(holds));
     scenario.expect = held.into_iter().map(|it| (it, Some(Expectation::Holds))).collect();
     scenario
+}
+
+/// The number of faults that can remove an acknowledged copy from a disk.
+fn lost_disks(scenario: &Scenario) -> u8 {
+    let faults = &scenario.faults;
+    let is_durable = scenario.cluster.durability == Durability::Durable && !faults.restored_disks;
+    faults[Fault::DiskLoss] + if is_durable { 0 } else { faults[Fault::Crash] }
+}
+
+fn commands(scenario: &Scenario) -> impl Iterator<Item = &Move> {
+    let operators = scenario.membership.iter().flat_map(|membership| &membership.operators);
+    operators.flatten().flat_map(|order| &order.what)
+}
+
+fn declared_down(scenario: &Scenario) -> BTreeSet<u8> {
+    let mut members = BTreeSet::new();
+    for command in commands(scenario) {
+        if let Move::Down(member) = command {
+            members.insert(*member);
+        }
+    }
+    members
+}
+
+/// The fewest copies with which a put can be acknowledged, in any layout and at any level of the clients.
+fn least_w(scenario: &Scenario) -> u8 {
+    let mut layouts = vec![(scenario.cluster.n, scenario.cluster.w)];
+    for command in commands(scenario) {
+        if let Move::Replication(new) = command {
+            layouts.push((new.n, new.w));
+        }
+    }
+    let mut least = u8::MAX;
+    for (n, w) in layouts {
+        least = least.min(w);
+        for level in scenario.levels() {
+            while level.can_be_below(least, n) && least > 1 {
+                least -= 1;
+            }
+        }
+    }
+    least
+}
+
+/// Whether a request may fail although no fault has happened (`docs/membership.md`). A change may remove a
+/// running member that is declared down. And without dots, a put that another has replaced cannot begin again.
+pub(super) fn may_fail_without_fault(scenario: &Scenario) -> bool {
+    let has_dots = scenario.cluster.versioning == Versioning::Dotted;
+    scenario.declares_down() || (scenario.membership.is_some() && !has_dots)
+}
+
+/// A member without which each layout change must end, once the running members have declared it down.
+pub(super) fn dispensable_member(scenario: &Scenario) -> Option<u8> {
+    // Nodes with new disks wait until other members confirm their layout, and those may be too few.
+    let may_lack_confirmation = lost_disks(scenario) > 1;
+    // A leaving node waits until it has handed off its hints.
+    declared_down(scenario)
+        .pop_last()
+        .filter(|_| !may_lack_confirmation && scenario.cluster.handoff)
 }

@@ -2,34 +2,38 @@
 
 use super::changes::{KINDS, Kind};
 use super::pairs::{self, Pair};
-use super::{FAMILIES, Family, SCENARIOS, Sample};
+use super::{SCENARIOS, generator, runs};
 use crate::cluster_model::ClusterModel;
 use crate::scenario::Scenario;
 
+pub use super::runs::Tested;
+
+/// The number of scenarios that one check takes from the generator.
+pub const DRAWN: u64 = 7 * SCENARIOS;
+
 /// One generated scenario, which is not built yet.
 pub struct Draw {
-    generator: Generator,
+    source: Source,
     seed: u64,
 }
 
-enum Generator {
-    Large(&'static Family),
-    Small(&'static Kind),
+enum Source {
+    Generator,
+    Kind(&'static Kind),
     Pair(Pair),
 }
 
-/// The scenarios of one check, alternating between their generators. Each `round` has others.
+/// The scenarios of one check, alternating between their sources. Each `round` has others.
 pub fn draws(round: u64) -> Vec<Draw> {
     let mut all = Vec::new();
-    for number in 0..SCENARIOS {
-        let seed = round.wrapping_mul(SCENARIOS).wrapping_add(number);
-        all.extend(FAMILIES.iter().map(|it| Draw { generator: Generator::Large(it), seed }));
-        let kinds = KINDS.iter().filter(|it| number < it.scenarios);
-        all.extend(kinds.map(|it| Draw { generator: Generator::Small(it), seed }));
+    let seed_of = |number| round.wrapping_mul(SCENARIOS).wrapping_add(number);
+    for number in 0..DRAWN {
+        all.push(Draw::of_generator(round.wrapping_mul(DRAWN).wrapping_add(number)));
+        let kinds = KINDS.iter().filter(|kind| number < kind.scenarios);
+        all.extend(kinds.map(|kind| Draw { source: Source::Kind(kind), seed: seed_of(number) }));
     }
     for (pair, number) in pairs::all().into_iter().zip(0..) {
-        let seed = round.wrapping_mul(SCENARIOS).wrapping_add(number);
-        all.push(Draw { generator: Generator::Pair(pair), seed });
+        all.push(Draw { source: Source::Pair(pair), seed: seed_of(number) });
     }
     all
 }
@@ -40,31 +44,42 @@ pub fn pairs() -> Vec<Scenario> {
 }
 
 impl Draw {
-    /// Such as `hints-7`.
+    /// The generator's scenario for `seed`.
+    pub fn of_generator(seed: u64) -> Draw {
+        Draw { source: Source::Generator, seed }
+    }
+
+    /// Such as `drawn-7`.
     pub fn name(&self) -> String {
-        let name = match self.generator {
-            Generator::Large(family) => family.name,
-            Generator::Small(kind) => kind.name,
-            Generator::Pair(_) => "pairs",
+        let name = match self.source {
+            Source::Generator => "drawn",
+            Source::Kind(kind) => kind.name,
+            Source::Pair(_) => "pairs",
         };
         format!("{name}-{}", self.seed)
     }
 
-    /// The scenario, if its `setup` is impossible. Then the protocol has changed, and there is no sample.
+    pub fn scenario(&self) -> Scenario {
+        match self.source {
+            Source::Generator => generator::scenario(&format!("Generated: {}", self.seed), &[]),
+            Source::Kind(kind) => kind.scenario(self.seed),
+            Source::Pair(pair) => pairs::scenario(pair),
+        }
+    }
+
+    /// The scenario, if its `setup` is impossible. Then the protocol has changed, and it cannot be tested.
     pub fn with_impossible_setup(&self) -> Option<Scenario> {
-        let scenario = match self.generator {
-            Generator::Large(_) => return None,
-            Generator::Small(kind) => kind.scenario(self.seed),
-            Generator::Pair(pair) => pairs::scenario(pair),
-        };
+        let has_setup = !matches!(self.source, Source::Generator);
+        let scenario = has_setup.then(|| self.scenario())?;
         ClusterModel::new(&scenario).is_err().then_some(scenario)
     }
 
-    pub fn sample(&self) -> Sample {
-        match self.generator {
-            Generator::Large(family) => family.sample(self.seed),
-            Generator::Small(kind) => kind.sample(self.seed),
-            Generator::Pair(pair) => pairs::sample(pair, self.seed),
-        }
+    pub fn test(&self) -> Tested {
+        let sample = match self.source {
+            Source::Generator => return runs::of_generated(&self.scenario(), self.seed),
+            Source::Kind(kind) => kind.sample(self.seed),
+            Source::Pair(pair) => pairs::sample(pair, self.seed),
+        };
+        Tested { sample, stall: None }
     }
 }

@@ -49,6 +49,6 @@ pub fn not_covered(most: u8) -> String {
     let more = format!("{more}, except lost disks that an answer names");
     let unusual = Fault::unusual();
     format!(
-        "deletes, several keys, nodes that join or leave, clocks that disagree, {unusual}, and {more}"
+        "deletes, several keys, nodes that join or leave, consistency levels below R or W, clocks that disagree, {unusual}, and {more}"
     )
 }

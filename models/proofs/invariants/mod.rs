@@ -3,7 +3,7 @@
 //! | file | invariant |
 //! |---|---|
 //! | `recovery.rs` | a node that cannot trust its disk or its layout does nothing that this forbids |
-//! | `work.rs` | all work on a node's disk has a timer, or a reason to wait |
+//! | `work.rs` | all unfinished work of a node has a timer, or a reason to wait |
 //!
 //! They stand outside the core, because they judge it.
 

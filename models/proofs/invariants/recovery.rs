@@ -3,9 +3,10 @@
 //!
 //! These rules read the records and the effects, and call none of the core's guards.
 
-use dynamo_protocol::door::{Effect, Effects, Input, Note};
+use super::work::is_awaited_hint;
+use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
 use dynamo_protocol::ids::{Key, NodeId};
-use dynamo_protocol::internal::doubted_with;
+use dynamo_protocol::internal::{Unfinished, doubted_with, unfinished};
 use dynamo_protocol::message::{Answer, AnyLayout, Message, SameLayout};
 use dynamo_protocol::node::{Flag, Node};
 use dynamo_protocol::store::{Missing, Record, RecordKey};
@@ -47,7 +48,29 @@ impl NodeStep<'_> {
         {
             return Some("serves a request or sends a hint while the node is not a member");
         }
+        if self.skips_awaited_hint() {
+            return Some("hands off hints, but not the one for which the change waits");
+        }
         None
+    }
+
+    /// The change can end only if the timer that `work.rs` demands for an awaited hint sends that hint.
+    fn skips_awaited_hint(&self) -> bool {
+        let (Input::Timer(Timer::Handoff(owner)), node) = (self.input, self.before) else {
+            return false;
+        };
+        if node.is_verifying() || doubted_with(node).contains(owner) {
+            return false;
+        }
+        for work in unfinished(node) {
+            if let Unfinished::Scan(RecordKey::Hint { home, key }) = work
+                && home == *owner
+                && is_awaited_hint(node, home, &key)
+            {
+                return !self.sent().any(|(to, message)| to == home && message.keys().eq([&key]));
+            }
+        }
+        false
     }
 
     fn had(&self, flag: Flag) -> bool {

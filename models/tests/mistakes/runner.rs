@@ -8,7 +8,7 @@
 //! of `dynamo-models`. The variable `DYNAMO_MISTAKE` selects the mistake. The arguments are
 //! scenarios or folders; without arguments it checks the default suite. For named scenarios it also
 //! prints the setup, and the counterexamples of unexpected verdicts. With the argument `--application`, it
-//! checks one correct application instead.
+//! checks one correct application instead. `DYNAMO_WITHOUT` lists kinds of generated scenarios to skip.
 
 use dynamo_models::application::{Application, Store};
 use dynamo_models::check::internal::{as_test, with_other_owners};
@@ -69,10 +69,18 @@ fn main() -> ExitCode {
         Some((name.clone(), wrong(&report)))
     });
     let drawn = draws(0).into_iter().filter(|_| !tells && only != "written" && only != "own");
+    let skipped = std::env::var("DYNAMO_WITHOUT").unwrap_or_default();
+    let drawn = drawn.filter(|draw| {
+        let name = draw.name();
+        name.rsplit_once('-').is_some_and(|(kind, _)| skipped.split(',').all(|other| other != kind))
+    });
     let generated = drawn.filter_map(|it| {
         let wrong = match it.with_impossible_setup() {
             Some(_) => vec![STUCK.into()],
-            None => wrong(&it.sample().refuted?),
+            None => match it.test() {
+                tested if tested.stall.is_some() => vec!["a change never ends".into()],
+                tested => wrong(&tested.sample.refuted?),
+            },
         };
         Some((format!("generated-{}", it.name()), wrong))
     });

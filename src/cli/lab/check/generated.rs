@@ -7,11 +7,12 @@ use crate::lab::colour::say_findings;
 use crate::lab::columns::paragraph;
 use crate::lab::{is_interrupted, judged, say};
 use dynamo_models::analyses::families::Sample;
-use dynamo_models::analyses::families::internal::{Draw, draws};
+use dynamo_models::analyses::families::internal::{Draw, Tested, draws};
 use dynamo_models::check::{Report, Verdict};
 use dynamo_models::cluster_model::numbers::grouped;
 use dynamo_models::search::Threads;
-use dynamo_models::trace::{Trace, text};
+use dynamo_models::trace::{Trace, TraceFile, text};
+use serde_json::{Value, json};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -24,9 +25,18 @@ pub(super) struct Tried {
     steps: u64,
     /// The first scenario in which a property is refuted, with its name.
     refuted: Option<(String, Report)>,
+    /// The first scenario in which a layout change never ends.
+    stall: Option<Stall>,
     /// The first scenario whose setup is impossible.
     stuck: Option<StuckSetup>,
     pub(super) is_whole: bool,
+}
+
+/// A run after which a layout change never ends, although it should skip the member `dead`.
+struct Stall {
+    name: String,
+    run: Trace,
+    dead: u8,
 }
 
 pub(super) fn alone(args: &CheckArgs) -> anyhow::Result<ExitCode> {
@@ -51,8 +61,8 @@ pub(super) fn after_the_suite(args: &CheckArgs) -> anyhow::Result<Option<Tried>>
     Ok(tried)
 }
 
-/// Tests generated scenarios with random runs, alternating between the scenario families. Stops at
-/// the first scenario that refutes a property.
+/// Tests generated scenarios with random runs. Stops at the first scenario that refutes a property, or
+/// in which a layout change never ends.
 fn tried(args: &CheckArgs) -> Tried {
     let all = draws(args.seed.unwrap_or(0));
     let (all, last) = (Vec::from_iter((0..).zip(all)), AtomicU64::new(u64::MAX));
@@ -64,14 +74,17 @@ fn tried(args: &CheckArgs) -> Tried {
         if let Some(scenario) = draw.with_impossible_setup() {
             return StuckSetup::of(&name, &scenario).map(Err);
         }
-        let sample = draw.sample();
-        last.fetch_min(if sample.refuted.is_some() { place } else { u64::MAX }, Ordering::Relaxed);
-        Some(Ok((name, sample)))
+        let tested = draw.test();
+        if tested.sample.refuted.is_some() || tested.stall.is_some() {
+            last.fetch_min(place, Ordering::Relaxed);
+        }
+        Some(Ok((name, tested)))
     };
+    let (refuted, stall, stuck) = (None, None, None);
     let mut tried =
-        Tried { scenarios: 0, runs: 0, steps: 0, refuted: None, stuck: None, is_whole: true };
+        Tried { scenarios: 0, runs: 0, steps: 0, refuted, stall, stuck, is_whole: true };
     for sample in Threads::new(args.threads).share(all, sample) {
-        let (name, Sample { runs, steps, refuted }) = match sample {
+        let (name, Tested { sample: Sample { runs, steps, refuted }, stall, .. }) = match sample {
             Some(Ok(sample)) => sample,
             Some(Err(stuck)) => {
                 tried.stuck.get_or_insert(stuck);
@@ -85,27 +98,31 @@ fn tried(args: &CheckArgs) -> Tried {
         if let Some(report) = refuted {
             return Tried { refuted: Some((name, report)), ..tried };
         }
+        if let Some((run, dead)) = stall {
+            return Tried { stall: Some(Stall { name, run, dead }), ..tried };
+        }
     }
     tried
 }
 
 impl Tried {
     pub(super) fn is_refuted(&self) -> bool {
-        self.refuted.is_some() || self.stuck.is_some()
+        self.refuted.is_some() || self.stall.is_some() || self.stuck.is_some()
     }
 
     /// The JSON object of the scenario with a refuted property, if there is one.
     fn json(&self, args: &CheckArgs) -> String {
         let line = |(name, report): &(String, Report)| json::of(name, report, args.search);
         let lines = self.stuck.iter().map(StuckSetup::json).chain(self.refuted.iter().map(line));
-        lines.map(|line| format!("{line}\n")).collect()
+        lines.chain(self.stall.iter().map(Stall::json)).map(|line| format!("{line}\n")).collect()
     }
 
     /// Returns the text of the counterexample and its scenario; `None` if no property was refuted.
     /// The command prints this text before all other output.
     pub(super) fn surprise(&self) -> Option<String> {
         let Some((name, report)) = &self.refuted else {
-            return self.stuck.as_ref().map(StuckSetup::text);
+            let stuck = || self.stuck.as_ref().map(StuckSetup::text);
+            return self.stall.as_ref().map(Stall::text).or_else(stuck);
         };
         let judgement = report.judgements.first()?;
         let Verdict::Refuted(actions) = &judgement.verdict else { return None };
@@ -121,6 +138,7 @@ impl Tried {
     pub(super) fn sentence(&self) -> String {
         let result = match (self.refuted.is_some(), self.is_whole) {
             (true, _) => "the last one refutes a property",
+            _ if self.stall.is_some() => "in the last one, a layout change never ends",
             _ if self.stuck.is_some() => "the setup of another is impossible",
             (false, true) => "none refutes a property that its settings guarantee",
             (false, false) => "then came an interruption",
@@ -131,5 +149,26 @@ impl Tried {
              That is a sample and no verdict; --seed draws another."
         );
         paragraph("", &text)
+    }
+}
+
+impl Stall {
+    fn text(&self) -> String {
+        let Stall { name, run, dead } = self;
+        format!(
+            "NOT AS EXPECTED in {name}: the layout change never ends while n{dead} stays dead, although it is declared down.\n\n{}\nThe scenario:\n\n{}",
+            text::text(run),
+            run.model.scenario().to_bare_toml()
+        )
+    }
+
+    fn json(&self) -> Value {
+        json!({
+            "scenario": self.name,
+            "title": self.run.model.scenario().title,
+            "endless-change": { "dead": self.dead, "run": TraceFile::of(&self.run) },
+            "properties": [],
+            "outcomes": [],
+        })
     }
 }

@@ -21,6 +21,7 @@ pub(crate) use rings::Rings;
 pub use rings::suffice;
 pub(crate) use transition::{Course, Transition};
 
+use super::unfinished::Unfinished;
 use crate::config::{Config, DurabilityMode};
 use crate::door::{Delay, Effect, Effects, Ignored, Note, Timer};
 use crate::ids::{Key, NodeId, RequestId};
@@ -88,6 +89,23 @@ impl<S: Store> Base<S> {
 impl Base {
     pub(crate) fn policy(&self) -> &Policy {
         self.config.policy()
+    }
+
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = Unfinished> {
+        // `rings` and `is_unconfirmed` are caches, which `stale_cache` compares.
+        let Base {
+            suspects,
+            sweep,
+            rings: _,
+            is_unconfirmed: _,
+            config: _,
+            id: _,
+            incarnation: _,
+            effects: _,
+            store: _,
+        } = self;
+        let suspicions = suspects.iter().copied().map(Unfinished::Suspicion);
+        suspicions.chain(sweep.as_ref().map(|_| Unfinished::Sweep))
     }
 
     /// The most items and bytes of values in a page or batch, given those of a real node. With small
