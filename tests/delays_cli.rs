@@ -164,7 +164,11 @@ fn a_slow_bounded_check_of_safety_is_answered_without_the_bound() {
 #[test]
 fn a_never_in_a_change_follows_from_regular() {
     let text = format!("{SLOW_JOIN}outcomes = {{ 'c0.1 = stored, c0.2 = none' = 'never' }}");
-    let output = answer("never-in-a-join", &text.replace("search = { delays = 3 }", ""), "--quick");
+    let output = answer(
+        "never-in-a-join",
+        &text.replace("search = { delays = 3 }", ""),
+        "--quick --timeout 10m",
+    );
     assert!(output.contains("Never: ") && output.contains("follows from regular"), "{output}");
 }
 

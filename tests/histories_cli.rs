@@ -277,7 +277,7 @@ fn a_wrong_answer_counts_once() {
     let history = "{:process 1 :type :invoke :f :read :value nil}\n{:process 2 :type :invoke :f :write :value 3}\n\
                    {:process 2 :type :fail :f :write :value 3}\n{:process 1 :type :ok :f :read :value 3}\n";
     let one = |property: &str| (property.to_string(), 1);
-    assert_eq!(judged(history, "").1, [one("regular"), one("linearizable")]);
+    assert_eq!(judged(history, "--initial nil").1, [one("regular"), one("linearizable")]);
 }
 
 #[test]
@@ -332,8 +332,24 @@ fn a_reason_names_the_delete_or_the_failed_write() {
     refutes("0 invoke add 1; 0 fail add 1; 1 do read [1]", both, "add failed in lines 1 and 2");
     for (count, why) in [(64, "write failed in lines 1 and 2"), (65, "no recent successful")] {
         let failed = (0..count).map(|it| format!("0 invoke write {it}; 0 fail write {it};"));
-        refutes(&(String::from_iter(failed) + "1 do read 0"), both, why);
+        // The last read shows that the register was not 0 at the start.
+        refutes(&format!("{}1 do read 0; 1 do read nil", String::from_iter(failed)), both, why);
     }
+}
+
+#[test]
+fn a_history_that_is_valid_from_some_first_value_is_not_refuted() {
+    for valid in [
+        "0 invoke cas [2 3]; 0 fail cas [2 3]; 1 do read 0; 0 do write 0",
+        "0 do cas [4 1]; 1 do read 1",
+        "0 invoke write 1; 1 do read 4; 0 ok write 1; 1 do read 1",
+        "0 invoke cas [0 2]; 0 info cas [0 2]; 1 do read 2; 1 do cas [2 0]",
+    ] {
+        let (code, output, _) = audit(events(valid), "");
+        assert!(code == Some(2) && output.contains("add --initial "), "{valid}\n{output}");
+        assert_eq!(audit(events(valid), "--initial nil").0, Some(1), "{valid}");
+    }
+    assert_eq!(audit(events("0 do cas [4 1]; 1 do read 4"), "").0, Some(1));
 }
 
 #[test]
@@ -347,7 +363,7 @@ fn the_forms_of_jepsen_and_maelstrom_are_read() {
     let logged = text.lines().map(|line| format!("INFO  jepsen.util - {line}\r\n")).collect();
     for text in [text.into(), text.replace('\t', "  "), logged] {
         assert_eq!(audit(&text, "").0, Some(0), "{text}");
-        assert_eq!(audit(text.replacen("a b", "c", 2), "").0, Some(1), "{text}");
+        assert_eq!(audit(text.replacen("a b", "c", 2), "--initial nil").0, Some(1), "{text}");
         is_refused(&(text + "1 :invoke :write [1\n"), "line 6: an event has");
     }
 }

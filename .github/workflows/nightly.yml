@@ -19,7 +19,7 @@ jobs:
           - mistakes noticed deviates
           - benchmarks upgrade procedures changes
           - released programs scenarios
-          - long
+          - long generated
           - samples
           - overflows
     runs-on: ubuntu-latest

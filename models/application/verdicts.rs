@@ -19,7 +19,7 @@ use crate::cluster_model::internal::refuting;
 use crate::cluster_model::numbers::counted;
 use crate::ideal_store::Bounds;
 use crate::scenario::internal::{Down, is_calm};
-use crate::scenario::{Fault, FaultCounts, Scenario, Versioning};
+use crate::scenario::{Fault, FaultCounts, FaultMode, Scenario, Versioning};
 use crate::search::{Exploration, Stopped};
 use crate::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
@@ -161,16 +161,20 @@ impl Verdicts<'_> {
             )
         } else {
             let late = self.ending_with_late_put(endings)?;
-            let far = "these answers decide it, and only a put that arrives after its client has given up can cause them";
+            let far = "these answers decide it, and only a put that arrives after its client has given up can cause them; add late-puts = \"on\" in [faults]";
             return Some((("a gap of the model", far.into()), Some(late)));
         };
         self.is_limited = true;
         Some(((reason, far), None))
     }
 
-    /// The model has no late put, but the ideal store and real nodes do. Each fault may fail one request.
+    /// The model has late puts only on demand, unlike the ideal store and real nodes. Each fault may fail
+    /// one request.
     fn ending_with_late_put<'e>(&self, endings: &'e BTreeSet<Logs>) -> Option<&'e Logs> {
         let faults = &self.setting.scenario.faults;
+        if faults.has(FaultMode::LatePuts) {
+            return None;
+        }
         let budgets = faults.left(FaultCounts::default()).total();
         let most = usize::from(budgets) + usize::from(!Down::of(faults).is_none());
         let late =

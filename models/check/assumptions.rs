@@ -2,7 +2,7 @@
 
 use super::Report;
 use crate::scenario::internal::{Down, names_request, sought_line};
-use crate::scenario::{Ending, Fault, Property, Scenario};
+use crate::scenario::{Ending, Fault, FaultMode, Property, Scenario};
 
 /// Runs of real clusters that a verdict leaves out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ const NO_LATE_PUT: Assumption = Assumption {
     name: "late-puts",
     short_name: "late puts",
     what: "a put that arrives after its client has given up",
-    setting: None,
+    setting: Some("late-puts = \"on\" in [faults]"),
 };
 
 impl Report {
@@ -39,7 +39,7 @@ impl Report {
         if assumes_equal_clocks(scenario) && self.further.with_skew.get(&property) != Some(&true) {
             all.push(EQUAL_CLOCKS);
         }
-        if may_give_up_a_put(scenario) {
+        if assumes_no_late_put(scenario) {
             all.push(NO_LATE_PUT);
         }
         all
@@ -53,7 +53,7 @@ impl Report {
             made.extend(report.assumptions_of(property));
         }
         made.extend((has_own && assumes_equal_clocks(scenario)).then_some(EQUAL_CLOCKS));
-        made.extend((has_own && may_give_up_a_put(scenario)).then_some(NO_LATE_PUT));
+        made.extend((has_own && assumes_no_late_put(scenario)).then_some(NO_LATE_PUT));
         [EQUAL_CLOCKS, NO_LATE_PUT].into_iter().filter(|one| made.contains(one)).collect()
     }
 }
@@ -68,8 +68,11 @@ pub(super) fn assumes_equal_clocks(scenario: &Scenario) -> bool {
         && scenario.keys().into_iter().any(|key| writes(key) > 1)
 }
 
-/// Whether a fault can make a put fail, in a run that the question is about.
-fn may_give_up_a_put(scenario: &Scenario) -> bool {
+/// Whether a fault can make a put fail in a run that the question is about, and the scenario has no late puts.
+pub(super) fn assumes_no_late_put(scenario: &Scenario) -> bool {
+    if scenario.faults.has(FaultMode::LatePuts) {
+        return false;
+    }
     let mut faults = scenario.faults.left(Default::default()).iter();
     let can_fail = !Down::of(&scenario.faults).is_none()
         || faults.any(|(fault, _)| !matches!(fault, Fault::Duplicate | Fault::RepeatedPut));

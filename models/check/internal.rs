@@ -1,6 +1,7 @@
 //! Items for the other crates of this project. They are not an API, and may change in any version.
 
 use super::{Check, Gap, Report};
+use crate::scenario::{Fault, Faults};
 
 pub use super::ahead::Ahead;
 pub use super::assumptions::Assumption;
@@ -74,20 +75,26 @@ pub fn assumptions_of(report: &Report, property: crate::scenario::Property) -> V
 
 /// One short sentence on the gaps of `report`, if it has any.
 pub fn brief_gaps(report: &Report) -> Option<String> {
-    let mut names = Vec::from_iter(report.open_gaps().filter_map(short_name));
-    names.extend(report.assumptions().iter().map(|one| one.short_name));
+    let faults = &report.model.scenario().faults;
+    let mut names = Vec::from_iter(report.open_gaps().filter_map(|gap| short_name(gap, faults)));
+    names.extend(report.assumptions().iter().map(|one| one.short_name.into()));
     (!names.is_empty()).then(|| format!("Not fully checked: {}.", names.join(", ")))
 }
 
-/// The name of `gap` in a list, if a setting can close it.
-fn short_name(gap: Gap) -> Option<&'static str> {
-    Some(match gap {
-        Gap::Heartbeats => "heartbeats",
-        Gap::LateMessages => "early timeouts",
-        Gap::DiskCheck => "disk checks",
-        Gap::Repeats => "resends",
-        Gap::Confirmation => "the wait after a lost disk",
+/// The name of `gap` in a list, if a setting can close it. If `faults` allow some of it, the name says how much.
+fn short_name(gap: Gap, faults: &Faults) -> Option<String> {
+    let (name, fault) = match gap {
+        Gap::Heartbeats => ("heartbeats", Some(Fault::Suspicion)),
+        Gap::LateMessages => ("early timeouts", Some(Fault::Timeout)),
+        Gap::DiskCheck => ("disk checks", None),
+        Gap::Repeats => ("resends", Some(Fault::Duplicate)),
+        Gap::Confirmation => ("the wait after a lost disk", None),
         Gap::OtherInputs => return None,
+    };
+    Some(match fault.map(|fault| (fault.words(), faults[fault])) {
+        None | Some((_, 0)) => name.into(),
+        Some((words, 1)) => format!("more than one {}", words.one),
+        Some((words, budget)) => format!("more than {budget} {}", words.many),
     })
 }
 

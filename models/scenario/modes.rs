@@ -4,7 +4,7 @@
 //! Two modes are stored in released fields of [`Faults`]. Only this file knows that `unnoticed` also
 //! stores `disk-check`.
 
-use super::Faults;
+use super::{Fault, Faults};
 use dynamo_protocol::named;
 
 named! {
@@ -17,6 +17,8 @@ named! {
         SkewedClocks = "skewed-clocks",
         /// faults last until the clients have finished
         Lasting = "lasting",
+        /// a put without an answer reaches its node at any later time
+        LatePuts = "late-puts",
     }
 }
 
@@ -44,6 +46,11 @@ impl Faults {
     }
 
     pub(crate) fn switch(&mut self, mode: FaultMode, is_on: bool) {
+        // Without a lost answer, this mode would do nothing.
+        if mode == FaultMode::LatePuts && is_on && self[Fault::LostAnswer] == 0 {
+            self.budgets[Fault::LostAnswer] = 1;
+            self.total = self.total.map(|total| total + 1);
+        }
         match [&mut self.unnoticed, &mut self.skewed_clocks].get_mut(mode as usize) {
             Some(released) => **released = is_on,
             None if is_on => self.zones.scope.modes |= 1 << mode as u32,

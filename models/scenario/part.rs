@@ -1,7 +1,7 @@
 //! The removable parts of a scenario. Leaving out parts makes a scenario small enough to check.
 
 use super::down::Down;
-use super::{Durability, Fault, Op, Problem, Property, Quorum, ReadRepair, Scenario};
+use super::{Durability, Expectation, Fault, Op, Problem, Property, Quorum, ReadRepair, Scenario};
 use dynamo_protocol::{named, names::unknown};
 use std::{fmt, str::FromStr};
 
@@ -71,12 +71,15 @@ impl Scenario {
         steps.chain(others).collect()
     }
 
-    /// The scenario without some parts. Its expected verdicts are dropped, because they may no
-    /// longer apply.
+    /// The scenario without some parts. It no longer expects any refutation, because that may need them.
+    /// A property that should hold still should, unless a client or a step is removed.
     #[doc(hidden)]
     pub fn without(&self, parts: &[Part]) -> Result<Scenario, Problem> {
         let mut smaller = Scenario { reaches: Vec::new(), ..self.clone() };
-        smaller.expect.iter_mut().for_each(|(_, expected)| *expected = None);
+        let keeps_scripts = !parts.iter().any(|part| part.is_of_script());
+        for (_, expected) in &mut smaller.expect {
+            *expected = expected.filter(|verdict| keeps_scripts && *verdict == Expectation::Holds);
+        }
         for part in parts {
             let is_there = match *part {
                 Part::Client(client) => usize::from(client) < self.clients.len(),

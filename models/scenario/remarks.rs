@@ -74,7 +74,7 @@ pub fn remarks(scenario: &Scenario) -> Vec<String> {
     let zones = members.iter().flat_map(|member| &member.zone).chain(&scenario.placement.zones);
     all.extend(dynamo_text::internal::similar_zones(zones));
     if has_handoff && is_handoff_misleading(scenario) {
-        all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\".".into());
+        all.push("Unlike in Cassandra, strict quorums keep no hints for a dead node, even with handoff = \"on\". For its hints, use a spare node, sloppy quorums, `put k pw=2` and `get k strict`.".into());
     }
     if has_local_one && !scenario.placement.zones.is_empty() {
         all.push(

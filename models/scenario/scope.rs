@@ -78,8 +78,9 @@ pub fn obstacles(scenario: &Scenario) -> Obstacles {
     } = scenario.faults.zones.scope;
     let after = (!waits.is_empty()).then_some("`after`");
     let lasting = scenario.faults.has(FaultMode::Lasting).then_some("lasting faults");
-    let other_mode =
-        (modes & !(1 << FaultMode::Lasting as u32) != 0).then_some("special mode of a fault");
+    let has_other_mode = modes & !(1 << FaultMode::Lasting as u32) != 0;
+    let late_puts = scenario.faults.has(FaultMode::LatePuts).then_some("late puts");
+    let other_mode = late_puts.or(has_other_mode.then_some("special mode of a fault"));
     let down = (!down.is_none()).then_some("`down`");
     Obstacles {
         to_abstraction: other_mode,

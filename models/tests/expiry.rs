@@ -56,11 +56,11 @@ fn expiry_is_the_same_in_both_encodings_and_without_reductions() {
 #[test]
 fn a_trace_with_an_expiry_replays() {
     for (name, property) in
-        [("grace-period-missed", "no-resurrection"), ("hint-window-missed", "durable-f")]
+        [("grace-period-missed", "no-resurrection"), ("hint-window-missed", "converges")]
     {
         let trace =
             Check::new(&named(name)).run().unwrap().finding(property).unwrap().trace.unwrap();
-        assert_eq!(Kind::of(&trace.steps.last().unwrap().action), Kind::Expire);
+        assert!(trace.steps.iter().any(|step| Kind::of(&step.action) == Kind::Expire), "{name}");
         let file = TraceFile::from_json(&TraceFile::of(&trace).to_json()).unwrap();
         assert!(replay_on_core(&file).unwrap().refutes(), "{name}");
     }

@@ -29,6 +29,10 @@ const NEVER_DRAWN: &[(&[&str], &str)] = &[
     (&["schedule", "total", "lasting", "zone-loss", "gossips"], "it only removes runs"),
     (&["search", "delays", "keys", "clocks", "numbering"], "it selects among the searches"),
     (&["skewed-clocks"], "only a search tries the skews, and the stamps promise no safety"),
+    (
+        &["late-puts"],
+        "its steps are not cached, so it is slow; a node cannot tell such a put from another",
+    ),
     (&["setup", "past", "writes"], "random runs reach these states, and `changes.rs` has setups"),
     (&["reaches", "outcomes"], "only an author knows what to expect"),
     (&["policy"], "its other choices are bugs"),
@@ -70,7 +74,8 @@ fn the_generator_draws_each_command_and_a_second_operator() {
         verbs.extend(
             commands.iter().map(|what| what.to_string().split(' ').next().map(String::from)),
         );
-        most_changes = most_changes.max(commands.iter().filter(|what| what.is_planned()).count());
+        let changes = plan.operators[0].iter().filter(|order| order.what[0].is_planned());
+        most_changes = most_changes.max(changes.count());
         most_operators = most_operators.max(plan.operators.len());
     }
     assert_eq!((verbs.len(), most_operators, most_changes), (7, 2, 3), "{verbs:?}");

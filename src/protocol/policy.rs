@@ -314,6 +314,10 @@ decisions! {
         // Museum bug E22: these requests time out.
         "requests-at-removal": "ended", RequestsAbandoned = "abandoned";
 
+        // Correct: with last-writer-wins, a coordinator raises a stamp above its own copy and above what the client has read.
+        // Museum bug H5: it takes its clock as it is, as Cassandra does. A write at ALL can then lose to an older one.
+        "stamp": "raised", StampAsGiven = "as-given";
+
         // Correct: a member that gains keys in a change fetches only those.
         // Earlier releases: it fetches all its keys again. That is only wasteful, and their traces need it.
         "fetched-keys": "gained", FetchesKeptKeys = "all";

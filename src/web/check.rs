@@ -171,7 +171,8 @@ pub(crate) fn list(
     link: &dyn Fn(&Conclusion) -> Option<Query>,
 ) -> Markup {
     let class = |it: &Conclusion| match it.is_good() {
-        Some(_) if it.is_question_of(scenario) => "asked",
+        // The answer to a question about an outcome is neither good nor bad news.
+        Some(_) if it.is_question_of(scenario) && it.property().is_none() => "asked",
         Some(true) => "kept",
         Some(false) => "broken",
         None => "open",

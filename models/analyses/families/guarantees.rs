@@ -25,55 +25,15 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         && !faults.restored_disks
         && faults[Fault::DiskLoss] == 0;
     let keeps_writes = is_dotted && (lost_copies < least_w || has_durable_copy);
-    let has_only = |kinds: &[Fault]| faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault));
-    // A node detects a rollback of its disk only if all its neighbours answer. So detection is
-    // certain in just one case: there is at most one rollback, and no other fault can stop a
-    // neighbour's answer.
-    let is_told = losses == 0
-        || (losses == 1
-            && Down::of(&faults).is_none()
-            && has_only(&[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
-    // Read and write quorums are sure to share a copy only if a node that loses data fetches it
-    // again from its peers. That can fail in three ways. The fetch skips peers that an operator has
-    // declared down. A node does not notice the loss of buffered writes, so it fetches nothing. And
-    // a node may fail to detect that its disk was rolled back.
-    let knows_its_losses = !scenario.declares_down()
-        && (cluster.durability == Durability::Durable || losses == 0)
-        && (!faults.has(FaultMode::DiskCheck) || is_told);
-    let is_strict = cluster.quorum == Quorum::Strict;
-    let levels = || scenario.clients.iter().flatten().filter_map(|it| it.quorum?.level());
-    // A later layout can have any N, R and W.
-    let may_be_weak = levels().any(|it| (1..=cluster.nodes).any(|n| it.can_be_below(n, n)));
-    let is_fixed = scenario.membership.is_none();
-    // In a layout change, one lost disk can cause a stale get (`docs/membership.md`).
-    let overlaps = is_strict
-        && (is_fixed || losses == 0)
-        && !may_be_weak
-        && cluster.r + cluster.w > cluster.n
-        && knows_its_losses
-        && losses < cluster.w;
-    // An owner with an open get keeps a tombstone that the others remove, and only anti-entropy repairs that.
-    let misses_nothing = !cluster.reap
-        && Down::of(&faults).is_none()
-        && has_only(&[Fault::Duplicate, Fault::Timeout, Fault::LostAnswer, Fault::RepeatedPut]);
-    let reachable = if is_strict { cluster.n } else { cluster.nodes };
-    let spare_nodes = reachable - cluster.r.max(cluster.w);
     scenario.f = least_w.saturating_sub(lost_copies + 1);
+    let (is_fixed, overlaps) = (scenario.membership.is_none(), quorums_overlap(&scenario));
     // With zones, `f` counts zones, and one zone may have a whole quorum.
     let has_zones = !scenario.placement.zones.is_empty();
-    let has_own_quorums = scenario.clients.iter().flatten().any(|step| step.quorum.is_some());
-    let is_available = is_fixed
-        && !has_zones
-        && Down::of(&faults).is_none()
-        && !has_own_quorums
-        && losses == 0
-        && faults[Fault::FullDisk] == 0
-        && scenario.f <= spare_nodes;
     let holds = |property: &Property| match property {
         Property::OnlyMerges => true,
         // A node refuses a local level if its zone has no owner.
         Property::NoFalseFailure => {
-            !levels().any(|it| it.is_local()) && !may_refuse_falsely(&scenario)
+            !scenario.levels().any(|level| level.is_local()) && !may_refuse_falsely(&scenario)
         }
         Property::Refines => uncompared(&scenario).is_none(),
         Property::UniqueDots | Property::NoFalseConcurrency | Property::BoundedSiblings => {
@@ -86,23 +46,77 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
         Property::MonotonicReads => {
             is_dotted && overlaps && losses == 0 && cluster.read_repair == ReadRepair::Blocking
         }
-        // Do not expect convergence if members change and a disk can be lost. The lost disk can
-        // erase the operator's command, and the joining node then waits for ever.
-        Property::Converges
-            if !is_fixed && (faults[Fault::DiskLoss] > 0 || faults.restored_disks) =>
-        {
-            false
+        Property::Converges => converges(&scenario),
+        Property::AvailableWrites | Property::AvailableReads => {
+            !has_zones && is_available(&scenario)
         }
-        Property::Converges => {
-            cluster.handoff && (cluster.anti_entropy || (misses_nothing && is_fixed))
-        }
-        Property::AvailableWrites | Property::AvailableReads => is_available,
         Property::Linearizable | Property::CanConverge => false,
         Property::NoSiblings | Property::NoLostItem | Property::NoReturnedItem => false,
     };
     let held = Vec::from_iter(Property::ALL.iter().copied().filter(holds));
     scenario.expect = held.into_iter().map(|it| (it, Some(Expectation::Holds))).collect();
     scenario
+}
+
+/// Whether the quorum of each get shares a copy with the quorum of each earlier put.
+fn quorums_overlap(scenario: &Scenario) -> bool {
+    let (cluster, losses) = (scenario.cluster, lost_disks(scenario));
+    // A node detects a rollback of its disk only if all its neighbours answer. So detection is
+    // certain in just one case: there is at most one rollback, and no other fault can stop a
+    // neighbour's answer.
+    let is_told = losses == 0
+        || (losses == 1
+            && has_only(scenario, &[Fault::Crash, Fault::Duplicate, Fault::RepeatedPut]));
+    // Read and write quorums are sure to share a copy only if a node that loses data fetches it
+    // again from its peers. That can fail in three ways. The fetch skips peers that an operator has
+    // declared down. A node does not notice the loss of buffered writes, so it fetches nothing. And
+    // a node may fail to detect that its disk was rolled back.
+    let knows_its_losses = !scenario.declares_down()
+        && (cluster.durability == Durability::Durable || losses == 0)
+        && (!scenario.faults.has(FaultMode::DiskCheck) || is_told);
+    // A later layout can have any N, R and W.
+    let may_be_weak =
+        scenario.levels().any(|level| (1..=cluster.nodes).any(|n| level.can_be_below(n, n)));
+    // In a layout change, one lost disk can cause a stale get (`docs/membership.md`).
+    let tolerated = if scenario.membership.is_some() { 0 } else { cluster.w - 1 };
+    cluster.quorum == Quorum::Strict
+        && !may_be_weak
+        && cluster.r + cluster.w > cluster.n
+        && knows_its_losses
+        && losses <= tolerated
+}
+
+fn converges(scenario: &Scenario) -> bool {
+    let (cluster, faults) = (scenario.cluster, scenario.faults);
+    let is_fixed = scenario.membership.is_none();
+    // A lost disk can erase the operator's command, and the joining node then waits for ever.
+    let may_forget_command = !is_fixed && (faults[Fault::DiskLoss] > 0 || faults.restored_disks);
+    // An owner with an open get keeps a tombstone that the others remove, and only anti-entropy repairs that.
+    let misses_nothing = is_fixed
+        && !cluster.reap
+        && has_only(
+            scenario,
+            &[Fault::Duplicate, Fault::Timeout, Fault::LostAnswer, Fault::RepeatedPut],
+        );
+    cluster.handoff && !may_forget_command && (cluster.anti_entropy || misses_nothing)
+}
+
+/// Whether each request gets an answer while any `f` nodes are down.
+fn is_available(scenario: &Scenario) -> bool {
+    let cluster = scenario.cluster;
+    let reachable = if cluster.quorum == Quorum::Strict { cluster.n } else { cluster.nodes };
+    scenario.membership.is_none()
+        && Down::of(&scenario.faults).is_none()
+        && scenario.clients.iter().flatten().all(|step| step.quorum.is_none())
+        && lost_disks(scenario) == 0
+        && scenario.faults[Fault::FullDisk] == 0
+        && scenario.f <= reachable - cluster.r.max(cluster.w)
+}
+
+/// Whether all faults are of these `kinds`, and no node is down from the start.
+fn has_only(scenario: &Scenario, kinds: &[Fault]) -> bool {
+    let faults = &scenario.faults;
+    Down::of(faults).is_none() && faults.budgets.iter().all(|(fault, _)| kinds.contains(&fault))
 }
 
 /// The number of faults that can remove an acknowledged copy from a disk.

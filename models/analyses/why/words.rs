@@ -170,7 +170,17 @@ pub fn brief_ending(all: &[Reasons]) -> Vec<String> {
     for (caveat, choices) in caveats {
         sentences.push(format!("With {}: {caveat}", listed(choices, " or ")));
     }
-    let mut unknown = Vec::from_iter(open_choices(all).iter().map(ToString::to_string));
+    let mut unknown = Vec::new();
+    for choice in open_choices(all) {
+        // A choice may explain one verdict, and be open for another.
+        if all.iter().flat_map(|reasons| &reasons.found).any(|reason| reason.choice == choice) {
+            let open = all.iter().filter(|reasons| reasons.unknown.contains(&choice));
+            let goals = listed(open.map(|reasons| subject(&reasons.verdict)), " or ");
+            sentences.push(format!("Whether {choice} also changes {goals} was not decided."));
+        } else {
+            unknown.push(choice.to_string());
+        }
+    }
     if all.iter().any(|reasons| !reasons.has_seen_all_steps && !reasons.skipped.is_empty()) {
         unknown.push("the known bugs that a short search did not trigger".into());
     }

@@ -35,6 +35,10 @@ pub(super) fn shortest(turn: &Turn<'_>) -> Option<Plan> {
     if !is_near || !goal.is_flagged_safety() || first.runs.iter().any(|run| run.goal == goal) {
         return None;
     }
+    // A fault can shorten a run, for example by ending requests. The cause would then blame it without need.
+    if run.faults.is_none() && !task.model.scenario().faults.budgets.is_none() {
+        return None;
+    }
     turn.plan(Search::Full, (FIRST_BUDGET * GROWTH).min(turn.half_the_limit()))
 }
 

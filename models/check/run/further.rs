@@ -1,9 +1,9 @@
 //! The short searches that follow the verdicts, and change only their words: for witnesses, for other
-//! owners of the key, for skewed clocks, and for larger answers. Each has a record, and a budget within the caller's limits.
+//! owners of the key, for skewed clocks, for late puts, and for larger answers. Each has a record, and a budget within the caller's limits.
 //! As in any check, their extra searches count towards no limit, and the record omits those states.
 
 use super::summary::Searched;
-use crate::check::assumptions::assumes_equal_clocks;
+use crate::check::assumptions::{assumes_equal_clocks, assumes_no_late_put};
 use crate::check::choose::budgets::GROWTH;
 use crate::check::choose::placed::Placed;
 use crate::check::choose::question::Question;
@@ -14,7 +14,7 @@ use crate::cluster_model::internal::{
 };
 use crate::cluster_model::{Demand, Unmet};
 use crate::scenario::internal::{Down, revalidate, sought_line, try_keys_anywhere, widened};
-use crate::scenario::{ClientOutcome, Property, Scenario, Sought, Switch, Versioning};
+use crate::scenario::{ClientOutcome, FaultMode, Property, Scenario, Sought, Switch, Versioning};
 use crate::search::{Limits, Progress};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,6 +24,7 @@ const CHEAP_STATES: u64 = 50_000;
 /// The budget for all placements together.
 const PLACEMENT_STATES: u64 = 300_000;
 const SKEW_STATES: u64 = 60_000;
+const LATE_PUT_STATES: u64 = 60_000;
 const LARGER_STATES: u64 = 100_000;
 /// The time for witnesses after a check's deadline. Most take milliseconds.
 const GRACE: Duration = Duration::from_millis(300);
@@ -43,13 +44,15 @@ pub(crate) struct Further {
     pub(crate) elsewhere: BTreeMap<Property, Elsewhere>,
     /// Whether a goal still has no run with skewed clocks, if that is known.
     pub(crate) with_skew: BTreeMap<Property, bool>,
+    /// Whether an outcome without a run has one if a put arrives late.
+    pub(crate) needs_late_put: bool,
     /// Answers that differ from those of a "never" only by further siblings, and that do happen.
     pub(crate) larger: Option<ClientOutcome>,
 }
 
 pub(crate) struct FollowUp<'a> {
     pub(crate) question: &'a Question<'a>,
-    /// Whether to try other owners and skewed clocks.
+    /// Whether to try other owners, skewed clocks and late puts.
     pub(crate) varies_scenario: bool,
     pub(crate) progress: &'a mut dyn FnMut(&Progress) -> bool,
 }
@@ -60,6 +63,7 @@ impl FollowUp<'_> {
         if self.question.past.is_none() && !self.question.is_brief {
             self.other_owners(report);
             self.skewed_clocks(report);
+            self.late_puts(report);
             self.larger_answers(report);
         }
         for line in report.outcomes.iter_mut().filter(|line| line.finding.status.has_no_run()) {
@@ -150,6 +154,24 @@ impl FollowUp<'_> {
                 report.further.with_skew.insert(one.property, true);
             }
         }
+        Some(())
+    }
+
+    /// Looks for an outcome that "never" happens, with one put that arrives after its client has given up.
+    fn late_puts(&mut self, report: &mut Report) -> Option<()> {
+        let scenario = report.model.scenario();
+        if !self.varies_scenario
+            || !assumes_no_late_put(scenario)
+            || sought_line(scenario).is_none()
+        {
+            return None;
+        }
+        let mut scenario = asking(report, &[]);
+        scenario.faults.turn_on(FaultMode::LatePuts);
+        revalidate(&mut scenario).ok()?;
+        let (question, late) = self.ask(report, "late-puts", &scenario, LATE_PUT_STATES)?;
+        let (finding, _) = question.outcome(&late.placed, Sought::Line(0)).ok()?;
+        report.further.needs_late_put = finding.trace.is_some();
         Some(())
     }
 

@@ -23,38 +23,142 @@ impl Report {
     }
 }
 
-/// Removes unnecessary actions from a counterexample, one at a time, but keeps its faults. Stops
-/// early if `goes_on` returns false. A counterexample of `converges` is then extended to a lasso: a
-/// run that ends in a cycle.
+/// Removes unnecessary actions from a counterexample, until no single one can go. A fault goes together with
+/// the actions that depend on it, such as a crash with its restart. Stops early if `goes_on` returns false.
+/// A counterexample of `converges` is then extended to a lasso: a run that ends in a cycle.
 pub(crate) fn shortened(
     model: &ClusterModel,
     property: Property,
-    mut trace: Vec<Action>,
+    actions: Vec<Action>,
     goes_on: &dyn Fn() -> bool,
 ) -> Vec<Action> {
-    let (mut place, mut length) = (trace.len(), trace.len());
-    while goes_on() {
-        if place == 0 {
-            // If this round over the trace removed an action, start another round. One removal can
-            // make a further action unnecessary.
-            if std::mem::replace(&mut length, trace.len()) == trace.len() || trace.is_empty() {
-                break;
+    let mut run = Run::at_start(model);
+    actions.into_iter().for_each(|action| run.push(model, action));
+    let widest = model.clone().with_heartbeats();
+    // One removal can make a further action unnecessary, so the rounds go on until one removes nothing.
+    let mut length = usize::MAX;
+    while run.actions.len() < length {
+        length = run.actions.len();
+        for index in (0..length).rev().take_while(|_| goes_on()) {
+            let sequels: &[Sequel] = match run.actions.get(index) {
+                Some(action) if action.is_fault() => &[Sequel::Possible, Sequel::Similar],
+                Some(_) => &[Sequel::Whole],
+                None => &[],
+            };
+            for sequel in sequels {
+                if let Some(shorter) = run.without(&widest, index, *sequel, property)
+                    && shorter.refutes(model, property)
+                {
+                    run = shorter;
+                    break;
+                }
             }
-            place = trace.len();
-        }
-        place -= 1;
-        let mut shorter = trace.clone();
-        let is_kept =
-            shorter.remove(place).fault().is_some_and(|it| model.scenario().faults[it] > 0);
-        if !is_kept && refutes(model, property, &shorter) {
-            trace = shorter;
         }
     }
     if property == Property::Converges {
-        let last = trace.iter().fold(model.initial(), |state, action| model.step(&state, action));
-        trace.extend(fair_run(model, &last).into_iter().flatten());
+        let cycle = fair_run(model, run.last());
+        run.actions.extend(cycle.into_iter().flatten());
     }
-    trace
+    run.actions
+}
+
+/// Which of the actions after a removed one stay in the run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sequel {
+    /// All stay, and must still be possible.
+    Whole,
+    /// Those that are still possible stay, up to the first violation.
+    Possible,
+    /// Like `Possible`, but a similar action may take the place of one that has become impossible.
+    Similar,
+}
+
+/// Actions, with the state before each of them and after the last.
+struct Run {
+    actions: Vec<Action>,
+    states: Vec<State>,
+}
+
+impl Run {
+    fn at_start(model: &ClusterModel) -> Run {
+        Run { actions: Vec::new(), states: vec![model.initial()] }
+    }
+
+    fn last(&self) -> &State {
+        &self.states[self.actions.len()]
+    }
+
+    fn push(&mut self, model: &ClusterModel, action: Action) {
+        self.states.push(model.step(self.last(), &action));
+        self.actions.push(action);
+    }
+
+    /// Returns this run without the action at `index`, or `None` if the `sequel` is impossible.
+    fn without(
+        &self,
+        model: &ClusterModel,
+        index: usize,
+        sequel: Sequel,
+        property: Property,
+    ) -> Option<Run> {
+        let (actions, states) = (self.actions[..index].to_vec(), self.states[..=index].to_vec());
+        let mut run = Run { actions, states };
+        for action in &self.actions[index + 1..] {
+            let offered = model.actions(run.last());
+            if offered.contains(action) {
+                run.push(model, action.clone());
+            } else if sequel == Sequel::Whole {
+                return None;
+            } else if sequel == Sequel::Similar
+                && let Some(similar) = offered.into_iter().find(|new| is_like(new, action))
+            {
+                run.push(model, similar);
+            }
+            if sequel != Sequel::Whole && run.last().violated.has(property) {
+                break;
+            }
+        }
+        Some(run)
+    }
+
+    /// Whether the last state violates `property`. A liveness property needs a further search from that
+    /// state. If that search hits its state limit, the result is false.
+    fn refutes(&self, model: &ClusterModel, property: Property) -> bool {
+        let last = self.last();
+        match property {
+            Property::Converges => {
+                stem(model, &Vec::from_iter(&self.states), &Vec::from_iter(&self.actions)).is_some()
+                    || fair_run(model, last).is_some()
+            }
+            Property::CanConverge => {
+                let packed = model.packed();
+                cut_off_within(&packed, &packed.pack(last), MOST_STATES_AHEAD).is_some()
+            }
+            Property::AvailableWrites | Property::AvailableReads => {
+                let (mut known, states) = (Known::default(), Some(MOST_STATES_AHEAD as u64));
+                known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
+                !model.unanswered(last, &[property], &mut known).is_empty()
+            }
+            _ => last.violated.has(property),
+        }
+    }
+}
+
+/// Whether `new` takes the place of `old` in a run that lacks a fault. After a lost disk, for example, the
+/// same request has messages with other versions.
+fn is_like(new: &Action, old: &Action) -> bool {
+    match (new, old) {
+        (Action::Deliver(new), Action::Deliver(old)) => {
+            let (one, other) = (&new.message, &old.message);
+            (new.from, new.to, one.request()) == (old.from, old.to, other.request())
+                && (one == other
+                    || (one.request().is_some() && one.is_answer() == other.is_answer()))
+        }
+        (Action::Call { client, node, .. }, Action::Call { client: same, node: old_node, .. }) => {
+            (client, node) == (same, old_node)
+        }
+        _ => false,
+    }
 }
 
 /// The runs that refute `property` in the full model. `is_full` says that `done` has searched it.
@@ -72,27 +176,10 @@ pub(crate) fn confirmed<'a>(
 }
 
 /// Returns true if the actions of `trace` are possible in this order, and end in a state that
-/// violates `property`. A liveness property needs a further search from that state. If that search
-/// hits its state limit, the result is false.
+/// violates `property`.
 pub fn refutes(model: &ClusterModel, property: Property, trace: &[Action]) -> bool {
-    let Some(states) = states_of(model, trace) else { return false };
-    let last = &states[trace.len()];
-    match property {
-        Property::Converges => {
-            stem(model, &Vec::from_iter(&states), &Vec::from_iter(trace)).is_some()
-                || fair_run(model, last).is_some()
-        }
-        Property::CanConverge => {
-            let packed = model.packed();
-            cut_off_within(&packed, &packed.pack(last), MOST_STATES_AHEAD).is_some()
-        }
-        Property::AvailableWrites | Property::AvailableReads => {
-            let (mut known, states) = (Known::default(), Some(MOST_STATES_AHEAD as u64));
-            known.keep_to(Limits { states, ..Limits::default() }, Instant::now());
-            !model.unanswered(last, &[property], &mut known).is_empty()
-        }
-        _ => last.violated.has(property),
-    }
+    states_of(model, trace)
+        .is_some_and(|states| Run { actions: trace.to_vec(), states }.refutes(model, property))
 }
 
 /// The states of `run`, or `None` if one of its actions is impossible.

@@ -357,6 +357,10 @@ impl Report {
         if self.further.with_skew.get(&it.goal.flag()) == Some(&false) {
             it.untried.push(format!("it is {} if clocks disagree", it.opposite()));
         }
+        if self.further.needs_late_put {
+            let late = "if a put arrives after its client has given up (--with late-puts)";
+            it.untried.push(format!("it is {} {late}", it.opposite()));
+        }
         match self.further.elsewhere.get(&it.goal.flag()) {
             None => {}
             Some(Elsewhere::Same) => it.placement = None,

@@ -10,7 +10,8 @@ use crate::scenario::{Batches, Fault, FaultMode, Membership, Property, Versionin
 use dynamo_protocol::ids::NodeId;
 
 const RAISED_STAMPS: &str = "a coordinator raises a stamp above its own copy and above what the client has \
-    read. Cassandra takes a clock as it is, so there a later write can lose where it wins here";
+    read. Cassandra takes a clock as it is, so there a later write can lose where it wins here: add --with stamp=as-given";
+const GIVEN_STAMPS: &str = "a coordinator takes its clock as it is, as Cassandra does";
 
 /// The kind of a row of [`Report::header`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -220,7 +221,8 @@ impl Report {
             None => (Label::Clocks, "equal, one write apart, and far apart in each order".into()),
         }));
         if scenario.has_skew() && cluster.versioning == Versioning::LastWriterWins {
-            rows.push((Label::Stamps, RAISED_STAMPS.into()));
+            let is_given = cluster.policy.unsafe_choices().any(|(decision, _)| decision == "stamp");
+            rows.push((Label::Stamps, if is_given { GIVEN_STAMPS } else { RAISED_STAMPS }.into()));
         }
         rows.push((Label::Excluded, self.excluded().join(", ")));
         rows.extend(self.fairness().map(|fairness| (Label::Fairness, fairness)));

@@ -131,6 +131,15 @@ fn a_violation_that_needs_a_late_put_stays_open() {
 }
 
 #[test]
+fn a_late_put_is_confirmed_on_demand() {
+    let put = |store: &mut dyn Store| store.put("n", "1").map(|()| 1).or_else(|_| count(store));
+    let application = on("nodes = 2, n = 2, r = 2, w = 2, quorum = 'strict'", "late-puts = 'on'");
+    let application = application.client(put).then(count);
+    let report = application.always("it is settled", |all| all != [Ok(0), Ok(1)]).run().unwrap();
+    assert_eq!(status(&report, "it is settled"), Status::Refuted, "{report}");
+}
+
+#[test]
 fn a_condition_that_no_answers_violate_is_empty() {
     for cluster in [STRICT, "nodes = 2, n = 2, r = 1, w = 1"] {
         let application = on(cluster, "").client(increment).client(increment).then(count);

@@ -216,6 +216,9 @@ impl TraceArgs {
         let mut scenario = super::explore::scenario_or_bug(name)?;
         question.with.apply(&mut scenario)?;
         self.bound.apply(&mut scenario)?;
+        let has_own_goal =
+            self.property.is_some() || self.outcome.is_some() || !self.reaches.is_empty();
+        question.with.leave_out(&mut scenario, !has_own_goal)?;
         Ok((scenario, name.display().to_string()))
     }
 
@@ -245,7 +248,7 @@ impl TraceArgs {
         let is_plain = self.outcome.is_none() && question.with.is_empty();
         ensure!(
             is_plain,
-            "settings, budgets, --outcome and --with need a scenario, not a trace file"
+            "settings, budgets, --outcome, --with and --without need a scenario, not a trace file"
         );
         ensure!(self.bound.delays.is_none(), "--delays needs a scenario, not a trace file");
         let run = replay_on_core(&read(file)?)?;

@@ -344,13 +344,16 @@ fn serves_apart(Members { me, membership, .. }: &Members, known: &Membership) ->
 }
 
 fn table(all: &[(String, Option<&Status>)]) -> Table {
-    let mut table =
-        super::table(["node", "state", "hints", "suspects", "pending", "ranges", "faults"]);
-    for (node, status) in all {
+    let mut table = super::table([
+        "node", "address", "state", "hints", "suspects", "pending", "ranges", "faults",
+    ]);
+    for (address, status) in all {
+        let name = name_at(address, *status, all).unwrap_or_default();
         let row = match status {
-            None => vec![node.clone(), "no answer".into()],
+            None => vec![name, address.clone(), "no answer".into()],
             Some(status) => vec![
-                node.clone(),
+                name,
+                address.clone(),
                 state(status).into(),
                 status.hints.to_string(),
                 suspects(status).join(" "),
@@ -362,6 +365,26 @@ fn table(all: &[(String, Option<&Status>)]) -> Table {
         table.add_row(row);
     }
     table
+}
+
+/// The name of the node at `address`, as the column of suspects has it. Its peers know that of a silent node.
+fn name_at(
+    address: &str,
+    own: Option<&Status>,
+    all: &[(String, Option<&Status>)],
+) -> Option<String> {
+    if let Some(status) = own {
+        return Some(status.members.as_ref()?.me.name.clone());
+    }
+    for (asked, status) in all {
+        let (Ok(asked), Some(status)) = (asked.parse(), status) else { continue };
+        for (member, at) in addresses(status, asked) {
+            if at.to_string() == address {
+                return Some(status.members.as_ref()?.name_of(member));
+            }
+        }
+    }
+    None
 }
 
 fn as_json(node: &str, status: Option<&Status>) -> Value {

@@ -2,16 +2,21 @@
 //! may replace a value or add a sibling, and an `add` may extend a set or a counter. The inference
 //! therefore also looks at the answers.
 
-use super::entry::{Entry, Function};
+use super::entry::{Entry, Function, Type};
 use super::{Assumed, Data};
 use anyhow::{Result, bail, ensure};
 use dynamo_judge::clients::Store;
 use std::collections::BTreeSet;
 
+/// The most values at the start that are tried for a refuted history. Each takes a whole check.
+const MAX_FIRST_VALUES: usize = 8;
+
 pub(super) struct Kind {
     pub(super) store: Store,
     /// The value of each key at the start.
     pub(super) initial: Option<String>,
+    /// If the user has not given the value at the start, the other values that a register may have had.
+    pub(super) other_initials: Vec<String>,
     pub(super) appends: bool,
     /// Whether the store is a set, whose writes add or remove single elements.
     pub(super) is_set: bool,
@@ -62,7 +67,10 @@ impl Kind {
             None if store == Store::Siblings => None,
             None => first_answer(entries, appends),
         };
-        Ok(Kind { store, initial, appends, is_set: is_set || shows_set })
+        let is_unknown = assumed.initial.is_none() && store == Store::Register;
+        let mut other_initials = if is_unknown { first_values(entries) } else { Vec::new() };
+        other_initials.retain(|value| Some(value) != initial.as_ref());
+        Ok(Kind { store, initial, other_initials, appends, is_set: is_set || shows_set })
     }
 
     /// Describes the kind of store in one phrase, for the output.
@@ -124,4 +132,28 @@ fn first_answer(entries: &[Entry], appends: bool) -> Option<String> {
         1 => initial.pop_first().flatten(),
         _ => None,
     }
+}
+
+/// Returns the first values that reads return, or that a successful compare-and-set replaces, before a plain
+/// write of their key has succeeded. Any of them may be the value at the start.
+fn first_values(entries: &[Entry]) -> Vec<String> {
+    let (mut written, mut values) = (BTreeSet::new(), Vec::new());
+    for entry in entries.iter().filter(|entry| entry.r#type == Type::Ok) {
+        let key = entry.key.as_ref().map(Data::text);
+        let seen = match (entry.f, entry.value()) {
+            (Function::Cas, Data::List(old_and_new)) => old_and_new.first(),
+            _ => entry.returned(),
+        };
+        match seen {
+            Some(Data::Text(value, _)) if !written.contains(&key) && !values.contains(value) => {
+                values.push(value.clone());
+            }
+            None => _ = written.insert(key),
+            _ => {}
+        }
+        if values.len() == MAX_FIRST_VALUES {
+            break;
+        }
+    }
+    values
 }

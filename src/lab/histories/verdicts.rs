@@ -16,6 +16,7 @@ impl History {
         let mut findings = judge.findings();
         self.doubt_ties(&mut findings)?;
         self.doubt_initial(&mut findings)?;
+        self.try_other_initials(&mut findings)?;
         for finding in findings.iter_mut().filter(|it| !has_reads && it.verdict == Verdict::Holds) {
             (finding.verdict, finding.why) =
                 (Verdict::NotJudged, Some("No read was answered.".into()));
@@ -69,16 +70,35 @@ impl History {
         if guess == "0" && !events.iter().any(writes_it) {
             return Ok(());
         }
-        let why = format!(
-            "It holds only if each key is {guess} at the start. If so, add --initial {guess}; for an empty store, add --initial nil."
-        );
         for (finding, empty) in findings.iter_mut().zip(self.judge(events, None)?.findings()) {
             if finding.verdict == Verdict::Holds && empty.verdict != Verdict::Holds {
-                doubt(finding, why.clone());
+                doubt(finding, needs_initial(guess));
             }
         }
         Ok(())
     }
+
+    /// Keeps a refutation only if no other value at the start avoids it.
+    fn try_other_initials(&self, findings: &mut [Finding]) -> Result<()> {
+        for value in &self.kind.other_initials {
+            if findings.iter().all(|finding| finding.verdict != Verdict::Refuted) {
+                break;
+            }
+            let others = self.judge(self.events.as_slice(), Some(value))?.findings();
+            for (finding, other) in findings.iter_mut().zip(others) {
+                if finding.verdict == Verdict::Refuted && other.verdict == Verdict::Holds {
+                    doubt(finding, needs_initial(value));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn needs_initial(value: &str) -> String {
+    format!(
+        "It holds only if each key is {value} at the start. If so, add --initial {value}; for an empty store, add --initial nil."
+    )
 }
 
 fn doubt(finding: &mut Finding, why: String) {

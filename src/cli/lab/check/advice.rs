@@ -24,14 +24,19 @@ const SMALL_STATES: u64 = 55_000;
 /// The most commands that a check suggests beside `--why`.
 const MAX_NEXT: usize = 2;
 
+/// The flags with which `check`, `trace` and `explore` add parts to a scenario, or leave parts out.
 #[derive(Args, Clone, Default)]
 pub(in crate::lab) struct WithArg {
     /// Add to the scenario: one more fault of a kind, such as crash, timeout or suspicion; down (one more node is
-    /// down throughout); skewed-clocks, lasting, restored-disks; disk-check
+    /// down throughout); skewed-clocks, lasting, late-puts, restored-disks; disk-check
     /// (restarted nodes check their disks, and are not told of a backup); confirmation (wiped nodes wait for their layout);
     /// or another setting (r=2, keys=pinned), budget (crashes=2), level of a request (c0.1=all) or decision of the protocol (store=overwrite)
     #[arg(long, value_name = "PART,...", value_delimiter = ',')]
     with: Vec<Extra>,
+    /// Leave out parts of the scenario, such as c1 (a client), c1.2 (that client's second step) or
+    /// crash (a kind of fault). Without any-contact, each client asks only one node
+    #[arg(long, value_name = "PART,...", value_delimiter = ',')]
+    without: Vec<Part>,
 }
 
 #[derive(Clone)]
@@ -45,7 +50,11 @@ enum Extra {
 
 impl WithArg {
     pub(in crate::lab) fn is_empty(&self) -> bool {
-        self.with.is_empty()
+        self.with.is_empty() && self.without.is_empty()
+    }
+
+    pub(super) fn adds(&self) -> bool {
+        !self.with.is_empty()
     }
 
     pub(super) fn chooses(&self, key: &str) -> bool {
@@ -62,6 +71,23 @@ impl WithArg {
             let choice = together(extras.iter().filter_map(Extra::choice)).map(Extra::Choice);
             choice.as_ref().unwrap_or(&extras[0]).add_to(scenario)?;
         }
+        Ok(())
+    }
+
+    /// Applies `--without`. It fails if that renumbers the requests of `[outcomes]`, and `asks_outcomes`.
+    pub(in crate::lab) fn leave_out(
+        &self,
+        scenario: &mut Scenario,
+        asks_outcomes: bool,
+    ) -> anyhow::Result<()> {
+        let asked = scenario.outcomes();
+        for part in &self.without {
+            *scenario = scenario.without(&[*part])?;
+        }
+        anyhow::ensure!(
+            !asks_outcomes || scenario.outcomes() == asked,
+            "--without renumbers the requests of [outcomes]: edit the file, or add --property or --outcomes"
+        );
         Ok(())
     }
 
@@ -92,9 +118,10 @@ impl WithArg {
         )
     }
 
-    /// The flag as it was given, after a space.
+    /// The flags as they were given, each after a space.
     pub(in crate::lab) fn words(&self) -> String {
-        self.with.iter().map(|extra| format!(" --with {}", extra.name())).collect()
+        let added = self.with.iter().map(|extra| format!(" --with {}", extra.name()));
+        added.chain(self.without.iter().map(|part| format!(" --without {part}"))).collect()
     }
 }
 
@@ -177,7 +204,7 @@ impl FromStr for Extra {
 pub(super) fn text(args: &CheckArgs, report: &Report, has_run: bool) -> Option<String> {
     let scenario = report.model.scenario();
     let widens = !has_run || args.verbose || args.paths.is_empty();
-    let is_plain = args.without.is_empty() && args.question.with.is_empty();
+    let is_plain = args.question.with.is_empty();
     if args.is_for_another_verb || (is_interrupted() && report.outcome() == Outcome::Different) {
         return None;
     }

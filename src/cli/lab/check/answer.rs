@@ -55,11 +55,11 @@ fn headline(args: &CheckArgs, report: &Report) -> Option<String> {
     let mut sentences = Vec::new();
     if tally.all() > 0 {
         sentences.push(match (tally.different, tally.inconclusive) {
-            (0, 0) if args.question.with.is_empty() => format!("{}.", tally.sentence()),
+            (0, 0) if !args.question.with.adds() => format!("{}.", tally.sentence()),
             (0, open) if open > 0 => {
                 format!("{open} of {} properties are open.", tally.all())
             }
-            _ if !args.question.with.is_empty() => args.question.with.effect(report, tally),
+            _ if args.question.with.adds() => args.question.with.effect(report, tally),
             (different, _) => {
                 format!("{different} of {} properties are NOT as expected.", tally.all())
             }
@@ -109,7 +109,7 @@ pub(super) fn verdicts(args: &CheckArgs, scenario: &Scenario, all: &[Conclusion]
 
 /// Says why a verdict is unexpected, after a space.
 fn expectation(args: &CheckArgs, scenario: &Scenario, one: &Conclusion) -> Option<String> {
-    if one.outcome != Outcome::Different || !args.question.with.is_empty() {
+    if one.outcome != Outcome::Different || args.question.with.adds() {
         return None;
     }
     let is_listed = |property| scenario.expect.iter().any(|(listed, _)| *listed == property);
@@ -126,8 +126,7 @@ pub(super) fn way_to_see(args: &CheckArgs, named: &Named, one: &Conclusion) -> O
     let is_shown = match one.property() {
         Some(Property::Refines) if uncompared(&named.scenario).is_some() => true,
         Some(_) => args.question.property.len() == 1,
-        // `dynamo trace` has no `--without`.
-        None => !args.without.is_empty(),
+        None => false,
     };
     Some(match is_shown {
         true if args.verbose => format!("\n{}", text::text(run).trim_end()),

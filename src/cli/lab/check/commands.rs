@@ -93,8 +93,7 @@ pub(super) fn to_see(
     name: &str,
 ) -> Vec<String> {
     let mut lines = vec![format!("See a run: {}", of_goal(args, named, property, name))];
-    // `dynamo explore` has no `--without`.
-    if let Some(scenario) = named.argument().filter(|_| args.without.is_empty()) {
+    if let Some(scenario) = named.argument() {
         let (scenario, changes) = (quoted(&scenario), changes(args));
         let property = property.map_or(String::new(), |property| format!(" --property {property}"));
         lines.push(format!("Explore:   dynamo explore {scenario}{property}{changes}"));
@@ -105,10 +104,6 @@ pub(super) fn to_see(
 fn of_goal(args: &CheckArgs, named: &Named, property: Option<Property>, name: &str) -> String {
     if let Some(property) = property {
         return steps(args, named, property);
-    }
-    if !args.without.is_empty() {
-        // `dynamo trace` has no `--without`, so the check prints the run.
-        return this_without(&[]);
     }
     let scenario = named.argument().unwrap_or_default();
     format!("dynamo trace {} --outcome {}{}", quoted(&scenario), quoted(name), changes(args))
@@ -124,14 +119,9 @@ fn this_without(flags: &[&str]) -> String {
 pub(super) fn steps(args: &CheckArgs, named: &Named, property: Property) -> String {
     let delays = changes(args);
     match named.argument() {
-        Some(scenario) if args.without.is_empty() => {
+        Some(scenario) => {
             let scenario = quoted(&scenario);
             format!("dynamo trace {scenario} --property {property}{delays}")
-        }
-        Some(scenario) => {
-            let without: Vec<String> = args.without.iter().map(ToString::to_string).collect();
-            let (scenario, without) = (quoted(&scenario), without.join(","));
-            format!("dynamo check {scenario} --without {without} --property {property}{delays}")
         }
         None => {
             let words = without(std::env::args().skip(1), "--property").filter(|it| it != "--json");

@@ -45,7 +45,7 @@ use dynamo_lab::report::suite::{Checked, FOLDER, Named};
 use dynamo_models::check::internal::{as_test, with_other_owners};
 use dynamo_models::check::{Check, Options, Outcome, Report};
 use dynamo_models::scenario::internal::ask_openly;
-use dynamo_models::scenario::{Part, Scenario, Switch, Tier};
+use dynamo_models::scenario::{Scenario, Switch, Tier};
 use dynamo_models::search::{Limits, ProcessMemory};
 use dynamo_sim::Shard;
 use generated::Tried;
@@ -87,10 +87,6 @@ pub(crate) struct CheckArgs {
     list: Option<Option<PathBuf>>,
     #[command(flatten)]
     question: Question,
-    /// Leave out parts of the scenario, such as c1 (a client), c1.2 (that client's second step) or
-    /// crash (a kind of fault). Without any-contact, each client asks only one node
-    #[arg(long, value_name = "PART,...", value_delimiter = ',')]
-    without: Vec<Part>,
     #[command(flatten)]
     search: EngineArgs,
     /// Use state-space reductions, and search a simplified model of each large scenario. `off`
@@ -168,6 +164,7 @@ pub(crate) fn run(mut args: CheckArgs) -> anyhow::Result<ExitCode> {
     if !args.paths.is_empty() {
         args.question.aim_at_a_scenario()?;
     }
+    args.question.lists_outcomes = args.outcomes;
     args.refuse_what_an_engine_has_not()?;
     if args.question.print {
         args.paths = args.question.file_to_print(&args.paths)?;
@@ -303,7 +300,7 @@ impl CheckArgs {
         if !is_built_in(named) {
             return check;
         }
-        if named.scenario.tier == Tier::Default && self.question.with.is_empty() {
+        if named.scenario.tier == Tier::Default && !self.question.with.adds() {
             check = as_test(check);
         }
         // A shard must give the answer of the whole check, however few scenarios it gets.
@@ -375,21 +372,10 @@ impl CheckArgs {
         text
     }
 
-    fn smaller(&self, scenario: Scenario) -> anyhow::Result<Scenario> {
-        let without = |scenario: Scenario, part: &Part| scenario.without(&[*part]);
-        let asked = scenario.outcomes();
-        let smaller = self.without.iter().try_fold(scenario, without)?;
-        anyhow::ensure!(
-            self.outcomes || smaller.outcomes() == asked,
-            "--without renumbers the requests of [outcomes]: edit the file, or add --property or --outcomes"
-        );
-        Ok(smaller)
-    }
-
     pub(super) fn scenarios(&self) -> anyhow::Result<Vec<Named>> {
         if let Some(scenario) = self.question.scenario()? {
             let name = scenario.title.clone();
-            return Ok(vec![Named { name, file: None, scenario: self.smaller(scenario)? }]);
+            return Ok(vec![Named { name, file: None, scenario }]);
         }
         let mut scenarios = Vec::new();
         let default = [PathBuf::from(FOLDER)];
@@ -402,7 +388,6 @@ impl CheckArgs {
                 if is_named || self.all || scenario.tier == Tier::Default {
                     let name = Scenario::name_of(&file);
                     self.question.narrow(&mut scenario).with_context(|| name.clone())?;
-                    let scenario = self.smaller(scenario).with_context(|| name.clone())?;
                     scenarios.push(Named { name, file: Some(file), scenario });
                 }
             }

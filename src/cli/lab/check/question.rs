@@ -64,6 +64,9 @@ pub(crate) struct Question {
     /// Print the scenario as a file that you can edit, and check nothing
     #[arg(long)]
     pub(crate) print: bool,
+    /// Whether the command lists all outcomes, in place of those that the scenario asks about.
+    #[arg(skip)]
+    pub(in crate::lab) lists_outcomes: bool,
 }
 
 /// The value of `--faults`.
@@ -271,14 +274,15 @@ impl Question {
         Ok(Some((settings.least_nodes().into(), settings)))
     }
 
-    /// Applies `--delays` and `--with`, and keeps only the properties of `--property` in their order. A
+    /// Applies `--delays`, `--with` and `--without`, and keeps only the properties of `--property` in their order. A
     /// property that the scenario does not list is added without an expected verdict.
     pub(crate) fn narrow(&self, scenario: &mut Scenario) -> anyhow::Result<()> {
         self.bound.apply(scenario)?;
         self.with.apply(scenario)?;
         self.select_properties(scenario);
         // A check would add the nodes too, but `--print` and the refusal need them now.
-        Ok(refit(scenario)?)
+        refit(scenario)?;
+        self.with.leave_out(scenario, !self.lists_outcomes)
     }
 
     fn select_properties(&self, scenario: &mut Scenario) {

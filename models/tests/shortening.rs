@@ -1,0 +1,65 @@
+//! Tests that a reported run has only the faults that it needs.
+
+use dynamo_models::analyses::families::internal::Draw;
+use dynamo_models::analyses::families::sample;
+use dynamo_models::check::{Check, Report, Verdict};
+use dynamo_models::cluster_model::{Action, ClusterModel};
+use dynamo_models::scenario::{Property, Scenario};
+
+/// The generator's scenarios often break these, because it draws sloppy quorums and lost disks.
+const ASKED: [Property; 3] = [Property::NoLostWrite, Property::ReadYourWrites, Property::Regular];
+
+/// Whether the actions that are possible, taken in their order, ever violate `property`.
+fn violates(model: &ClusterModel, property: Property, actions: &[Action]) -> bool {
+    let mut state = model.initial();
+    for action in actions {
+        if model.actions(&state).contains(action) {
+            state = model.step(&state, action);
+            if state.violated.has(property) {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+/// Asserts that the first counterexample of `report` needs each of its faults. Returns their number.
+fn needed_faults(report: &Report) -> usize {
+    let model = report.model.clone().with_heartbeats();
+    let judgement = &report.judgements[0];
+    let Verdict::Refuted(run) = &judgement.verdict else { panic!("{report}") };
+    assert!(violates(&model, judgement.property, run), "{run:#?}");
+    let faults = Vec::from_iter((0..run.len()).filter(|index| run[*index].is_fault()));
+    for &index in &faults {
+        let rest = [&run[..index], &run[index + 1..]].concat();
+        assert!(!violates(&model, judgement.property, &rest), "{} in {run:#?}", run[index]);
+    }
+    faults.len()
+}
+
+#[test]
+fn each_fault_in_the_counterexamples_of_drawn_scenarios_is_needed() {
+    let refutations = (0..).filter_map(|seed| {
+        let mut scenario = Draw::of_generator(seed).scenario();
+        scenario.expect = ASKED.map(|property| (property, None)).into();
+        scenario.membership.is_none().then(|| sample(&scenario, seed).refuted)?
+    });
+    let faults: usize = refutations.take(100).map(|report| needed_faults(&report)).sum();
+    assert!(faults >= 30, "only {faults} faults were tried");
+}
+
+#[test]
+fn a_planted_bug_that_needs_no_fault_is_shown_without_one() {
+    for faults in ["crashes = 1", "partitions = 1"] {
+        let text = format!(
+            "format = 1
+            cluster = {{ nodes = 5, n = 3, r = 2, w = 2 }}
+            client = [{{ steps = ['put k'] }}, {{ steps = ['put k'] }}]
+            faults = {{ {faults} }}
+            policy.store = 'overwrite'
+            expect.no-lost-write = 'refuted'"
+        );
+        let report = Check::new(&Scenario::parse(&text, "planted").unwrap()).run().unwrap();
+        needed_faults(&report);
+    }
+}

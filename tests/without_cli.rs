@@ -1,0 +1,52 @@
+//! Tests that `--without` hides no failure, and means the same in each verb.
+
+#![cfg(feature = "lab")]
+
+use crate::support::file;
+use std::process::Command;
+
+/// Last-writer-wins loses one of the two puts, with or without a fault.
+const CART: &str = r#"format = 1
+cluster = { nodes = 3, n = 3, r = 2, w = 2, versioning = "last-writer-wins" }
+client = [{ steps = ["get cart", "put cart"] }, { steps = ["get cart", "put cart"] }]
+faults.crashes = 1
+expect.no-lost-write = "holds"
+"#;
+
+/// Returns the exit code and the output of `verb` on `scenario`.
+fn run(verb: &str, scenario: &str, without: &str) -> (i32, String) {
+    let path = file(&format!("without-{verb}-{}-{without}.toml", scenario.len()), scenario);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+    command.arg(verb).arg(path).args(["--without", without]);
+    let done = command.args((verb == "explore").then_some("--print")).output().unwrap();
+    (done.status.code().unwrap(), String::from_utf8(done.stdout).unwrap())
+}
+
+#[test]
+fn an_expected_holds_stays_unless_a_request_is_removed() {
+    for part in ["any-contact", "crash", "read-repair,crash"] {
+        let (code, output) = run("check", CART, part);
+        assert_eq!(code, 1, "{part}: {output}");
+        assert!(output.contains("dynamo explore") && output.contains(" --without "), "{output}");
+    }
+    assert_eq!(run("check", CART, "c1.1").0, 0);
+}
+
+#[test]
+fn an_expected_refutation_may_need_the_part_that_is_left_out() {
+    let needs_loss = r#"format = 1
+        cluster = { nodes = 2, n = 2, r = 2, w = 1, quorum = "strict" }
+        client = [{ steps = ["put k"] }]
+        faults.disk-losses = 1
+        expect.no-lost-write = "refuted""#;
+    let (code, output) = run("check", needs_loss, "disk-loss");
+    assert!(code == 0 && output.contains("no-lost-write holds"), "{output}");
+}
+
+#[test]
+fn trace_and_explore_leave_parts_out_too() {
+    let (code, output) = run("trace", CART, "any-contact");
+    assert!(code == 0 && output.contains("c1 asks n1: put cart"), "{output}");
+    let (code, output) = run("explore", CART, "crash");
+    assert!(code == 0 && output.contains("crashes = 0"), "{output}");
+}
