@@ -27,6 +27,8 @@ const BANNED_IN_CORE: &[&str] = &[
 struct Source {
     path: String,
     lines: Vec<String>,
+    /// For each line, whether it had only a comment.
+    is_comment: Vec<bool>,
 }
 
 impl Source {
@@ -36,7 +38,13 @@ impl Source {
         if let Some(tests) = lines.windows(2).position(begins) {
             lines.truncate(tests);
         }
-        Source { path: path.into(), lines }
+        let is_comment = text.lines().map(|line| line.trim_start().starts_with("//")).collect();
+        Source { path: path.into(), lines, is_comment }
+    }
+
+    /// The number of lines in `range`. Comments do not count, so that nobody squeezes one to meet a limit.
+    fn length(&self, range: Range<usize>) -> usize {
+        self.is_comment[range].iter().filter(|is_comment| !**is_comment).count()
     }
 
     fn is_in(&self, folder: &str) -> bool {
@@ -123,13 +131,13 @@ fn has_path_attribute(text: &str) -> bool {
 
 fn too_long(source: &Source) -> Vec<String> {
     let mut wrong = Vec::new();
-    let lines = source.lines.len();
+    let lines = source.length(0..source.lines.len());
     if lines > MAX_FILE_LINES {
         wrong.push(format!("{}: {lines} lines are more than {MAX_FILE_LINES}", source.path));
     }
     for function in functions(&source.lines) {
-        if function.len() > MAX_FUNCTION_LINES {
-            let (at, lines) = (function.start + 1, function.len());
+        let (at, lines) = (function.start + 1, source.length(function));
+        if lines > MAX_FUNCTION_LINES {
             wrong.push(format!("{}:{at}: a function of {lines} lines", source.path));
         }
     }
