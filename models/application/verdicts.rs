@@ -12,7 +12,7 @@ use super::requests::lines_of_ending;
 use super::scripts::Setting;
 use super::search::{Evidence, Searches, confirm, queries};
 use super::{ApplicationError, NO_PANIC, Plan};
-use crate::check::word::summed::{Condition, Open};
+use crate::check::conclusions::combined::{Condition, Open};
 use crate::check::{CheckError, Deadline, Report};
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::internal::refuting;

@@ -1,8 +1,8 @@
 //! Answers "What can still go wrong from here?" for the Explorer and the web page.
 
+use super::conclusions::conclusion::Conclusion;
 use super::finder::Finder;
 use super::monitor::broken_in;
-use super::word::conclusion::Conclusion;
 use crate::cluster_model::ModelError;
 use crate::scenario::Property;
 use crate::trace::Trace;

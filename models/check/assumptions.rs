@@ -36,7 +36,8 @@ impl Report {
     /// The assumptions of a "holds" for `property`.
     pub(super) fn assumptions_of(&self, property: Property) -> Vec<Assumption> {
         let (scenario, mut all) = (self.model.scenario(), Vec::new());
-        if assumes_equal_clocks(scenario) && self.further.with_skew.get(&property) != Some(&true) {
+        if assumes_equal_clocks(scenario) && self.follow_ups.with_skew.get(&property) != Some(&true)
+        {
             all.push(EQUAL_CLOCKS);
         }
         if assumes_no_late_put(scenario) {
@@ -47,13 +48,14 @@ impl Report {
 
     /// The assumptions of any "holds".
     pub(super) fn assumptions(&self) -> Vec<Assumption> {
-        let (scenario, has_own) = (self.model.scenario(), self.own.holding().next().is_some());
+        let (scenario, has_user_goals) =
+            (self.model.scenario(), self.user_goals.holding().next().is_some());
         let mut made = Vec::new();
         for (report, property) in self.holding() {
             made.extend(report.assumptions_of(property));
         }
-        made.extend((has_own && assumes_equal_clocks(scenario)).then_some(EQUAL_CLOCKS));
-        made.extend((has_own && assumes_no_late_put(scenario)).then_some(NO_LATE_PUT));
+        made.extend((has_user_goals && assumes_equal_clocks(scenario)).then_some(EQUAL_CLOCKS));
+        made.extend((has_user_goals && assumes_no_late_put(scenario)).then_some(NO_LATE_PUT));
         [EQUAL_CLOCKS, NO_LATE_PUT].into_iter().filter(|one| made.contains(one)).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! What the searches with a bound on delays have shown.
 
-use super::run::small_change::Omitted;
+use super::searching::small_change::Omitted;
 use super::{Method, Report, Verdict};
 use crate::cluster_model::numbers::counted;
 use crate::scenario::Property;

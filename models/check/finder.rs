@@ -1,10 +1,10 @@
 //! The questions of the front ends that show one run. Each is a [`Check`] of some of the goals.
 
 use super::builder::Focus;
-use super::choose::budgets::THOROUGH_STATES;
-use super::choose::goal::marks;
+use super::conclusions::conclusion::Conclusion;
 use super::monitor::broken_in;
-use super::word::conclusion::Conclusion;
+use super::planning::budgets::THOROUGH_STATES;
+use super::planning::goal::marks;
 use super::{Check, CheckError, Deadline, Encoding, Outcome, Report, Status};
 use crate::cluster_model::ModelError;
 use crate::cluster_model::internal::actions_after_setup;
@@ -192,7 +192,7 @@ fn found(report: &Report) -> Result<Found, ModelError> {
     let mut outcomes = Vec::from_iter(&report.outcomes);
     outcomes.sort_by_key(|it| it.claim.is_possible);
     findings.extend(outcomes.iter().map(|it| it.finding.clone()));
-    findings.extend(report.own.results.iter().map(|it| it.finding.clone()));
+    findings.extend(report.user_goals.results.iter().map(|it| it.finding.clone()));
     let Some(run) = findings.iter().find_map(|it| it.trace.as_ref()) else {
         let is_open = findings.iter().any(|it| it.status == Status::Inconclusive);
         return Ok(if is_open { Found::Inconclusive } else { Found::Holds });

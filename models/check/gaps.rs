@@ -135,7 +135,7 @@ impl Report {
 
     /// The properties that hold and the outcomes that never happen, each with its report.
     pub(super) fn holding(&self) -> impl Iterator<Item = (&Report, Property)> {
-        let bases = self.summed.iter().flat_map(|summed| &summed.bases);
+        let bases = self.combined.iter().flat_map(|combined| &combined.bases);
         let reports = self.outcomes.iter().map(|it| &it.search.report).chain(bases).chain([self]);
         let all = reports.flat_map(|it| it.judgements.iter().map(move |one| (it, one.property)));
         all.filter(|(report, property)| report.holds(*property))
@@ -147,7 +147,10 @@ impl Report {
             let searched = self.holding().filter(|(report, it)| {
                 Class::of(*it) != Class::Availability && report.leaves_open(gap, *it)
             });
-            let own = self.own.holding().map(|it| it.heartbeats.filter(|_| self.searches_gap(gap)));
+            let own = self
+                .user_goals
+                .holding()
+                .map(|it| it.heartbeats.filter(|_| self.searches_gap(gap)));
             let delays = searched.map(|(report, it)| report.delays_in(gap, it)).chain(own);
             let bound = match delays.min().flatten() {
                 None => String::new(),
@@ -156,9 +159,10 @@ impl Report {
             };
             Some((format!("{}{bound}", gap.what()), Some(gap.setting(scenario)?)))
         };
-        let of_clients = self.summed.iter().flat_map(|summed| &summed.gaps).map(|(what, fault)| {
-            (what.to_string(), fault.map(|fault| format!("{} = 1 in [faults]", fault.budget())))
-        });
+        let of_clients =
+            self.combined.iter().flat_map(|combined| &combined.gaps).map(|(what, fault)| {
+                (what.to_string(), fault.map(|fault| format!("{} = 1 in [faults]", fault.budget())))
+            });
         let assumed = self.assumptions().into_iter();
         let assumed = assumed.map(|one| (one.what.into(), one.setting.map(String::from)));
         self.open_gaps().filter_map(named).chain(of_clients).chain(assumed)
@@ -167,7 +171,7 @@ impl Report {
     /// The gaps that limit some `holds`.
     pub(super) fn open_gaps(&self) -> impl Iterator<Item = Gap> {
         Gap::of(self.model.scenario()).filter(|gap| {
-            self.own.holding().next().is_some()
+            self.user_goals.holding().next().is_some()
                 || self.holding().any(|(report, it)| report.leaves_open(*gap, it))
         })
     }

@@ -5,21 +5,21 @@ use crate::scenario::{Fault, Faults};
 
 pub use super::ahead::Ahead;
 pub use super::assumptions::Assumption;
-pub use super::choose::lemmas::{needs_stale_read, ruling_out};
-pub use super::choose::schedule::schedule;
+pub use super::conclusions::caption::{Caption, settings_line};
+pub use super::conclusions::conclusion::{
+    Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
+};
+pub use super::conclusions::empty::has_sought_all_witnesses;
+pub use super::conclusions::header::Label;
+pub use super::conclusions::known::{Known, Theorem};
+pub use super::conclusions::method::method_line;
 pub use super::finder::Finder;
 pub use super::monitor::broken_in;
 pub use super::monitor::outcomes_of;
-pub use super::run::decide::decide_with_searches;
-pub use super::run::summary::Searched;
-pub use super::word::caption::{Caption, settings_line};
-pub use super::word::conclusion::{
-    Conclusion, caveats, conclusion_of_line, conclusion_of_list, conclusion_on, placements, remarks,
-};
-pub use super::word::empty::has_sought_all_witnesses;
-pub use super::word::header::Label;
-pub use super::word::known::{Known, Theorem};
-pub use super::word::method::method_line;
+pub use super::planning::lemmas::{needs_stale_read, ruling_out};
+pub use super::planning::schedule::schedule;
+pub use super::searching::decide::decide_with_searches;
+pub use super::searching::summary::Searched;
 pub use crate::guarantees::proved::theorems_for;
 
 pub fn conclusions(report: &Report) -> Vec<Conclusion> {
@@ -43,7 +43,7 @@ pub fn header_rows(report: &Report) -> Vec<(Label, String)> {
 
 /// Makes `check` also find a run for each mechanism of `reaches`.
 pub fn with_examples(mut check: Check<'_>) -> Check<'_> {
-    check.examples = super::run::reach::each_example(check.scenario);
+    check.examples = super::searching::reach::each_example(check.scenario);
     check
 }
 
@@ -103,7 +103,7 @@ pub fn with_status<'a>(
     mut check: Check<'a>,
     mut tell: impl FnMut(&dyn Fn() -> Vec<Known>) + 'a,
 ) -> Check<'a> {
-    check.early.status = Some(Box::new(move |question| tell(&|| question.known())));
+    check.early.status = Some(Box::new(move |query| tell(&|| query.known())));
     check
 }
 

@@ -1,6 +1,6 @@
 //! Judges one goal in each state of a given run.
 
-use super::choose::goal::Goal;
+use super::planning::goal::Goal;
 use crate::cluster_model::internal::model_like;
 use crate::cluster_model::{Action, Class, ClusterModel, State};
 use crate::scenario::{OutcomeClaim, Property, Scenario, Sought};
@@ -24,18 +24,18 @@ pub(crate) enum Monitor {
         of_last_step: Marks,
     },
     #[cfg(feature = "stateright")]
-    Own {
+    User {
         actors: Box<ActorCluster>,
         state: ActorState,
-        own: UserProperty,
+        property: UserProperty,
     },
 }
 
 /// The user's properties of a check.
 #[derive(Clone, Default)]
-pub(crate) struct OwnProperties(#[cfg(feature = "stateright")] pub(super) Vec<UserProperty>);
+pub(crate) struct UserProperties(#[cfg(feature = "stateright")] pub(super) Vec<UserProperty>);
 
-impl std::fmt::Debug for OwnProperties {
+impl std::fmt::Debug for UserProperties {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("OwnProperties")
     }
@@ -62,7 +62,8 @@ pub fn broken_in(run: &Trace, step: usize) -> Vec<Property> {
 
 fn is_met(goal: Goal, run: &Trace, step: usize) -> bool {
     let model = asking_all(&run.model, run.model.scenario());
-    let Some(mut monitor) = model.and_then(|it| Monitor::new(goal, &it, &OwnProperties::default()))
+    let Some(mut monitor) =
+        model.and_then(|it| Monitor::new(goal, &it, &UserProperties::default()))
     else {
         return false;
     };
@@ -75,10 +76,14 @@ fn is_met(goal: Goal, run: &Trace, step: usize) -> bool {
 impl Monitor {
     /// `model` comes from [`asking_all`]. `None` if no single state decides the goal.
     #[cfg_attr(not(feature = "stateright"), allow(unused_variables))]
-    pub(crate) fn new(goal: Goal, model: &ClusterModel, own: &OwnProperties) -> Option<Monitor> {
+    pub(crate) fn new(
+        goal: Goal,
+        model: &ClusterModel,
+        user_goals: &UserProperties,
+    ) -> Option<Monitor> {
         let model = match goal {
             _ if goal.class() != Class::Safety => return None,
-            Goal::Lemma(_) | Goal::Own { is_liveness: true, .. } => return None,
+            Goal::Lemma(_) | Goal::User { is_liveness: true, .. } => return None,
             Goal::Violation(Property::Linearizable) => model.clone().with_history(),
             Goal::Violation(_) => model.clone(),
             Goal::Outcome(sought) => {
@@ -94,18 +99,18 @@ impl Monitor {
                 });
             }
             #[cfg(feature = "stateright")]
-            Goal::Own { name, .. } => {
-                let own = own.0.iter().find(|it| it.name == name)?.clone();
-                let model = if own.reads_messages() {
+            Goal::User { name, .. } => {
+                let property = user_goals.0.iter().find(|it| it.name == name)?.clone();
+                let model = if property.reads_messages() {
                     model.clone().without_pruning()
                 } else {
                     model.clone()
                 };
-                let actors = Box::new(ActorCluster::new(model).with(own.clone()));
-                return Some(Monitor::Own { state: actors.initial(), actors, own });
+                let actors = Box::new(ActorCluster::new(model).with(property.clone()));
+                return Some(Monitor::User { state: actors.initial(), actors, property });
             }
             #[cfg(not(feature = "stateright"))]
-            Goal::Own { .. } => return None,
+            Goal::User { .. } => return None,
         };
         Some(Monitor::Flag { state: model.initial(), model, flag: goal.flag() })
     }
@@ -114,7 +119,7 @@ impl Monitor {
         match self {
             Monitor::Flag { model, .. } | Monitor::Mechanisms { model, .. } => model,
             #[cfg(feature = "stateright")]
-            Monitor::Own { actors, .. } => &actors.cluster,
+            Monitor::User { actors, .. } => &actors.cluster,
         }
     }
 
@@ -126,7 +131,7 @@ impl Monitor {
                 *state = Space::step(model, state, action, of_last_step);
             }
             #[cfg(feature = "stateright")]
-            Monitor::Own { actors, state, .. } => {
+            Monitor::User { actors, state, .. } => {
                 *state = actors.step(state, action, &mut Marks::default())
             }
         }
@@ -138,8 +143,8 @@ impl Monitor {
             Monitor::Flag { state, flag, .. } => state.violated.has(*flag),
             Monitor::Mechanisms { wanted, of_last_step, .. } => of_last_step.include(*wanted),
             #[cfg(feature = "stateright")]
-            Monitor::Own { actors, state, own } => {
-                own.is_true(&actors.cluster, state) == own.is_goal
+            Monitor::User { actors, state, property } => {
+                property.is_true(&actors.cluster, state) == property.is_goal
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::analyses::promises::{Promise, cost as of_stronger, enough_nodes, may_be_down_by_rule};
 use crate::check::internal::Conclusion;
-use crate::check::run::shorten::states_of;
+use crate::check::searching::shorten::states_of;
 use crate::cluster_model::ClusterModel;
 use crate::cluster_model::internal::actions_after_setup;
 use crate::cluster_model::numbers::counted;

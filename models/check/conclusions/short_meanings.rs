@@ -1,0 +1,67 @@
+//! Each property in a few words, for the first lines of an answer. [`Property::meaning`] is exact.
+
+use crate::scenario::{Property, Scenario};
+
+/// Two clauses: the promise of `property`, and its violation.
+pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String; 2] {
+    use Property as P;
+    let unit = if scenario.placement.zones.is_empty() { "node" } else { "zone" };
+    let f = crate::cluster_model::numbers::counted(scenario.f.into(), unit);
+    let both: [&str; 2] = match property {
+        P::NoLostWrite => ["no acknowledged write is lost", "an acknowledged write is lost"],
+        P::UniqueDots => ["no two writes share an id", "two writes share an id"],
+        P::NoFalseConcurrency => {
+            ["a replaced value does not stay as a sibling", "a replaced value stays as a sibling"]
+        }
+        P::BoundedSiblings => {
+            ["only concurrent puts make siblings", "a key has more siblings than concurrent puts"]
+        }
+        P::ReadYourWrites => {
+            ["a client reads its own acknowledged writes", "a client misses its own write"]
+        }
+        P::MonotonicReads => [
+            "a client never reads an older value after a newer one",
+            "a client reads an older value after a newer one",
+        ],
+        P::Regular => ["a get sees every write that was acknowledged before it", "a get is stale"],
+        P::Linearizable => {
+            ["the replicas act like a single copy", "no single copy could give these answers"]
+        }
+        P::DurableF => [
+            &format!("acknowledged writes survive the further loss of {f}"),
+            &format!("a write would not survive the further loss of {f}"),
+        ],
+        P::NoResurrection => {
+            ["a deleted or replaced value never comes back", "an old value comes back"]
+        }
+        P::Converges => [
+            "the replicas become equal once faults and clients stop",
+            "the replicas can stay different for ever",
+        ],
+        P::AvailableWrites => {
+            [&format!("a put can succeed with {f} down"), &format!("{f} down can block puts")]
+        }
+        P::AvailableReads => {
+            [&format!("a get can succeed with {f} down"), &format!("{f} down can block gets")]
+        }
+        P::NoFalseFailure => {
+            ["a request fails only after a fault", "a request fails without a new fault"]
+        }
+        P::CanConverge => {
+            ["the replicas can always become equal", "the replicas cannot become equal any more"]
+        }
+        P::OnlyMerges => [
+            "a replica drops no version that is still needed",
+            "a replica drops a version that is still needed",
+        ],
+        P::Refines => ["every step follows the proved model", "a step leaves the proved model"],
+        P::NoSiblings => {
+            ["at most one of two concurrent writes succeeds", "two concurrent writes both succeed"]
+        }
+        P::NoLostItem => ["an added item stays in the merged cart", "an added item is lost"],
+        P::NoReturnedItem => {
+            ["a removed item stays out of the merged cart", "a removed item returns"]
+        }
+    };
+    both.map(String::from)
+}
