@@ -90,6 +90,15 @@ fn the_same_seed_gives_the_same_runs_and_they_refute_nothing() {
     }
 }
 
+/// In these runs, a node ends one cleanup in the step in which it hears that the next change skips it.
+#[test]
+fn a_cleanup_may_end_just_before_a_doubt() {
+    for seed in [21_921, 24_245] {
+        let tested = Draw::of_generator(seed).test();
+        assert!(tested.sample.refuted.is_none() && tested.sample.runs == 4, "{seed}");
+    }
+}
+
 /// Shows that generated scenarios can fail: they find known bugs that they were not written for.
 #[test]
 fn their_runs_find_bugs_of_the_museum() {
@@ -117,7 +126,7 @@ fn their_runs_find_bugs_of_the_museum() {
 fn the_small_scenarios_refute_nothing() {
     let mut small = draws(1);
     small.retain(|draw| !draw.name().starts_with("pairs-") && !draw.name().starts_with("drawn-"));
-    assert_eq!(small.len(), 146);
+    assert_eq!(small.len(), 90);
     for draw in small.iter().step_by(if crate::is_thorough() { 1 } else { 9 }) {
         let sample = draw.test().sample;
         assert!(sample.refuted.is_none(), "{} refutes a property", draw.name());

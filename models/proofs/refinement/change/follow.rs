@@ -148,11 +148,15 @@ impl Follower<'_> {
         if self.model == Models::Changes && self.step.accepts() {
             self.state.take("accept", &[ME])?;
         }
-        if self.model == Models::Handover && self.step.must_doubt(self.path) {
-            self.state.take("doubt", &[ME])?;
-        }
+        let must_doubt = self.model == Models::Handover && self.step.must_doubt(self.path);
+        // The node doubts before it acts in the membership with this index.
+        let first_in_doubt =
+            must_doubt.then(|| usize::from(self.step.doubts_only_next_change(&self.path[0])));
         let mut refusals = vec![None; claims.len()];
         for (place, layouts) in self.path.iter().enumerate() {
+            if first_in_doubt == Some(place) {
+                self.state.take("doubt", &[ME])?;
+            }
             self.enter(self.state.universe.views.0[place])?;
             self.declare(layouts)?;
             let is_last = place + 1 == self.path.len();

@@ -122,14 +122,23 @@ impl Step<'_> {
     pub(super) fn must_doubt(&self, path: &[Layouts]) -> bool {
         let ([before, .., after], me) = (path, self.node.id()) else { return false };
         let change = after.membership.change();
-        let has_lost_its_disk = || {
-            let refill = self.record(Side::Before, &RecordKey::Refill);
-            matches!(refill, Some(Record::Refill(it)) if it.missing == Missing::All)
-                && before.rings.iter().any(|ring| ring.contains(me))
-        };
         let is_declared = change.is_some_and(|it| it.declared.contains_key(&me));
         let hears_news = self.news().is_some() && before.membership != after.membership;
-        hears_news && (is_declared || has_lost_its_disk())
+        hears_news && (is_declared || self.has_lost_its_disk(before))
             || change.is_some() && before.is_unconfirmed && !after.is_unconfirmed
+    }
+
+    /// Whether the node's doubt concerns only a change that it has not known before this step. It may
+    /// then first end the cleanup of the last change, in which nothing has passed it over.
+    pub(super) fn doubts_only_next_change(&self, before: &Layouts) -> bool {
+        before.view.phase == Phase::Settled
+            && !before.is_unconfirmed
+            && !self.has_lost_its_disk(before)
+    }
+
+    fn has_lost_its_disk(&self, before: &Layouts) -> bool {
+        let refill = self.record(Side::Before, &RecordKey::Refill);
+        matches!(refill, Some(Record::Refill(refill)) if refill.missing == Missing::All)
+            && before.rings.iter().any(|ring| ring.contains(self.node.id()))
     }
 }
