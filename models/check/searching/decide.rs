@@ -1,4 +1,5 @@
-//! Runs the loop on one model that the caller has built.
+//! Runs the loop of searches on one model that the caller has built. The analyses use this to check
+//! many variants of a scenario.
 
 use super::summary::Searched;
 use crate::check::deadline::Deadline;
@@ -69,7 +70,7 @@ pub fn decide(
     decide_with_searches(model, asked, strategy, report).0
 }
 
-/// Like [`decide`], with the record of each search.
+/// Like [`decide`], but also returns a summary of each search.
 pub fn decide_with_searches(
     model: &ClusterModel,
     asked: &[Property],
@@ -81,7 +82,9 @@ pub fn decide_with_searches(
     (query.decision(query.tasks[0].group, model), Searched::all(&query))
 }
 
-/// Like [`decide`], with the check of the disk. Also returns the model of each counterexample.
+/// Like [`decide`], but the gap searches may add the check of the disk. A counterexample may then
+/// need another model than `model`, so the result has the model of each one. `shortcuts` allows the
+/// abstractions.
 pub(crate) fn ways(
     model: &ClusterModel,
     asked: &[Property],

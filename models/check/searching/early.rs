@@ -1,4 +1,5 @@
-//! Announces results while a large scenario is still being searched.
+//! Announces results while a large scenario is still being searched. A small check announces
+//! nothing, because its report follows at once.
 
 use super::rounds::Event;
 use crate::check::planning::goal::Goal;
@@ -12,12 +13,18 @@ type OnBound<'a> = dyn FnMut(&[Property], &Cleared) + 'a;
 type OnFinding<'a> = dyn FnMut(&Finding) + 'a;
 type OnStatus<'a> = dyn FnMut(&Query<'_>) + 'a;
 
+/// The caller's functions for early results, and what has been announced so far.
 #[derive(Default)]
 pub(crate) struct Early<'a> {
+    /// Receives each verdict on a property, as soon as it is final.
     pub(crate) verdicts: Option<Box<OnVerdict<'a>>>,
+    /// Receives the properties for which a further bound on delays is cleared.
     pub(crate) bounds: Option<Box<OnBound<'a>>>,
+    /// Receives the query after each event, so that it can print the status.
     pub(crate) status: Option<Box<OnStatus<'a>>>,
+    /// Receives each new result for a property that a user has written in Rust.
     pub(crate) findings: Option<Box<OnFinding<'a>>>,
+    /// Whether some search has run out of its budget, or was bounded. Announcements begin then.
     is_large: bool,
     announced: Vec<Goal>,
 }
@@ -32,7 +39,8 @@ impl Early<'_> {
         }
     }
 
-    /// Announces what the last search of `task` has added.
+    /// Announces what the last search of `task` has added. At the first announcement, it also
+    /// covers the goals that were decided earlier.
     fn announce(&mut self, query: &Query<'_>, task: &Task) {
         let Some(record) = task.records.last() else { return };
         let is_large = !record.plan.is_gap_search

@@ -1,5 +1,8 @@
-//! Replays each run against the other goals, in case it meets them too. A goal that stays open gets wider
-//! searches than one that is decided early, and their verdicts must not contradict each other.
+//! Replays each run that was found for one goal against all other goals, in case it meets them too.
+//!
+//! A goal that stays open for long gets wider searches than one that is cleared early. Without this
+//! replay, a report could say that one property holds, and show a run for another property that
+//! violates it.
 
 use super::shorten::states_of;
 use crate::check::monitor::{Monitor, asking_all};
@@ -9,8 +12,10 @@ use crate::check::planning::query::{GoalGroup, Query, Task};
 use crate::check::planning::record::{End, Plan, Record, Run, Search};
 
 impl Query<'_> {
+    /// Adds a record for each goal without a run that the run of another goal meets.
     pub(crate) fn judge_other_runs(&mut self) {
-        // A shortened run may exceed a bound on delays, and a continuation has a past.
+        // Skip bounded checks, because shortening a run can add delays. Also skip checks that start
+        // in the middle of a saved run.
         if self.scenario.delays().is_some() || self.past.is_some() {
             return;
         }
@@ -27,6 +32,8 @@ impl Query<'_> {
         }
     }
 
+    /// Returns the shortest beginning of a known run that meets `goal`. Only runs in the placement
+    /// of `task` are tried, and only for goals that the user has asked for.
     fn other_run(&self, task: &Task, goal: Goal) -> Option<Run> {
         let is_asked = !matches!(
             task.group,
@@ -43,9 +50,9 @@ impl Query<'_> {
             }
             let mut monitor =
                 Monitor::new(goal, &asking_all(&run.model, self.scenario)?, &self.user_goals)?;
-            for (place, action) in run.actions.iter().enumerate() {
+            for (index, action) in run.actions.iter().enumerate() {
                 monitor.step(action);
-                let taken = &run.actions[..=place];
+                let taken = &run.actions[..=index];
                 if monitor.is_met() && states_of(monitor.model(), taken).is_some() {
                     return Some(Run::new(goal, monitor.model(), taken.into()));
                 }

@@ -1,4 +1,5 @@
-//! Runs one search, and fills in its record.
+//! Runs one search that the schedule has planned, and fills in its record. A search visits either
+//! real runs or an abstraction.
 
 use super::caches::{Caches, Extras, Space};
 use super::shorten::{confirmed, shortened};
@@ -22,9 +23,11 @@ use std::path::Path;
 
 type Found = Exploration<Action>;
 
-/// The flags whose search has ended, if that can differ between them.
+/// The properties for which a bounded search has visited all its runs. It is `None` for other
+/// searches, which end for all properties at once.
 type Ended = Option<Vec<Property>>;
 
+/// Everything that one search needs. Its results go into `record`.
 pub(crate) struct Searcher<'a> {
     pub(crate) query: &'a Query<'a>,
     pub(crate) task: &'a Task,
@@ -35,6 +38,8 @@ pub(crate) struct Searcher<'a> {
 }
 
 impl<'a> Searcher<'a> {
+    /// Runs the search. If `engine` is given, it searches the full model in place of our own
+    /// engine.
     pub(crate) fn run(mut self, engine: Option<&mut OtherEngine<'_>>) -> Result<(), CheckError> {
         let model = &self.task.model;
         let search = self.record.plan.search;
@@ -62,7 +67,8 @@ impl<'a> Searcher<'a> {
             (None, _) => self.concrete(extras)?,
         }
         if heartbeats {
-            // A mechanism of `reaches` must occur in the scenario as it is written.
+            // A mechanism of `reaches` must occur in the scenario as it is written, so those that
+            // this wider search has seen do not count. Only its violated premises are kept.
             self.record.counts.marks = premise_marks(self.record.counts.marks);
         }
         if matches!(self.record.end, End::MovesToDisk | End::Limit(Stopped::Memory)) {
@@ -71,17 +77,22 @@ impl<'a> Searcher<'a> {
         Ok(())
     }
 
-    /// Searches real runs. If a pruned answer turns out to matter, searches again without pruning.
+    /// Runs a search of real runs, and records its results.
+    ///
+    /// The model normally prunes answers that come too late to have an effect. If such an answer
+    /// turns out to have one, the search runs again without pruning.
     fn concrete(&mut self, extras: Extras) -> Result<(), CheckError> {
         let space = self.caches.space(self.task, self.query.past.as_deref(), extras);
         let search = self.record.plan.search;
-        // The full model has many nodes that no other search meets.
+        // The full model fills its cache with node states that no other search needs, so that cache
+        // is not kept.
         self.caches.spaces.retain(|it| search != Search::Full || it.0 != (self.task.group, extras));
         let model = &space.model;
         let (found, ended) = self.explore(model, &space.packed)?;
         let mut refuted = self.flags();
         refuted.retain(|it| found.trace(*it).is_some());
-        // A run without the check of the disk is easier to understand.
+        // The search has added the check of the disk, and has found a run. Look for one without
+        // that check too, because it is easier to understand.
         if model.scenario() != self.task.model.scenario() && !refuted.is_empty() {
             let plain = self.caches.space(
                 self.task,
@@ -100,12 +111,16 @@ impl<'a> Searcher<'a> {
         }
     }
 
+    /// Whether the search has cleared a goal although some pruned late answer would have changed a
+    /// node. In that case, it also withdraws the cleared goals.
     pub(crate) fn has_pruned_wrongly(&mut self, space: &Space) -> bool {
         let search = self.record.plan.search;
         let claims = space.model.prunes() && (search == Search::Full || search.delays() > Some(0));
         claims && self.broken_premise(|it| space.packed.late_answers_are_idle(it)).is_some()
     }
 
+    /// Runs the engine on the set of real runs that the plan names, and records the counts. Returns
+    /// the counterexamples that it has found.
     fn explore(
         &mut self,
         model: &ClusterModel,
@@ -121,7 +136,8 @@ impl<'a> Searcher<'a> {
         let is_saved = plan.search == Search::Full && storage.is_saved();
         let before = probes(whole);
         let mut is_spent = false;
-        // A search on disk reports at moments that depend on its threads.
+        // Probes do not count for a search on disk. It reports its progress at moments that depend
+        // on its threads, so the result would not be reproducible.
         let probed = || if is_saved || disk.is_some() { 0 } else { probes(whole) - before };
         let report = &mut |now: &Progress| {
             if !(self.progress)(now) {
@@ -172,7 +188,8 @@ impl<'a> Searcher<'a> {
         };
         self.count(&found);
         self.record.counts.marks = found.marks.with(violated_premises(whole));
-        // The other threads stop anywhere when one probe gives up.
+        // When one probe gives up, the other threads stop at arbitrary points. Record the whole
+        // budget in that case, so that the count is reproducible.
         let has_given_up = found.stopped == Some(Stopped::StatesAhead) && probed() > 0;
         self.record.probes = limits.states.filter(|_| has_given_up).unwrap_or_else(probed);
         if is_spent {
@@ -181,7 +198,8 @@ impl<'a> Searcher<'a> {
         Ok((found, ended))
     }
 
-    /// Records the runs in `found`, and the goals that it clears.
+    /// Records the runs in `found`, after shortening them. Also records as cleared each goal for
+    /// which the search has ended without a run.
     pub(crate) fn conclude(&mut self, model: &ClusterModel, found: &Found, ended: Ended) {
         let search = self.record.plan.search;
         let every_way = self.is_every_way();
@@ -207,7 +225,9 @@ impl<'a> Searcher<'a> {
                     self.record.runs.push(Run { goal, model: model.clone(), actions, faults });
                 }
             }
-            // A bound may keep the replicas from agreeing. That neither refutes nor clears.
+            // `is_doubtful` means that the search has a counterexample which the full model does
+            // not confirm. For example, the bound on delays may keep the replicas from agreeing.
+            // The goal is then neither refuted nor cleared.
             let has_ended = ended.as_ref().map_or(!found.hit_limit(), |all| all.contains(&flag));
             let is_open = every_way || self.record.runs.iter().all(|it| it.goal != goal);
             if has_ended && is_open && !is_doubtful {
@@ -216,6 +236,8 @@ impl<'a> Searcher<'a> {
         }
     }
 
+    /// Searches one of the two abstractions. Its counterexamples become candidates, and a goal
+    /// without one is cleared if the premises of the abstraction hold.
     fn abstraction(&mut self) {
         let task = self.task;
         let flags = self.flags();
@@ -239,7 +261,8 @@ impl<'a> Searcher<'a> {
         let limits = self.limits();
         let found = explore((&space, self.disk()), &asked, every_way, limits, self.progress);
         self.count(&found);
-        // Its steps may be impossible, so they reach no mechanism.
+        // The steps of an abstraction may be impossible, so the mechanisms that they use do not
+        // count as reached.
         self.record.counts.marks = violated_premises(space.real());
         for &goal in &self.record.asked {
             let stand_in = Abstraction::stand_in(goal.flag());
@@ -263,7 +286,8 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    /// A reduction clears nothing until `check` has confirmed its premises.
+    /// Runs `check` on the premises of a reduction, if the search has cleared any goal. If a
+    /// premise is false or a limit interrupts, no goal stays cleared. Returns the false premise.
     fn broken_premise(
         &mut self,
         check: impl FnOnce((Threads, &(dyn Fn() -> bool + Sync))) -> Result<(), PremiseError>,
@@ -282,7 +306,7 @@ impl<'a> Searcher<'a> {
         None
     }
 
-    /// Records the counts of `found`, and why it ended.
+    /// Records the counts of `found`, and the reason why the search has ended.
     pub(crate) fn count<A: Clone>(&mut self, found: &Exploration<A>) {
         let plan = self.record.plan;
         let is_own_limit = self.limits().states == Some(plan.budget) || plan.search.is_random();
@@ -297,10 +321,12 @@ impl<'a> Searcher<'a> {
         self.record.counts = Exploration { refuted: Vec::new(), ..found.clone().map(drop) };
     }
 
+    /// Returns the properties that the model must evaluate for the goals of this search.
     pub(crate) fn flags(&self) -> Vec<Property> {
         self.record.asked.iter().copied().map(Goal::flag).collect()
     }
 
+    /// Returns the user's remaining limits, with the budget of this search if that is lower.
     pub(crate) fn limits(&self) -> Limits {
         let mut limits = self.deadline.left();
         let budget = self.record.plan.budget;
@@ -314,7 +340,7 @@ impl<'a> Searcher<'a> {
         self.query.aim == Aim::EveryWay
     }
 
-    /// The folder, if this search has moved to disk.
+    /// Returns the folder for the states, if an earlier attempt of this search ran out of memory.
     fn disk(&self) -> Option<&'a Path> {
         let search = self.record.plan.search;
         let mut attempts = self.task.records.iter().filter(|it| it.plan.search == search);
@@ -323,8 +349,10 @@ impl<'a> Searcher<'a> {
     }
 }
 
-/// The engine looks at its limits after a batch of up to 1,024 states. Their successors can
-/// spend most of a small limit, of which `plan` should get only half.
+/// Whether a search of the full model must stop now, to leave states for the other searches.
+///
+/// The engine looks at its limits only after a batch of up to 1,024 states. The successors of one
+/// batch can exceed most of a small limit, although `plan` should get only half of it.
 fn would_take_all(plan: Plan, now: &Progress, limits: Limits) -> bool {
     let successors = now.queue.min(1024) * now.unique / now.unique.saturating_sub(now.queue).max(1);
     let is_taken =
@@ -332,6 +360,7 @@ fn would_take_all(plan: Plan, now: &Progress, limits: Limits) -> bool {
     plan.search == Search::Full && limits.states.is_some_and(is_taken)
 }
 
+/// Converts a bounded search to the bound that the model applies.
 fn bound(search: Search) -> Bound {
     let late = if search == Search::Races { Bound::Late(0) } else { Bound::LateInTurns(1) };
     search.delays().map_or(late, Bound::Delays)
