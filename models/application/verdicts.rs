@@ -76,7 +76,7 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
     let (clients, requests) =
         (counted(setting.stages.len(), "client"), counted(longest, "request"));
     let clients = format!("{clients} with up to {requests} each");
-    Ok(Report::summing(&start.map_err(CheckError::from)?, all, counts, clients))
+    Ok(Report::combining(&start.map_err(CheckError::from)?, all, counts, clients))
 }
 
 struct Verdicts<'a> {

@@ -1,4 +1,8 @@
-//! The assumptions of a "holds" about clocks and clients. Unlike a [`Gap`](super::Gap), each depends on the goal.
+//! The assumptions about clocks and clients on which a "holds" rests: that clocks agree, and that
+//! no put arrives late.
+//!
+//! A [`Gap`](super::Gap) depends only on the scenario's faults. An assumption also depends on the
+//! goal, because it matters for only some properties and outcomes.
 
 use super::Report;
 use crate::scenario::internal::{Down, names_request, sought_line};
@@ -46,7 +50,7 @@ impl Report {
         all
     }
 
-    /// The assumptions of any "holds".
+    /// Returns the assumptions on which at least one "holds" of this report rests.
     pub(super) fn assumptions(&self) -> Vec<Assumption> {
         let (scenario, has_user_goals) =
             (self.model.scenario(), self.user_goals.holding().next().is_some());
@@ -81,7 +85,9 @@ pub(super) fn assumes_no_late_put(scenario: &Scenario) -> bool {
     can_fail && scenario.puts().iter().any(|put| may_matter(scenario, (put.client, put.index)))
 }
 
-/// A late put cannot lead to an outcome in which it is stored, or which names no other request.
+/// Whether a late arrival of `put` could lead to the outcome that the scenario seeks. It cannot if
+/// the outcome says that this put is stored, or names no other request. Without an outcome, it
+/// always matters.
 fn may_matter(scenario: &Scenario, put: (usize, usize)) -> bool {
     let Some(line) = sought_line(scenario) else { return true };
     let scripts = scenario.clients.iter().enumerate();

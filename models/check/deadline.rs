@@ -3,6 +3,7 @@
 use crate::clock::Instant;
 use crate::search::{Limits, Progress, Stopped};
 
+/// The user's limits, and the time at which the check began.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadline {
     pub(crate) limits: Limits,
@@ -14,6 +15,7 @@ impl Deadline {
         Deadline { limits, began: Instant::now() }
     }
 
+    /// Returns a deadline with the same start and half of the limits.
     pub(super) fn halved(self) -> Deadline {
         Deadline { limits: self.limits.halved(), ..self }
     }
@@ -24,7 +26,7 @@ impl Deadline {
         Limits { time, ..self.limits }
     }
 
-    /// Whether the time is up, or the user has interrupted.
+    /// Returns the reason to stop now, if the time is up or the user has interrupted.
     pub(crate) fn met(&self) -> Option<Stopped> {
         let Limits { time, stop, .. } = self.limits;
         let clock = Limits { time, stop, ..Limits::default() };

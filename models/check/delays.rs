@@ -1,4 +1,5 @@
-//! What the searches with a bound on delays have shown.
+//! The results of the searches with a bound on delays. If a property has no verdict, they say up to
+//! how many delays it has no violation.
 
 use super::searching::small_change::Omitted;
 use super::{Method, Report, Verdict};
@@ -14,8 +15,9 @@ pub struct Cleared {
     pub placement: Option<String>,
     /// The runs that were searched.
     pub runs: Runs,
-    /// If `runs` is [`Runs::None`] only for lack of a search with heartbeats: the delays that were
-    /// searched without missed heartbeats, and without a check of the disk that the scenario lacks.
+    /// A weaker result, for the case that `runs` is [`Runs::None`] because no search with missed
+    /// heartbeats has ended. The property has no violation with this many delays, if no node misses
+    /// a heartbeat or checks its disk.
     pub delays_without_heartbeats: Option<u8>,
     /// If the search `small-change` has found no violation in this placement, what that search left out.
     pub(crate) small_change: Option<Omitted>,
@@ -39,7 +41,7 @@ impl Cleared {
         self.runs == Runs::None && self.delays_without_heartbeats.is_none()
     }
 
-    /// `absence` says what the searched runs lack, such as `no violation`.
+    /// Describes these runs in one clause. `absence` says what they lack, such as `no violation`.
     pub(super) fn words(&self, absence: &str) -> String {
         let mut text = match (self.runs, self.delays_without_heartbeats) {
             (Runs::None, None) => "no bounded search has ended".into(),
@@ -80,8 +82,9 @@ impl Report {
         all.map(|(_, cleared)| cleared.clone()).collect()
     }
 
-    /// No run with this many delays violates `property` in the first placement that is not searched
-    /// completely. [`Report::cleared`] has the other placements.
+    /// Returns a bound on delays within which `property` has no violation. The bound is that of the
+    /// first placement that was not searched completely. [`Report::cleared`] has those of all
+    /// placements.
     pub fn delays(&self, property: Property) -> Option<u8> {
         self.cleared(property).iter().find(|it| it.runs != Runs::All)?.runs.delays()
     }

@@ -1,4 +1,5 @@
-//! The questions of the front ends that show one run. Each is a [`Check`] of some of the goals.
+//! Searches for one run, for the front ends that show it: `dynamo trace`, the Explorer and the web
+//! page. Each search is a [`Check`] of only some of the scenario's goals.
 
 use super::builder::Focus;
 use super::conclusions::conclusion::Conclusion;
@@ -24,11 +25,11 @@ pub enum Found {
     Inconclusive,
 }
 
-/// Asks questions under one limit on time, and collects their verdicts.
+/// Runs several such searches under one time limit, and collects their verdicts.
 pub struct Finder<'a> {
     /// The model that is searched. A continuation always uses the cluster model.
     pub encoding: Encoding,
-    /// See [`Check::quick`].
+    /// Whether each search ends after a fixed effort, as with [`Check::quick`].
     pub is_quick: bool,
     brief_states: Option<u64>,
     deadline: Deadline,
@@ -37,7 +38,7 @@ pub struct Finder<'a> {
 }
 
 impl<'a> Finder<'a> {
-    /// The search stops if `progress` returns false.
+    /// Starts the clock for `limits`. A search stops if `progress` returns false.
     pub fn new(limits: Limits, progress: &'a mut dyn FnMut(&Progress) -> bool) -> Finder<'a> {
         Finder {
             encoding: Encoding::Cluster,
@@ -49,7 +50,8 @@ impl<'a> Finder<'a> {
         }
     }
 
-    /// For a caller that reads no [`Finder::conclusions`].
+    /// Gives the gap searches a small budget. This is for a caller that wants only the run, and
+    /// never reads [`Finder::conclusions`].
     pub(super) fn brief(self, encoding: Encoding) -> Finder<'a> {
         Finder { encoding, brief_states: Some(THOROUGH_STATES), ..self }
     }
@@ -163,7 +165,8 @@ impl<'a> Finder<'a> {
     }
 }
 
-/// The goals that are still open after `step` steps of `run`.
+/// Returns the focus for a search that continues `run` after `step` steps. It leaves out the
+/// properties that these steps have already violated.
 fn after(run: &Trace, step: usize) -> Focus {
     let listed = run.model.scenario().expect.iter().map(|it| it.0);
     let past = run.steps[run.model.setup().len()..step].iter().map(|it| it.action.clone());
@@ -183,7 +186,8 @@ fn asking(scenario: &Scenario, property: Option<Property>) -> Scenario {
     asked
 }
 
-/// The first run of `report`, in a model without symmetry, as a trace file or a link replays it.
+/// Returns the first run of `report`. The run is replayed in a model without symmetry, because that
+/// is how a trace file or a link will replay it.
 fn found(report: &Report) -> Result<Found, ModelError> {
     let mut findings = Vec::from_iter(report.judgements.iter().map(|it| report.finding_of(it)));
     if report.details.has_past {

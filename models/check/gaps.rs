@@ -45,7 +45,8 @@ impl Gap {
         let has_peers = scenario.cluster.nodes > 1;
         let crashes = may(Fault::Crash) || may(Fault::DiskLoss);
         let splits = may(Fault::Partition) || may(Fault::OneWayPartition);
-        // The nodes of `down` return after the last answer, so only a property sees that.
+        // The nodes of `down` restart only after the last answer. That restart can change the
+        // verdict on a property, but not an outcome.
         let has_properties = !scenario.expect.is_empty() && scenario.sought().is_none();
         let restarts =
             crashes || (has_properties && !crate::scenario::internal::Down::of(faults).is_none());
@@ -180,8 +181,8 @@ impl Report {
         gap != Gap::Heartbeats || !self.details.with_all_heartbeats.contains(&property)
     }
 
-    /// No run with this many delays violates `property`, even if nodes do what `gap` names. `None` if
-    /// no such search has ended.
+    /// Returns a bound on delays within which `property` has no violation, even if nodes behave as
+    /// `gap` describes. Returns `None` if no such search has ended.
     pub fn delays_in(&self, gap: Gap, property: Property) -> Option<u8> {
         let &(_, delays) = self.details.heartbeats.iter().find(|it| it.0 == property)?;
         self.searches_gap(gap).then_some(delays)

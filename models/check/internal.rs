@@ -31,7 +31,7 @@ pub fn bounds_of_runs(report: &Report) -> String {
     report.bounds_of_runs(false)
 }
 
-/// The same without the reductions and the steps of the setup.
+/// Like [`bounds_of_runs`], but without the reductions and the steps of the setup.
 pub fn brief_bounds(report: &Report) -> String {
     report.bounds_of_runs(true)
 }
@@ -47,7 +47,8 @@ pub fn with_examples(mut check: Check<'_>) -> Check<'_> {
     check
 }
 
-/// Says whether `check` tries other placements of the key and skewed clocks, which a large suite cannot afford.
+/// Sets whether `check` repeats its verdicts with other owners of the key and with skewed clocks. A
+/// check of many scenarios turns that off, to save time.
 pub fn with_other_owners(mut check: Check<'_>, is_on: bool) -> Check<'_> {
     check.keeps_placement = !is_on;
     check
@@ -98,7 +99,8 @@ fn short_name(gap: Gap, faults: &Faults) -> Option<String> {
     })
 }
 
-/// Calls `tell` often, also during a search. Its argument computes what is known at that moment.
+/// Makes `check` call `tell` often, also during a search. The argument of `tell` is a function that
+/// computes the status of each goal, so that this costs nothing unless it is printed.
 pub fn with_status<'a>(
     mut check: Check<'a>,
     mut tell: impl FnMut(&dyn Fn() -> Vec<Known>) + 'a,

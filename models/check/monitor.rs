@@ -1,4 +1,5 @@
-//! Judges one goal in each state of a given run.
+//! Follows a given run step by step, and says after each step whether one goal is met. The Explorer
+//! and the web page use this to mark the states of a run.
 
 use super::planning::goal::Goal;
 use crate::cluster_model::internal::model_like;
@@ -9,29 +10,21 @@ use crate::trace::Trace;
 #[cfg(feature = "stateright")]
 use crate::{actor_model::ActorCluster, actor_state::ActorState, properties::UserProperty};
 
-/// Each goal has its own model, which records what the goal reads.
+/// The present state of a run, in a model that can evaluate one goal. The variants differ in that
+/// model, because each kind of goal needs other facts recorded.
 #[derive(Clone)]
 pub(crate) enum Monitor {
-    Flag {
-        model: ClusterModel,
-        state: State,
-        flag: Property,
-    },
-    Mechanisms {
-        model: ClusterModel,
-        state: State,
-        wanted: Marks,
-        of_last_step: Marks,
-    },
+    /// For a built-in property or an outcome, which the cluster model evaluates itself.
+    Flag { model: ClusterModel, state: State, flag: Property },
+    /// For an example of mechanisms, which is met by a step that uses them.
+    Mechanisms { model: ClusterModel, state: State, wanted: Marks, of_last_step: Marks },
+    /// For a property that a user has written, which reads the state of the actors.
     #[cfg(feature = "stateright")]
-    User {
-        actors: Box<ActorCluster>,
-        state: ActorState,
-        property: UserProperty,
-    },
+    User { actors: Box<ActorCluster>, state: ActorState, property: UserProperty },
 }
 
-/// The user's properties of a check.
+/// The properties of a check that a user has written in Rust. Without the feature `stateright`,
+/// there are none.
 #[derive(Clone, Default)]
 pub(crate) struct UserProperties(#[cfg(feature = "stateright")] pub(super) Vec<UserProperty>);
 
@@ -41,7 +34,8 @@ impl std::fmt::Debug for UserProperties {
     }
 }
 
-/// The model of a run, with all the questions of `scenario`.
+/// Returns a model like `model` that evaluates all properties and outcomes of `scenario`. The model
+/// of a single search evaluates only its own goals.
 pub(crate) fn asking_all(model: &ClusterModel, scenario: &Scenario) -> Option<ClusterModel> {
     model_like(model, &model.scenario().clone().asking_as(scenario)).ok()
 }
@@ -60,6 +54,7 @@ pub fn broken_in(run: &Trace, step: usize) -> Vec<Property> {
     listed.filter(|it| is_met(Goal::Violation(*it), run, step)).collect()
 }
 
+/// Whether `goal` is met after the first `step` steps of `run`.
 fn is_met(goal: Goal, run: &Trace, step: usize) -> bool {
     let model = asking_all(&run.model, run.model.scenario());
     let Some(mut monitor) =
@@ -74,7 +69,8 @@ fn is_met(goal: Goal, run: &Trace, step: usize) -> bool {
 }
 
 impl Monitor {
-    /// `model` comes from [`asking_all`]. `None` if no single state decides the goal.
+    /// Starts a monitor in the initial state of `model`, which must come from [`asking_all`].
+    /// Returns `None` if one state is not enough to evaluate the goal, as for convergence.
     #[cfg_attr(not(feature = "stateright"), allow(unused_variables))]
     pub(crate) fn new(
         goal: Goal,

@@ -1,4 +1,5 @@
-//! The lines above a run in the Explorer and in the web page. They have the words of `dynamo check`.
+//! Builds the lines above a run in the Explorer and in the web page. They use the same words as
+//! `dynamo check`.
 
 use super::conclusion::Conclusion;
 use crate::check::monitor::{broken_in, outcomes_of};
@@ -22,8 +23,10 @@ pub struct Caption {
 }
 
 impl Caption {
-    /// Prefers the line `line` of `[outcomes]`, then the run's property, then an outcome that should
-    /// never happen. `None` if the run meets no goal of its scenario.
+    /// Describes the goal that `run` meets, or returns `None` if it meets none.
+    ///
+    /// If it meets several, the line of `[outcomes]` with the index `line` comes first. Next comes
+    /// the property that the run refutes, and then an outcome that should never happen.
     pub fn of(run: &Trace, line: Option<usize>) -> Option<Caption> {
         let conclusion = conclusion(run, line)?;
         let explanation = conclusion.explanation()?;
@@ -39,6 +42,7 @@ impl Caption {
     }
 }
 
+/// Selects the goal as [`Caption::of`] describes, and returns the conclusion on it.
 fn conclusion(run: &Trace, line: Option<usize>) -> Option<Conclusion> {
     let (scenario, met) = (run.model.scenario(), outcomes_of(run));
     let claims = scenario.outcomes();
@@ -58,7 +62,8 @@ fn conclusion(run: &Trace, line: Option<usize>) -> Option<Conclusion> {
     Some(report.conclude(goal, status, Some(run)))
 }
 
-/// A user's own steps may break another property than the one that the run was recorded for.
+/// Returns `run` as a counterexample to a property that is false at its end. In the Explorer, a
+/// user can change the steps of a run, so it may now break another property than the recorded one.
 fn counterexample(run: &Trace) -> Option<Trace> {
     if run.refutes() {
         return Some(run.clone());
@@ -69,7 +74,7 @@ fn counterexample(run: &Trace) -> Option<Trace> {
     Some(Trace::new(&model, property, &actions_after_setup(run)))
 }
 
-/// Such as `3 nodes, N=3 R=1 W=2, strict quorum`.
+/// Describes the cluster in one line, such as `3 nodes, N=3 R=1 W=2, strict quorum`.
 pub fn settings_line(scenario: &Scenario) -> String {
     let nodes = counted(scenario.cluster.nodes.into(), "node");
     brief_line(&scenario.cluster, &nodes) + &scenario.placement.unusual()
@@ -81,7 +86,7 @@ impl Conclusion {
         if let Goal::Outcome(Sought::Line(line)) = self.goal { Some(line) } else { None }
     }
 
-    /// Whether `scenario` has `"?"` for the goal.
+    /// Whether `scenario` only asks about this goal, and expects no particular verdict.
     pub fn is_question_of(&self, scenario: &Scenario) -> bool {
         let claim = self.outcome_line().and_then(|it| scenario.outcomes().get(it));
         claim.is_some_and(|it| it.expected() == OPEN)

@@ -1,8 +1,9 @@
-//! Says what other clients could do to a property that holds.
+//! Warns if a property holds only because the scenario's clients are too simple.
 //!
-//! A user who gives only settings reads a verdict as one on these settings. But the command's two
-//! clients cannot break all that the settings allow. So their "holds" stands alone only if the theorems,
-//! the table or the rules of `dynamo promises` agree. `tests/overclaims/drawn.rs` tests that.
+//! A user who gives only settings, as in `dynamo check --n 3`, reads the verdict as a statement
+//! about those settings. But the command then chooses two clients, and other clients might break
+//! the property. So such a "holds" gets a reservation, unless the theorems or the answers of
+//! `dynamo promises` confirm it. `tests/overclaims/drawn.rs` tests that.
 
 use crate::guarantees::Promise;
 use crate::guarantees::proved::theorems_for;
@@ -10,12 +11,14 @@ use crate::guarantees::settled::settled;
 use crate::scenario::internal::{Down, all_nodes, has_chosen_clients, is_calm};
 use crate::scenario::{Cluster, FaultCounts, Property, Quorum, Scenario, Versioning};
 
-/// A clause on why the clients of `scenario` may be too easy for `property`.
+/// Returns a clause that says why other clients might break `property`, although it holds in
+/// `scenario`.
 pub(super) fn reservation(scenario: &Scenario, property: Property) -> Option<String> {
     let is_chosen = has_chosen_clients(scenario);
     let has_one_put = scenario.puts().len() < 2;
     let lacks_a_writer = has_one_put && property == Property::NoLostWrite;
-    // `--print` turns the chosen clients into a file.
+    // A file with one put gets this warning too, because `--print` may have made it from the
+    // clients that the command chose.
     if (is_chosen || lacks_a_writer)
         && minds_concurrent_writes(scenario.cluster.versioning, property)
     {
@@ -35,7 +38,8 @@ pub(super) fn reservation(scenario: &Scenario, property: Property) -> Option<Str
     doubt_of_promises(scenario, *promise)
 }
 
-/// Whether `versioning` can break `property` by giving two concurrent writes an order.
+/// Whether two concurrent writes can break `property` under `versioning`. Vector clocks and
+/// last-writer-wins may treat one of them as the successor of the other.
 fn minds_concurrent_writes(versioning: Versioning, property: Property) -> bool {
     use Property as P;
     match property {
@@ -49,7 +53,8 @@ fn minds_concurrent_writes(versioning: Versioning, property: Property) -> bool {
     }
 }
 
-/// `None` if `promise` is known to survive the faults of `scenario`.
+/// Looks `promise` up in what `dynamo promises` knows about these settings. Returns a clause if
+/// other clients do or may break it under the faults of `scenario`, and `None` if they cannot.
 fn doubt_of_promises(scenario: &Scenario, promise: Promise) -> Option<String> {
     let faults = &scenario.faults;
     let mut cluster = Cluster { nodes: all_nodes(scenario), ..scenario.cluster };

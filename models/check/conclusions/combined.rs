@@ -1,4 +1,6 @@
-//! One report for many checks, as an application needs it. Each verdict has the limits of all its checks.
+//! Combines many checks into one report, for `Application`. A condition of an application holds
+//! only if several checks have ruled out the answers that would violate it. So its verdict has the
+//! limits of all those checks.
 
 use super::conclusion::Conclusion;
 use crate::check::planning::goal::Goal;
@@ -10,10 +12,11 @@ use crate::trace::Trace;
 use std::collections::BTreeSet;
 use std::fmt;
 
+/// A remark for the Explorer, in which a user can leave the run that is shown.
 const OFF_THE_RUN: &str = "The values are those of the run that is shown. In other runs, the clients here \
     repeat its requests, and do not run your code.";
 
-/// A run that meets a condition's goal.
+/// A run that violates a condition, or that reaches a wanted one.
 pub(crate) struct ShownRun {
     pub(crate) trace: Trace,
     /// One line for each request.
@@ -22,29 +25,35 @@ pub(crate) struct ShownRun {
     pub(crate) results: String,
 }
 
-/// The limit that has left some runs open, and a clause on how far the searches came.
+/// Why a condition is inconclusive: the name of the limit, and a clause on how far the searches
+/// came.
 pub(crate) type Open = (&'static str, String);
 
 /// The result for one condition of an application.
 #[derive(Default)]
 pub(crate) struct Condition {
     pub(crate) name: &'static str,
+    /// Whether some run should meet the condition. Otherwise all runs must.
     pub(crate) is_wanted: bool,
     pub(crate) run: Option<ShownRun>,
-    /// The requests of an ending that would meet the goal, but that has no run on the nodes.
+    /// If the ideal store has a run that decides the condition, but the nodes could not repeat it,
+    /// this lists the requests of that run.
     pub(crate) unconfirmed: Vec<String>,
-    /// What a verdict without a run rests on, besides `bases`.
+    /// A sentence on what a verdict without a run assumes, such as that the cluster is a regular
+    /// store.
     pub(crate) basis: Option<&'static str>,
-    /// The checks that have ruled out the other runs.
+    /// The reports of the checks that have ruled out the answers which would decide the condition.
     pub(crate) bases: Vec<Report>,
     pub(crate) open: Option<Open>,
-    /// The user's own bound, such as ` with up to 1 failed request`.
+    /// The words for a bound that the user has set, such as ` with up to 1 failed request`.
     pub(crate) scope: String,
     pub(crate) empty: Option<String>,
-    /// Failures of real clients that could meet the goal, each with the fault that would add it.
+    /// Failures of real clients that the scenario lacks, and that could decide the condition. Each
+    /// comes with the fault that would add it, if there is one.
     pub(crate) gaps: Vec<(&'static str, Option<Fault>)>,
 }
 
+/// The part of a report that has the results of an application.
 #[derive(Clone, Default)]
 pub(crate) struct Combined {
     pub(crate) findings: Vec<Finding>,
@@ -52,7 +61,7 @@ pub(crate) struct Combined {
     /// The checks on which the verdicts without a run rest.
     pub(crate) bases: Vec<Report>,
     pub(crate) gaps: BTreeSet<(&'static str, Option<Fault>)>,
-    /// The clients' part of the bounds.
+    /// Describes the clients for the line of bounds, as in `3 clients with up to 2 requests each`.
     pub(crate) clients: String,
 }
 
@@ -77,8 +86,9 @@ impl Condition {
 }
 
 impl Conclusion {
-    /// The lines below an application's verdict: how far its search came, the requests of its run, and their
-    /// results or the basis of a "holds".
+    /// Returns the lines that are printed below an application's verdict. They say how far its
+    /// search came, list the requests of its run, and end with the clients' results or the basis of
+    /// a "holds".
     pub(crate) fn details(&self) -> impl Iterator<Item = &String> {
         let all = self.searched.iter().chain(&self.requests).chain([&self.words]);
         all.filter(|detail| !detail.is_empty())
@@ -91,8 +101,9 @@ impl Report {
         self.placed.models.iter().for_each(ClusterModel::forget_steps);
     }
 
-    /// `model` is the one that the Explorer starts with.
-    pub(crate) fn summing(
+    /// Builds the report of an application from the results of its `conditions`. `model` is the
+    /// model that the Explorer shows first, and `counts` are the sums of all searches.
+    pub(crate) fn combining(
         model: &ClusterModel,
         conditions: Vec<Condition>,
         counts: Exploration<Action>,

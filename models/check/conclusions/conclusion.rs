@@ -1,4 +1,8 @@
-//! The verdict on one goal, with all that limits it. Front ends show this value, and derive none.
+//! The verdict on one goal, with everything that limits it.
+//!
+//! A bare "holds" is easy to misread: it may have a bound on delays, be empty, or leave out what
+//! real nodes do. So each front end shows a [`Conclusion`], and none builds the text of a verdict
+//! itself.
 
 use super::empty::has_sought_all_witnesses;
 use super::known::{Theorem, searched};
@@ -19,7 +23,7 @@ use std::fmt;
 #[derive(Clone)]
 pub struct Conclusion {
     pub(crate) goal: Goal,
-    /// The goal as the user writes it.
+    /// The name of the goal, as the user writes it.
     pub name: String,
     /// The verdict without its limits.
     pub status: Status,
@@ -27,33 +31,38 @@ pub struct Conclusion {
     pub run: Option<Trace>,
     /// Whether the verdict is the expected one.
     pub outcome: Outcome,
-    /// Sentences on what the user may have meant otherwise.
+    /// Sentences on settings that the user may have misunderstood, such as a word that means
+    /// something else in Cassandra.
     pub(super) remarks: Vec<String>,
-    /// The verdict as a clause, such as `a get is stale`.
+    /// The meaning of the verdict as a clause, such as `a get is stale`.
     pub(crate) words: String,
-    /// For an application, one line for each request of the run.
+    /// If the goal is a condition of an application, this has one line for each request of the run.
     pub(super) requests: Vec<String>,
+    /// The line of `[outcomes]`, if the goal is one.
     line: Option<&'static ClientOutcome>,
-    /// The words that narrow a verdict without a run, such as ` with up to 1 delay`.
+    /// The words that restrict a verdict without a run, such as ` with up to 1 delay`.
     pub(super) scope: String,
-    /// Why nothing in the scenario could have met the goal.
+    /// If the verdict is empty, this says why no run of the scenario could have met the goal.
     pub empty: Option<String>,
+    /// Whether `empty` rests on complete searches. Otherwise the verdict only may be empty.
     lacks_witness_for_sure: bool,
-    /// Clauses on the nodes, requests and clocks that the checker has left out on the user's behalf.
+    /// Clauses on what the check has not tried, although it could change the verdict: further
+    /// nodes, other clients, skewed clocks or late puts.
     untried: Vec<String>,
-    /// The owners of the key with which a run does meet the goal.
+    /// If the goal has a run when the key has other owners, this names those owners.
     elsewhere: Option<String>,
     /// A sentence on the placements that the verdict covers, unless it covers all.
     pub placement: Option<String>,
-    /// Answers that differ from those of a "never" only by further siblings, and that do happen.
+    /// For an outcome that never happens: answers that do happen, and differ from it only by
+    /// further siblings.
     pub larger: Option<ClientOutcome>,
-    /// What real nodes do, and the searches do not cover.
+    /// The behaviours of real nodes that the searches do not cover.
     gaps: Vec<String>,
     /// The limit that has left the verdict inconclusive.
     pub(super) limit: Option<&'static str>,
     /// A clause on how far an inconclusive search came, in all placements together.
     pub searched: Option<String>,
-    /// The theorem that covers an inconclusive property.
+    /// If the property is inconclusive, this is the theorem that proves it for the abstract model.
     pub theorem: Option<Theorem>,
     /// The scenario's bound on delays, unless the verdict holds without it.
     pub delays: Option<u8>,
@@ -88,7 +97,7 @@ impl Conclusion {
         }
     }
 
-    /// The other verdict that the goal could have, in one word.
+    /// Returns the opposite verdict in one word, such as `refuted` for a property that holds.
     pub fn opposite(&self) -> &'static str {
         match (self.line, self.run.is_some()) {
             (Some(_), true) => "never",
@@ -98,12 +107,12 @@ impl Conclusion {
         }
     }
 
-    /// Such as `never with up to 1 delay`.
+    /// Returns the verdict in one word with its restrictions, such as `never with up to 1 delay`.
     pub fn claim(&self) -> String {
         format!("{}{}", self.word(), self.scope)
     }
 
-    /// The claim, with the length of its run or the reason for which it says little.
+    /// Returns [`Conclusion::claim`], followed by the length of its run or by its reservation.
     pub fn verdict(&self) -> String {
         match (&self.run, self.reservation()) {
             (Some(run), _) => {
@@ -114,8 +123,9 @@ impl Conclusion {
         }
     }
 
-    /// A clause on why a verdict without a run says little: it is empty, other owners reverse it, or the
-    /// checker has left out something that matters.
+    /// Returns a clause on why a verdict without a run says less than it seems to. The verdict may
+    /// be empty, other owners of the key may reverse it, or the check may have left out something
+    /// that matters.
     pub fn reservation(&self) -> Option<String> {
         let opposite = self.opposite();
         let elsewhere =
@@ -162,7 +172,7 @@ impl Conclusion {
         }
     }
 
-    /// How the run breaks the property, or comes to the outcome.
+    /// Explains how the run violates the property, or how it leads to the outcome.
     pub fn explanation(&self) -> Option<Explanation> {
         Some(Explanation::of(self.run.as_ref().filter(|_| self.goal.has_flag())?, self.line))
     }
@@ -182,7 +192,7 @@ impl Conclusion {
         if is_good && self.reservation().is_some() { None } else { Some(is_good) }
     }
 
-    /// A sentence on [`Conclusion::larger`].
+    /// Returns a sentence that points out [`Conclusion::larger`], if there are such answers.
     pub fn about_siblings(&self) -> Option<String> {
         let larger = self.larger.as_ref()?;
         Some(format!(
@@ -211,17 +221,17 @@ impl fmt::Display for Conclusion {
     }
 }
 
-/// The caveats of `all`, each once.
+/// Returns the caveats of all these conclusions, without repetitions.
 pub fn caveats(all: &[Conclusion]) -> Vec<String> {
     each_once(all.iter().flat_map(Conclusion::caveats))
 }
 
-/// The caveats on what the user may have meant otherwise.
+/// Returns the remarks on settings that the user may have misunderstood, without repetitions.
 pub fn remarks(all: &[Conclusion]) -> Vec<String> {
     each_once(all.iter().flat_map(|it| it.remarks.clone()))
 }
 
-/// The caveats on placements.
+/// Returns the sentences on which placements these conclusions cover, without repetitions.
 pub fn placements(all: &[Conclusion]) -> Vec<String> {
     each_once(all.iter().filter_map(|it| it.placement.clone()))
 }
@@ -248,7 +258,7 @@ pub fn conclusion_on(report: &Report, one: &Judgement) -> Conclusion {
     report.conclusion(Goal::Violation(one.property), report.finding_of(one), one.outcome())
 }
 
-/// The verdict on an outcome that `list` lacks.
+/// Returns the verdict on the question whether the clients can get any answers that `list` lacks.
 pub fn conclusion_of_list(list: &OutcomeList) -> Conclusion {
     let (report, goal) = (&list.search.report, Goal::Outcome(Sought::Unlisted));
     let status = if report.holds(goal.flag()) { Status::Unreachable } else { Status::Inconclusive };
@@ -258,6 +268,7 @@ pub fn conclusion_of_list(list: &OutcomeList) -> Conclusion {
 }
 
 impl Report {
+    /// Returns the conclusion on each goal of this report.
     pub(crate) fn conclusions(&self) -> Vec<Conclusion> {
         let mut all = Vec::from_iter(self.judgements.iter().map(|it| conclusion_on(self, it)));
         for one in &self.user_goals.results {
@@ -268,6 +279,8 @@ impl Report {
         all
     }
 
+    /// Builds the conclusion on `goal` from its finding, and from the limits that this report
+    /// knows.
     pub(crate) fn conclusion(&self, goal: Goal, finding: Finding, outcome: Outcome) -> Conclusion {
         let Finding { name, status, trace: run, cleared } = finding;
         let name = if let Goal::Example(marks) = goal {
@@ -289,7 +302,7 @@ impl Report {
         };
         let mut remarks = internal::remarks(scenario);
         remarks.extend(run.as_ref().and_then(unnoticed_crash));
-        let mut it = Conclusion {
+        let mut conclusion = Conclusion {
             goal,
             name,
             status,
@@ -313,62 +326,67 @@ impl Report {
             delays: scenario.delays(),
         };
         if status == Status::Inconclusive {
-            it.limit = Some(self.limited_by().unwrap_or("a limit"));
-            it.searched = searched(goal, &cleared);
-            it.theorem = Theorem::of(scenario, goal, self.details.followed_steps);
+            conclusion.limit = Some(self.limited_by().unwrap_or("a limit"));
+            conclusion.searched = searched(goal, &cleared);
+            conclusion.theorem = Theorem::of(scenario, goal, self.details.followed_steps);
         } else if status.has_no_run() {
-            self.narrow(&mut it);
+            self.narrow(&mut conclusion);
         }
-        it
+        conclusion
     }
 
-    /// Adds all that limits a verdict without a run.
-    fn narrow(&self, it: &mut Conclusion) {
-        if it.goal.has_flag()
-            && let Some(method) = self.method(it.goal.flag())
+    /// Adds to the conclusion on a goal without a run everything that limits it: its bound, its
+    /// gaps, and the reasons why it is empty.
+    fn narrow(&self, conclusion: &mut Conclusion) {
+        if conclusion.goal.has_flag()
+            && let Some(method) = self.method(conclusion.goal.flag())
         {
-            it.delays = method.bound(self.model.scenario());
+            conclusion.delays = method.bound(self.model.scenario());
         }
-        if let Some(delays) = it.delays {
-            it.scope += &format!(" {}", with_delays(delays));
+        if let Some(delays) = conclusion.delays {
+            conclusion.scope += &format!(" {}", with_delays(delays));
         }
         if self.details.has_past {
-            it.scope += " from here";
-            // The scenario expects "possible" of some run, not of each continuation.
-            if it.line.is_some() {
-                it.outcome = Outcome::AsExpected;
+            conclusion.scope += " from here";
+            // This check covers only the continuations of one run. An outcome that the scenario
+            // calls possible need not be possible in each of them.
+            if conclusion.line.is_some() {
+                conclusion.outcome = Outcome::AsExpected;
             }
         }
         if self.placed.missed > 0 {
-            it.scope += " in the searched placements";
+            conclusion.scope += " in the searched placements";
         }
-        (it.placement, it.gaps) = (self.placement_caveat(), self.gaps());
-        it.remarks
-            .extend(it.line.and_then(|line| kept_session(&self.model, line)).map(String::from));
-        it.untried.extend(internal::lack_of_nodes(self.model.scenario()));
-        if !it.goal.has_flag() {
-            it.empty = self.why_user_goal_is_empty(it.goal);
+        (conclusion.placement, conclusion.gaps) = (self.placement_caveat(), self.gaps());
+        conclusion.remarks.extend(
+            conclusion.line.and_then(|line| kept_session(&self.model, line)).map(String::from),
+        );
+        conclusion.untried.extend(internal::lack_of_nodes(self.model.scenario()));
+        if !conclusion.goal.has_flag() {
+            conclusion.empty = self.why_user_goal_is_empty(conclusion.goal);
             return;
         }
-        (it.empty, it.larger) = (self.why_empty(it.goal.flag()), self.follow_ups.larger.clone());
-        if let (Some(property), None) = (it.property(), &it.empty) {
-            it.untried.extend(super::clients::reservation(self.model.scenario(), property));
+        (conclusion.empty, conclusion.larger) =
+            (self.why_empty(conclusion.goal.flag()), self.follow_ups.larger.clone());
+        if let (Some(property), None) = (conclusion.property(), &conclusion.empty) {
+            conclusion.untried.extend(super::clients::reservation(self.model.scenario(), property));
         }
-        if self.follow_ups.with_skew.get(&it.goal.flag()) == Some(&false) {
-            it.untried.push(format!("it is {} if clocks disagree", it.opposite()));
+        if self.follow_ups.with_skew.get(&conclusion.goal.flag()) == Some(&false) {
+            conclusion.untried.push(format!("it is {} if clocks disagree", conclusion.opposite()));
         }
         if self.follow_ups.needs_late_put {
             let late = "if a put arrives after its client has given up (--with late-puts)";
-            it.untried.push(format!("it is {} {late}", it.opposite()));
+            conclusion.untried.push(format!("it is {} {late}", conclusion.opposite()));
         }
-        match self.follow_ups.elsewhere.get(&it.goal.flag()) {
+        match self.follow_ups.elsewhere.get(&conclusion.goal.flag()) {
             None => {}
-            Some(Elsewhere::Same) => it.placement = None,
-            Some(Elsewhere::Opposite(owners)) => it.elsewhere = Some(owners.clone()),
+            Some(Elsewhere::Same) => conclusion.placement = None,
+            Some(Elsewhere::Opposite(owners)) => conclusion.elsewhere = Some(owners.clone()),
         }
     }
 
-    /// The verdict on a goal that was searched outside this check.
+    /// Builds a conclusion from a result that another search has produced, with the limits of this
+    /// report.
     pub(crate) fn conclude(&self, goal: Goal, status: Status, trace: Option<Trace>) -> Conclusion {
         let finding =
             Finding { name: goal.name(self.model.scenario()), status, trace, cleared: Vec::new() };

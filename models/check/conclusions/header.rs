@@ -66,7 +66,8 @@ impl Report {
         format!("{nodes}, {}", self.bounds_of_runs(false))
     }
 
-    /// What limits the runs, beside the cluster. The brief form omits the reductions and the setup's steps.
+    /// Describes what limits the checked runs besides the cluster: the keys, the clients and the
+    /// faults. With `is_brief`, it omits the reductions and the steps of the setup.
     pub(crate) fn bounds_of_runs(&self, is_brief: bool) -> String {
         let scenario = self.model.scenario();
         let delays = scenario.delays().map(|delays| format!("runs {}", with_delays(delays)));

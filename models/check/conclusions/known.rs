@@ -1,4 +1,6 @@
-//! The status of a goal without a verdict: how far it was searched, and the theorem that covers it.
+//! Describes what is known about a goal that has no verdict yet: how far it was searched, and
+//! whether a theorem covers it. A running check prints this as its status, and an inconclusive one
+//! in its report.
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::query::Query;
@@ -12,17 +14,21 @@ use dynamo_protocol::words::listed;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A proof of a property in the abstract model. It is not a verdict, because the code is not proved.
+/// A proof that a property holds in the abstract model. It is not a verdict, because the code
+/// itself is not proved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Theorem {
-    /// As `dynamo prove` prints them.
+    /// The names of the theorems, as `dynamo prove` prints them.
     pub names: &'static [&'static str],
-    /// The steps of the searches that compared the code with the model. None has deviated.
+    /// The number of steps in which the searches have compared the code with the model. The code
+    /// has followed the model in all of them.
     pub steps: u64,
 }
 
 impl Theorem {
-    /// `steps` is [`Question::followed_steps`].
+    /// Returns the theorem that covers `goal` in `scenario`, if there is one. `steps` is the result
+    /// of `Query::followed_steps`. If it is `None`, the code was not seen to follow the model, so
+    /// no theorem applies.
     pub(super) fn of(scenario: &Scenario, goal: Goal, steps: Option<u64>) -> Option<Theorem> {
         let Goal::Violation(property) = goal else { return None };
         Some(Theorem { steps: steps?, names: theorems_for(scenario, property)? })
@@ -41,7 +47,8 @@ impl fmt::Display for Theorem {
     }
 }
 
-/// The runs that were searched in one placement, from the fewest to the most.
+/// The set of runs that was searched in one placement. The variants are ordered from the smallest
+/// set to the largest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Extent {
     WithoutHeartbeats(u8),
@@ -69,8 +76,8 @@ impl Extent {
     }
 }
 
-/// Sums up all placements, as in `no violation with up to 1 delay in 15 of 50 placements`.
-/// `None` if no bound was reached.
+/// Says in one clause how far `goal` was searched in all placements, as in `no violation with up to
+/// 1 delay in 15 of 50 placements`. Returns `None` if no bounded search has ended.
 pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
     let absence = match goal {
         Goal::Violation(_) | Goal::User { is_wanted: false, .. } => "no violation",
@@ -96,7 +103,8 @@ pub(super) fn searched(goal: Goal, placements: &[Cleared]) -> Option<String> {
     Some(text)
 }
 
-/// Such as `no violation with up to 1 delay and no fault, for k on n0 n1 -> n0 n2`.
+/// Describes the result of the search `small-change`, as in `no violation with up to 1 delay and no
+/// fault, for k on n0 n1 -> n0 n2`.
 fn small_change(absence: &str, cleared: &Cleared) -> Option<String> {
     let omitted = cleared.small_change?;
     let mut limits = vec![with_delays(1)];
@@ -110,27 +118,28 @@ fn small_change(absence: &str, cleared: &Cleared) -> Option<String> {
     Some(format!("{absence} {}, for {owners}", listed(limits, " and ")))
 }
 
-/// One goal of a running check.
+/// The status of one goal while the check is still running.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// The goal as the user writes it.
+    /// The name of the goal, as the user writes it.
     pub name: &'static str,
     /// The verdict without its caveats, or else how far the goal was searched.
     pub words: String,
     /// Whether the goal has no verdict yet.
     pub is_open: bool,
-    /// The placements before the first one that is still open.
+    /// The number of placements that are finished, up to the first one that is still open.
     pub finished: usize,
     /// The number of all placements.
     pub placements: usize,
-    /// Only for an open property.
+    /// The theorem that covers the goal, if the goal is a property without a verdict.
     pub theorem: Option<Theorem>,
-    /// The cause of a run that the scenario does not expect.
+    /// If the goal has a run that the scenario does not expect, this is the cause of that run.
     pub surprise: Option<String>,
 }
 
 impl Query<'_> {
-    /// Reads only the records. The caveats of a verdict need searches of their own.
+    /// Returns the status of each goal that the user has asked for. It is cheap, because it reads
+    /// only the records. It lacks the caveats of a final verdict, which need further searches.
     pub(crate) fn known(&self) -> Vec<Known> {
         let mut goals = Vec::new();
         for goal in self.tasks.iter().flat_map(|it| &it.goals) {
@@ -175,6 +184,7 @@ impl Query<'_> {
         }
     }
 
+    /// Explains the run of `goal`, if the scenario expects that there is none.
     fn surprise(&self, goal: Goal) -> Option<String> {
         let ((run, _), claims) = (self.runs(goal).next()?, self.scenario.outcomes());
         let (property, line) = match goal {

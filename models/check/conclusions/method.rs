@@ -4,9 +4,11 @@ use crate::check::{Method, Report, Status, Verdict};
 use crate::cluster_model::numbers::{counted, grouped};
 use std::collections::BTreeSet;
 
-/// Such as `Searched 385 states: an abstraction of the runs.`
+/// Returns a sentence on the number of states and the kinds of search, such as `Searched 385
+/// states: an abstraction of the runs.`
 pub fn method_line(report: &Report) -> String {
-    // A verdict with a run needs no method. An inconclusive one has `None`.
+    // Only the verdicts without a run depend on a method. For an inconclusive verdict, the method
+    // is `None`.
     let properties =
         report.judgements.iter().filter(|one| !matches!(one.verdict, Verdict::Refuted(_)));
     let lines = report.outcomes().iter().filter(|line| line.finding.status != Status::Reached);

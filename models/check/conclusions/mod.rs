@@ -1,11 +1,15 @@
-//! Words the results of a check. `conclusion.rs` has the value that every front end shows.
+//! Describes the results of a check in English, so that the command, the Explorer and the web page
+//! all say the same. Start with `conclusion.rs`. The head of `check/mod.rs` defines the terms.
 //!
-//! | file | words |
+//! | file | what it describes |
 //! |---|---|
-//! | `header.rs`, `short_meanings.rs`, `method.rs` | what was checked, each property in brief, and how |
-//! | `empty.rs`, `clients.rs`, `placements.rs` | why a "holds" may say less than it seems to |
-//! | `known.rs` | the status of a goal without a verdict |
-//! | `combined.rs` | the verdicts on an application, which rest on many checks |
+//! | `conclusion.rs` | the verdict on one goal, with everything that limits it |
+//! | `header.rs` | the cluster, the clients and the faults that were checked |
+//! | `short_meanings.rs` | each property, in a few words |
+//! | `method.rs` | the searches that gave the verdicts |
+//! | `empty.rs`, `clients.rs`, `placements.rs` | three reasons why a "holds" may say less than it seems to |
+//! | `known.rs` | how far the search for an undecided goal has come |
+//! | `combined.rs` | the verdicts on an application, each of which rests on many checks |
 //! | `caption.rs` | the lines above a run in the Explorer and in the web page |
 
 pub(crate) mod caption;

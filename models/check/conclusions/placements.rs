@@ -7,7 +7,8 @@ use crate::cluster_model::placements::has_changes;
 use crate::scenario::internal::Down;
 
 impl Report {
-    /// A sentence on the placements that a verdict without a run covers, unless it covers all.
+    /// Returns a sentence that says which placements of the keys a verdict without a run covers.
+    /// Returns `None` if it covers all.
     pub(crate) fn placement_caveat(&self) -> Option<String> {
         if self.details.has_past {
             return placement_of_run(&self.model);

@@ -1,8 +1,9 @@
-//! Each property in a few words, for the first lines of an answer. [`Property::meaning`] is exact.
+//! Describes each property in a few words, for the first lines of an answer. [`Property::meaning`]
+//! has the exact definitions.
 
 use crate::scenario::{Property, Scenario};
 
-/// Two clauses: the promise of `property`, and its violation.
+/// Returns two clauses: what it means that `property` holds, and what it means that it is refuted.
 pub(crate) fn short_meaning(property: Property, scenario: &Scenario) -> [String; 2] {
     use Property as P;
     let unit = if scenario.placement.zones.is_empty() { "node" } else { "zone" };

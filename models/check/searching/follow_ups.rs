@@ -1,6 +1,12 @@
-//! The short searches that follow the verdicts, and change only their words: for witnesses, for other
-//! owners of the key, for skewed clocks, for late puts, and for larger answers. Each has a record, and a budget within the caller's limits.
-//! As in any check, their extra searches count towards no limit, and the record omits those states.
+//! Short searches that run after the verdicts are known. They never change a verdict, but may add a
+//! remark to it:
+//!
+//! - Does each fault and mechanism of the scenario happen in some run? If not, a "holds" is empty.
+//! - Does the verdict change if the key has other owners, if clocks disagree, or if a put arrives late?
+//! - If an outcome never happens, does it happen with further siblings in the answers?
+//!
+//! Each of these searches has a small budget within the user's limits, and is listed in the report.
+//! As in any check, their gap searches count towards no limit.
 
 use super::summary::Searched;
 use crate::check::assumptions::{assumes_equal_clocks, assumes_no_late_put};
@@ -21,7 +27,7 @@ use std::time::Duration;
 
 /// The other placements are tried only after a check of at most this many states.
 const CHEAP_STATES: u64 = 50_000;
-/// The budget for all placements together.
+/// The budget of the search with other owners, for all placements together.
 const PLACEMENT_STATES: u64 = 300_000;
 const SKEW_STATES: u64 = 60_000;
 const LATE_PUT_STATES: u64 = 60_000;
@@ -29,27 +35,33 @@ const LARGER_STATES: u64 = 100_000;
 /// The time for witnesses after a check's deadline. Most take milliseconds.
 const GRACE: Duration = Duration::from_millis(300);
 
-/// The verdict in the placements that the scenario does not try.
+/// What the verdict would be in the placements that the scenario does not try.
 #[derive(Clone, Debug)]
 pub(crate) enum Elsewhere {
+    /// The verdict is the same in all of them.
     Same,
-    /// With these owners, a run meets the goal.
+    /// A run meets the goal if the key has the owners that this text names.
     Opposite(String),
 }
 
+/// The results of the searches of this file.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FollowUpResults {
-    /// The demands without a witness, each with the choice of `down` that lacks it.
+    /// The events that should happen in some run of the scenario, but for which no run was found.
+    /// Each comes with the choice of down nodes under which it is missing.
     pub(crate) unmet: Vec<(Down, Unmet)>,
     pub(crate) elsewhere: BTreeMap<Property, Elsewhere>,
-    /// Whether a goal still has no run with skewed clocks, if that is known.
+    /// For each goal without a run: true if it has none with skewed clocks either, and false if it
+    /// has one. The map omits a goal if that is not known.
     pub(crate) with_skew: BTreeMap<Property, bool>,
     /// Whether an outcome without a run has one if a put arrives late.
     pub(crate) needs_late_put: bool,
-    /// Answers that differ from those of a "never" only by further siblings, and that do happen.
+    /// For an outcome that never happens: answers that do happen, and differ from it only by
+    /// further siblings.
     pub(crate) larger: Option<ClientOutcome>,
 }
 
+/// Runs the searches of this file for a finished query.
 pub(crate) struct FollowUp<'a> {
     pub(crate) query: &'a Query<'a>,
     /// Whether to try other owners, skewed clocks and late puts.
@@ -58,6 +70,8 @@ pub(crate) struct FollowUp<'a> {
 }
 
 impl FollowUp<'_> {
+    /// Runs all searches that apply, and adds their results to `report` and to its reports on
+    /// outcomes.
     pub(crate) fn complete(&mut self, report: &mut Report) {
         self.witnesses(report);
         if self.query.past.is_none() && !self.query.is_brief {
@@ -72,11 +86,15 @@ impl FollowUp<'_> {
         }
     }
 
+    /// Looks for a *witness* of each event that a "holds" presupposes: a run in which that event
+    /// happens. Such events are each kind of fault with a budget, and the premise of each property,
+    /// such as a read after a write.
     fn witnesses(&self, report: &mut Report) {
         let choices = report.placed.choices();
         let coverage = Some(report.coverage()).filter(|counts| counts.all().steps > 0);
         let steps = |demand: Demand| Some(coverage?.of(demand.kind()? as u8).steps);
-        // The counts of the check are sums over all choices.
+        // The main searches have already seen many of the events, so these need no witness. With
+        // several choices of down nodes, the counts are sums and cannot show that for each choice.
         let mut wanted = BTreeSet::from_iter(Demand::of_scenario(&report.model));
         wanted.retain(|demand| match demand {
             _ if choices.len() > 1 => true,
@@ -88,7 +106,8 @@ impl FollowUp<'_> {
         let goes_on = || deadline.met().is_none() || began.elapsed() < GRACE;
         let mut search = Witnesses::new(deadline.limits.states, &goes_on);
         for record in self.query.records() {
-            // Any other run may exceed the scenario's bound.
+            // The counterexamples that are already known can serve as witnesses. If the scenario
+            // has a bound on delays, only those from bounded searches are sure to keep to it.
             if self.query.scenario.delays().is_none() || record.plan.search.delays().is_some() {
                 search.known.extend(record.runs.iter().map(|run| &run.actions[..]));
             }
@@ -99,12 +118,15 @@ impl FollowUp<'_> {
         for (down, models) in &choices {
             for mut unmet in search.unmet(models, wanted.clone()) {
                 if !unmet.is_certain {
-                    // Such a search takes long, and one such choice is enough.
+                    // The search for this witness has run out of budget. That is slow, so it is not
+                    // repeated for the other choices of down nodes.
                     wanted.remove(&unmet.demand);
                     end = "budget";
                 }
                 unmet.is_certain |= is_whole && steps(unmet.demand) == Some(0);
-                // After the deadline, a doubt is worth telling only beside a "holds".
+                // If the time limit has cut the search short, a missing witness means little. It is
+                // then reported only if some property holds, because it may make that verdict
+                // empty.
                 if unmet.is_certain || goes_on() || report.holding().next().is_some() {
                     report.follow_ups.unmet.push((*down, unmet));
                 }
@@ -113,9 +135,11 @@ impl FollowUp<'_> {
         note(report, "witnesses", search.states, end, began);
     }
 
+    /// Checks the properties that hold again, with the key at each other place on the ring. It does
+    /// so only if the check itself was cheap.
     fn other_owners(&mut self, report: &mut Report) -> Option<()> {
         let is_cheap = self.varies_scenario && states_for_verdicts(report) <= CHEAP_STATES;
-        // The reason for an empty verdict is that of one placement.
+        // Skip empty verdicts. The reason why one is empty may not apply in another placement.
         let asked = Vec::from_iter(holding(report).filter(|one| report.why_empty(*one).is_none()));
         if !is_cheap || asked.is_empty() || !has_untried_placements(report.model.scenario()) {
             return None;
@@ -137,6 +161,8 @@ impl FollowUp<'_> {
         Some(())
     }
 
+    /// Checks the properties that hold again, with clocks that disagree, if clocks can decide
+    /// between two writes.
     fn skewed_clocks(&mut self, report: &mut Report) -> Option<()> {
         let asked = Vec::from_iter(holding(report));
         let is_assumed = !asked.is_empty() && assumes_equal_clocks(report.model.scenario());
@@ -175,6 +201,8 @@ impl FollowUp<'_> {
         Some(())
     }
 
+    /// If an outcome never happens, looks for the same answers with further siblings. A user who
+    /// asks for `v1` often also means `v1|v2`.
     fn larger_answers(&mut self, report: &mut Report) -> Option<()> {
         let mut scenario = report.model.scenario().clone();
         let line = sought_line(&scenario)?;
@@ -191,7 +219,8 @@ impl FollowUp<'_> {
         Some(())
     }
 
-    /// Runs the loop on `scenario`, which has properties or one outcome.
+    /// Checks the changed `scenario` within `budget` states, and lists that check in `report` under
+    /// the name `kind`. Returns `None` if the scenario has no model.
     fn ask<'s>(
         &mut self,
         report: &mut Report,
@@ -210,7 +239,8 @@ impl FollowUp<'_> {
         let mut query = Query::new(scenario, Deadline::start(limits));
         query.is_brief = report.details.with_all_heartbeats.is_empty();
         query.ask([&placed], Property::ALL);
-        // No limit counts the extra searches, so the placements share a budget for them.
+        // Gap searches count towards no limit. So each placement gets only a share of a budget for
+        // them, or this short check could take long.
         let share = GROWTH * most.min(budget) / query.tasks.len() as u64;
         query
             .tasks
@@ -225,7 +255,8 @@ impl FollowUp<'_> {
     }
 }
 
-/// The scenario of `report` with only its outcome, or else with only the properties `asked`.
+/// Returns the scenario of `report` with fewer questions. If the report is on an outcome, it asks
+/// only that outcome. Otherwise it asks only the properties `asked`.
 fn asking(report: &Report, asked: &[Property]) -> Scenario {
     let mut scenario = report.model.scenario().clone();
     let line = sought_line(&scenario);
@@ -235,7 +266,8 @@ fn asking(report: &Report, asked: &[Property]) -> Scenario {
     scenario
 }
 
-/// Whether `property` holds in `other`, with at least the missed heartbeats that `own` covers.
+/// Whether `property` holds in the report `other`, and that verdict covers at least the runs with
+/// missed heartbeats that the verdict in `own` covers.
 fn holds_as_widely(other: &Report, own: &Report, property: Property) -> bool {
     let gap = Gap::Heartbeats;
     let extent = |of: &Report| (!of.leaves_open(gap, property), of.delays_in(gap, property));
@@ -246,10 +278,12 @@ fn holding(report: &Report) -> impl Iterator<Item = Property> {
     report.judgements.iter().map(|one| one.property).filter(|property| report.holds(*property))
 }
 
+/// Returns the number of states that the searches for the verdicts have visited.
 fn states_for_verdicts(report: &Report) -> u64 {
     report.main.iter().chain(&report.history).map(|group| group.progress.unique).sum()
 }
 
+/// Adds a summary of one of these searches to the list in `report`, unless it has visited no state.
 fn note(report: &mut Report, kind: &'static str, states: u64, end: &'static str, began: Instant) {
     let elapsed = began.elapsed();
     let record = Searched { kind, row: kind, states, end, elapsed, ..Searched::default() };

@@ -1,5 +1,5 @@
-//! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is a goal of the
-//! loop, so a "never" has the bounds and gaps of a "holds".
+//! The results for the lines of `[outcomes]`, and the list of all outcomes. An outcome is searched
+//! like a violation of a property. So a "never" has the same kinds of bounds and gaps as a "holds".
 
 use crate::check::planning::goal::Goal;
 use crate::check::planning::placed_models::PlacedModels;
@@ -16,15 +16,16 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OutcomeVerdict {
-    /// The line.
+    /// The line of `[outcomes]` that was asked.
     pub claim: &'static OutcomeClaim,
-    /// [`Status::Reached`] with a run, [`Status::Unreachable`] or [`Status::Inconclusive`].
+    /// The result. Its status is [`Status::Reached`] with a run, [`Status::Unreachable`] or
+    /// [`Status::Inconclusive`].
     pub finding: Finding,
     /// The searches that gave the verdict.
     pub search: OutcomeSearch,
 }
 
-/// All that the clients of a scenario can see.
+/// The list of all combinations of answers that the clients of a scenario can get.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OutcomeList {
@@ -32,7 +33,7 @@ pub struct OutcomeList {
     pub outcomes: BTreeSet<ClientOutcome>,
     /// False if a limit stopped the search for a further outcome, or if it left out placements.
     pub is_complete: bool,
-    /// That search.
+    /// The last search, which looked for an outcome that is not in the list.
     pub search: OutcomeSearch,
 }
 
@@ -40,18 +41,19 @@ pub struct OutcomeList {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OutcomeSearch {
-    /// Its bounds, gaps and statistics apply. Its one verdict has a borrowed name.
+    /// The report on this search. Its bounds, gaps and counts are those of the outcome. Its only
+    /// verdict is filed under `linearizable`, because [`Report`] has no other place for an outcome.
     #[doc(hidden)]
     pub report: Report,
 }
 
 impl OutcomeSearch {
-    /// Like [`Report::method`].
+    /// Returns the search that has decided the outcome, as [`Report::method`] does for a property.
     pub fn method(&self) -> Option<Method> {
         self.report.method(self.report.judgements[0].property)
     }
 
-    /// Like [`Report::cleared`].
+    /// Returns the runs that do not have the outcome, as [`Report::cleared`] does for a property.
     pub fn cleared(&self) -> Vec<crate::check::Cleared> {
         self.report.cleared(self.report.judgements[0].property)
     }
@@ -78,7 +80,8 @@ impl OutcomeVerdict {
 }
 
 impl Query<'_> {
-    /// The result for the outcome that the models of `placed` seek.
+    /// Returns the result for the outcome `sought`, which the models of `placed` seek, and the
+    /// report on its searches.
     pub(crate) fn outcome(
         &self,
         placed: &PlacedModels,

@@ -66,8 +66,9 @@ impl Report {
 }
 
 impl Query<'_> {
-    /// The steps of the ended searches that compared the shipped code with the proved model. `None`
-    /// if there is none, or if anything shows that the theorems do not apply to this code.
+    /// Returns the number of steps in which the finished searches have compared the shipped code
+    /// with the proved model. Returns `None` if no step was compared, or if anything shows that the
+    /// theorems do not apply to this code.
     pub(crate) fn followed_steps(&self) -> Option<u64> {
         let mut steps = 0;
         for task in &self.tasks {
@@ -76,7 +77,8 @@ impl Query<'_> {
             }
             let compares = |it: &&Record| {
                 let is_asked = it.asked.contains(&Goal::Violation(Property::Refines));
-                // Many steps of the abstraction run no protocol code.
+                // The steps of an abstraction do not count, because many of them run no protocol
+                // code.
                 !it.plan.search.is_abstract() && (is_asked || task.model.watches_refinement())
             };
             let taken = |it: &Record| it.counts.progress.generated;
@@ -99,11 +101,13 @@ impl Query<'_> {
             || marks.has(FALSE_REFUSAL)
             || Space::is_broken(&task.model, marks)
             || task.records.iter().flat_map(|it| &it.runs).any(|run| is_forbidden(run.goal))
-            // Otherwise `add_premises` has tested the setup.
+            // If the check reports premises, `add_premises` has already tested the steps of the
+            // setup.
             || (!self.reports_premises && task.model.deviates_in_setup())
     }
 
-    /// The abstractions test their premises only in part. So they clear nothing for code that has left the proved model.
+    /// Discards the goals that an abstraction has cleared, if some step has left the proved model.
+    /// The abstractions test only a part of their premises, and rely on that model for the rest.
     pub(crate) fn withdraw_abstractions(&mut self) {
         let deviates = |task: &Task| task.marks().has(DEVIATED);
         if !self.is_found(Goal::Violation(Property::Refines)) && !self.tasks.iter().any(deviates) {

@@ -28,6 +28,7 @@ impl Omitted {
     }
 }
 
+/// Returns `whole` without faults, and with a fixed contact node for each client.
 fn smallest_part(whole: &Scenario) -> Scenario {
     let mut part = whole.clone();
     if let Ok(fixed) = whole.without(&[Part::Feature(Feature::AnyContact)]) {
@@ -38,6 +39,8 @@ fn smallest_part(whole: &Scenario) -> Scenario {
 }
 
 impl Searcher<'_> {
+    /// Searches the smallest part of the task's scenario with one delay. A run counts only if it is
+    /// also a counterexample of the whole scenario.
     pub(super) fn small_change(&mut self) {
         let whole = &self.task.model;
         // A `setup` or a `[past]` can need the faults. The record then says that the search was refused.

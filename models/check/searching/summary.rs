@@ -1,4 +1,4 @@
-//! Converts the records to the released types [`Report`] and [`Decision`].
+//! Converts the records of a finished query to the released types [`Report`] and [`Decision`].
 
 use super::small_change::Omitted;
 use crate::check::planning::budgets::UNLIMITED;
@@ -12,33 +12,38 @@ use crate::scenario::{Expectation, Property};
 use crate::search::{Exploration, Limits, Stopped};
 use std::time::Duration;
 
-/// The private part of a report.
+/// The parts of a report that were added after [`Report`] was released, and are therefore private.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Details {
     /// The model of each counterexample. It may have a moved key, other clocks, or the check of the disk.
     pub(crate) refuting: Vec<(Property, ClusterModel)>,
+    /// For each property and placement, the set of runs in which it has no violation.
     pub(crate) cleared: Vec<(Property, Cleared)>,
-    /// The delays that were searched with heartbeats in all placements.
+    /// For each property, the bound on delays up to which all placements were searched with missed
+    /// heartbeats.
     pub(crate) heartbeats: Vec<(Property, u8)>,
     /// The properties whose search has covered missed heartbeats without a bound, in all placements.
     pub(crate) with_all_heartbeats: Vec<Property>,
+    /// The value of [`Report::extent`].
     pub(crate) extent: Option<(u32, u64)>,
-    /// See [`Question::followed_steps`].
+    /// The value of [`Query::followed_steps`].
     pub(crate) followed_steps: Option<u64>,
     pub(crate) searches: Vec<Searched>,
-    /// Whether a longer check would go on.
+    /// Whether the check has stopped for lack of budget, so that a longer one would search further.
     pub(crate) is_paused: bool,
-    /// Whether only the continuations of one run were searched.
+    /// Whether the check began in the middle of a saved run, and so covers only its continuations.
     pub(crate) has_past: bool,
     pub(crate) limits_left: Limits,
-    /// In the report on an outcome, the property from which its "never" follows.
+    /// If this is the report on an outcome that a lemma rules out, this is the property of that
+    /// lemma.
     pub(crate) lemma: Option<Property>,
-    /// In the report on a whole check, the counts of these properties.
+    /// If this is the report on a whole check, these are the counts of the searches for its lemmas.
     pub(crate) lemma_searches: Vec<Exploration<Action>>,
 }
 
 impl Query<'_> {
-    /// The report on the properties, or on the outcome that the models of `placed` seek.
+    /// Builds the report on the scenario's properties. If the models of `placed` seek an outcome,
+    /// it builds the report on that outcome instead.
     pub(crate) fn report(&self, placed: &PlacedModels) -> Report {
         let (model, sought) = (&placed.models[0], placed.models[0].scenario().sought());
         let second = sought.map_or(GoalGroup::History, GoalGroup::Outcome);
@@ -57,7 +62,7 @@ impl Query<'_> {
         Report { placed: placed.clone(), details, ..report }
     }
 
-    /// The counts of each lemma that has decided a line.
+    /// Returns the counts of the searches for each lemma that has decided a line of `[outcomes]`.
     fn lemma_counts(&self) -> Vec<Exploration<Action>> {
         let bases = Vec::from_iter(self.lemmas.iter().map(|it| self.basis(Goal::Outcome(it.0))));
         let mut counts = Vec::new();
@@ -69,6 +74,8 @@ impl Query<'_> {
         counts
     }
 
+    /// Returns the verdict on `goal` with the expected one. A property that the scenario does not
+    /// list is a premise of the checker, and is expected to hold.
     pub(crate) fn judgement(&self, goal: Goal) -> Judgement {
         let listed = self.scenario.expect.iter().find(|it| Goal::Violation(it.0) == goal);
         let of_premise = matches!(goal, Goal::Violation(_)).then_some(Expectation::Holds);
@@ -106,12 +113,16 @@ impl Query<'_> {
         details
     }
 
+    /// Returns the bound on delays up to which `goal` is cleared with missed heartbeats, in all
+    /// placements.
     pub(crate) fn heartbeats(&self, goal: Goal) -> Option<u8> {
         self.tasks_for(goal).map(|it| it.bound(Search::Heartbeats, goal)).min().flatten()
     }
 
+    /// Returns, for each placement, the set of runs in which `goal` has no run.
     pub(crate) fn cleared_in_each(&self, goal: Goal) -> impl Iterator<Item = Cleared> {
-        // A "holds" names the bound of the heartbeats as a gap.
+        // A "holds" within the scenario's bound reports that bound here. If the gap searches have
+        // reached only a lower one, the report says so among its gaps.
         let bound = self.verdict(goal).1.and_then(|method| method.bound(self.scenario));
         self.tasks_for(goal).map(move |task| {
             let runs = bound.map_or_else(|| self.cleared(task, goal), Runs::UpTo);
@@ -130,7 +141,8 @@ impl Query<'_> {
         })
     }
 
-    /// See [`Report::extent`].
+    /// Computes [`Report::extent`]: the least depth and the fewest random steps among the open
+    /// safety goals. Returns `None` if no goal is open.
     fn extent(&self, goals: &[Goal]) -> Option<(u32, u64)> {
         let pairs = goals.iter().flat_map(|&goal| self.tasks_for(goal).map(move |it| (it, goal)));
         let open = Vec::from_iter(pairs.filter(|(task, goal)| self.is_open(task, *goal)));
@@ -143,7 +155,8 @@ impl Query<'_> {
         open.first().map(|_| (depth.unwrap_or(0) as u32, steps.unwrap_or(0)))
     }
 
-    /// The sum of `pass` over all placements, with the counterexamples in the placement of `model`.
+    /// Returns the results of `group`. Its counts are sums over all placements, but its
+    /// counterexamples are only those in the placement of `model`.
     pub(crate) fn decision(&self, group: GoalGroup, model: &ClusterModel) -> Decision {
         let own = self.tasks_in(group).find(|it| it.model.scenario() == model.scenario());
         let own = own.expect("the scenario's own placement has all goals");
@@ -154,13 +167,15 @@ impl Query<'_> {
         Decision { exploration: sum, methods: self.methods(&own.goals), no_abstraction }
     }
 
-    /// The counts of the pass of `first` in all placements.
+    /// Returns the sum of the counts of all tasks in the goal group of the task `first`.
     pub(crate) fn counts(&self, first: &Task) -> Exploration<Action> {
         let mut sum = Exploration { stopped: self.stopped(first), ..Exploration::empty() };
         self.tasks_in(first.group).for_each(|task| self.add_counts(&mut sum, task));
         sum
     }
 
+    /// Returns why the goal group of the task `first` was not searched to its end, or `None` if it
+    /// was.
     fn stopped(&self, first: &Task) -> Option<Stopped> {
         let mut tasks = self.tasks_in(first.group);
         if tasks.clone().all(|it| self.is_done(it)) {
@@ -170,7 +185,8 @@ impl Query<'_> {
         }
         let last = tasks.clone().flat_map(|it| &it.records).filter_map(Record::limit).last();
         let limit = self.ended_by(first.group).or(last);
-        // If no search is left, the bound on delays has kept the replicas from agreeing.
+        // No limit was hit. Either the budget has run out, or no search is left because the bound
+        // on delays keeps the replicas from agreeing. `StatesAhead` stands for the second case.
         let is_paused = tasks.any(|it| self.is_paused(it));
         limit.or(Some(if is_paused { Stopped::States } else { Stopped::StatesAhead }))
     }
@@ -196,6 +212,7 @@ impl Query<'_> {
             sum.unkept.take().or(task.records.iter().rev().find_map(|it| it.counts.unkept.clone()));
     }
 
+    /// Returns the reason why no abstraction has decided `task`, for [`Report::no_abstraction`].
     fn doubt<'t>(&self, task: &'t Task) -> Option<&'t str> {
         let is_unreal = task.goals.iter().any(|it| self.is_in_doubt(task, *it));
         let has_bounds = task.records.iter().any(|it| it.plan.search == Search::Delays(0));
@@ -215,7 +232,7 @@ impl Report {
     }
 }
 
-/// The record of one search, by names. `docs/search.md` explains the fields.
+/// A summary of one search, for `--verbose` and `--json`. `docs/search.md` explains the fields.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Searched {
@@ -224,7 +241,8 @@ pub struct Searched {
     pub delays: Option<u8>,
     pub placement: Option<String>,
     pub budget: Option<u64>,
-    /// For random walks, their steps.
+    /// The number of states that the search has visited. For random walks, it is the number of
+    /// steps.
     pub states: u64,
     pub probes: u64,
     pub elapsed: Duration,

@@ -1,4 +1,5 @@
-//! The results for a user's properties and goals, and for the examples of mechanisms.
+//! The results for the goals that are not built-in properties: the invariants and goals that a user
+//! has written in Rust, and the examples of mechanisms.
 
 use crate::check::monitor::UserProperties;
 use crate::check::planning::goal::Goal;
@@ -8,9 +9,11 @@ use crate::cluster_model::{Action, internal::refuting};
 use crate::search::Exploration;
 use crate::trace::Trace;
 
+/// The part of a report that has these results.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UserResults {
     pub(crate) results: Vec<GoalResult>,
+    /// The counts of the searches, with one entry for each goal group.
     pub(crate) searches: Vec<Exploration<Action>>,
     #[cfg_attr(not(feature = "stateright"), allow(dead_code))]
     pub(crate) properties: UserProperties,
@@ -20,23 +23,26 @@ pub(crate) struct UserResults {
 pub(crate) struct GoalResult {
     pub(crate) goal: Goal,
     pub(crate) finding: Finding,
-    /// The delays that were searched with heartbeats.
+    /// The bound on delays up to which the goal is cleared with missed heartbeats.
     pub(crate) heartbeats: Option<u8>,
 }
 
 impl UserResults {
+    /// Returns the results for the user's goals, without the examples of mechanisms.
     pub(crate) fn of_user(&self) -> impl Iterator<Item = &GoalResult> {
         self.results.iter().filter(|it| matches!(it.goal, Goal::User { .. }))
     }
 
-    /// The user's results that say "no run".
+    /// Returns the results for the user's goals that have no run: invariants that hold, and goals
+    /// that are unreachable.
     pub(crate) fn holding(&self) -> impl Iterator<Item = &GoalResult> {
         self.of_user().filter(|it| it.finding.status.has_no_run())
     }
 }
 
 impl Query<'_> {
-    pub(crate) fn own_results(&self) -> UserResults {
+    /// Collects the result of each such goal, over all placements.
+    pub(crate) fn user_results(&self) -> UserResults {
         let mut all = UserResults { properties: self.user_goals.clone(), ..UserResults::default() };
         for task in self
             .tasks
@@ -58,6 +64,8 @@ impl Query<'_> {
         all
     }
 
+    /// Converts the verdict on `goal` to a finding. A run refutes an invariant, but it reaches a
+    /// wanted goal.
     pub(crate) fn user_finding(&self, goal: Goal) -> Finding {
         let (verdict, method) = self.verdict(goal);
         let status = match (
