@@ -1,5 +1,6 @@
-//! The actors as our engine searches them: with a user's properties, and with the fairness that
-//! `cluster_model/subsets/bounded/` defines for a bound on delays.
+//! Presents the actor model to our own search engine as a state space. The space adds two things:
+//! user-defined properties, and fairness under a bound on delays (as
+//! `cluster_model/subsets/bounded/` defines it).
 
 use crate::actor_model::ActorCluster;
 use crate::actor_state::ActorState;
@@ -11,8 +12,9 @@ use dynamo_engine::{Property, Violated};
 
 pub(super) struct ActorSpace<'a> {
     pub(super) actors: &'a ActorCluster,
-    /// These replace the scenario's properties, and are numbered by their places. An `eventually` is
-    /// alone here. It is the goal of the space, and a run ends when it is true.
+    /// The user-defined properties. If there are any, the search checks them instead of the
+    /// scenario's properties, and identifies each by its index here. A liveness property
+    /// (`eventually`) must be the only entry. A run then ends as soon as its condition is true.
     pub(super) own: &'a [UserProperty],
     pub(super) checks_convergence: bool,
 }
@@ -28,7 +30,8 @@ impl ActorSpace<'_> {
         self.actors.bound.as_ref().zip(state.delayed.as_deref())
     }
 
-    /// The truth of the `eventually`, if there is one.
+    /// Whether the condition of the user's liveness property (`eventually`) is true in `state`.
+    /// Returns `None` if the search has no such property.
     fn has_arrived(&self, state: &ActorState) -> Option<bool> {
         let awaited = self.own.first().filter(|own| own.is_liveness)?;
         Some(awaited.is_true(&self.actors.cluster, state))
@@ -40,7 +43,8 @@ impl ActorSpace<'_> {
 }
 
 impl Space for ActorSpace<'_> {
-    /// `None` is the one state beyond the bound.
+    /// `None` is a sink state without actions. Every action that exceeds the bound on delays leads
+    /// to it.
     type State = Option<ActorState>;
     type Action = Move;
 
@@ -72,7 +76,7 @@ impl Space for ActorSpace<'_> {
         let is_found = |own: &UserProperty| {
             !own.is_liveness && own.is_true(&self.actors.cluster, state) == own.is_goal
         };
-        Violated((0..).zip(self.own).map(|(place, own)| u64::from(is_found(own)) << place).sum())
+        Violated((0..).zip(self.own).map(|(index, own)| u64::from(is_found(own)) << index).sum())
     }
 
     fn violated_ahead(

@@ -1,9 +1,9 @@
-//! The searches that Stateright takes part in.
+//! Runs the searches that involve Stateright: its checkers, or its actors.
 //!
 //! | file | job |
 //! |---|---|
 //! | `checker.rs` | runs Stateright's checkers on either encoding, with limits |
-//! | `actor_space.rs` | the actors as a space of our engine |
+//! | `actor_space.rs` | presents the actors to our own engine as a state space |
 //! | `passes.rs` | combines both for one search of the actors |
 
 mod actor_space;

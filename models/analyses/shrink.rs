@@ -107,9 +107,9 @@ pub fn shrink<E>(
     Ok(Some(Smaller { report: *report, left_out }))
 }
 
-/// The parts without which the scenario still asks the same question. It keeps one fault of each
-/// kind, repair, fallbacks, reaping, buffering and deletes. It also keeps a get, because most properties are
-/// about gets.
+/// Returns the parts that may be removed without changing what the scenario is about. These are
+/// never removed: one fault of each kind, repair, fallbacks, reaping, buffering and deletes. The
+/// first get also stays, because most properties are about gets.
 fn removable(scenario: &Scenario) -> Vec<Part> {
     let (mut parts, mut faults, mut has_get) = (scenario.parts(), Vec::new(), false);
     parts.retain(|part| match *part {
@@ -121,7 +121,8 @@ fn removable(scenario: &Scenario) -> Vec<Part> {
         Part::Step(client, step) => {
             let steps = &scenario.clients[usize::from(client)][usize::from(step)..];
             let is_first_get = steps[0].op == Op::Get && !std::mem::replace(&mut has_get, true);
-            // A delete removes only what its client has read.
+            // Keep a delete and all earlier steps of its client, because a delete removes only the
+            // values that its client has read before.
             !is_first_get && steps.iter().all(|later| later.op != Op::Delete)
         }
         Part::Feature(feature) => matches!(feature, Feature::AnyContact | Feature::Linearizable),

@@ -1,4 +1,6 @@
-//! Lists the *endings* of an application: the ways in which its clients can end on the ideal store.
+//! Lists the *endings* of an application on the ideal store, a store without nodes
+//! (`ideal_store/`). An ending is one way in which a run can end: the requests of all clients, with
+//! their answers.
 
 use super::logs::{Answer, Logs};
 use super::points::Points;
@@ -8,15 +10,18 @@ use crate::scenario::{MAX_CLIENTS, MAX_STEPS};
 use crate::search::Stopped;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A short search tries this many replies, which takes under a second.
+/// The budget of a short search on the ideal store, as a number of replies to try. This many
+/// replies take less than a second.
 pub(super) const FEW_REPLIES: usize = 200_000;
-/// A search asks whether it should stop after this many replies.
+/// A search checks the user's limits once in this many replies.
 const REPLIES_A_LOOK: usize = 8_192;
 
-/// Returns the limit that has come, if any. Its argument is the number of replies so far.
+/// A callback that a search calls from time to time, with the number of replies tried so far. It
+/// returns the limit that was reached, if any, and the search then stops.
 pub(super) type Watch<'a> = &'a mut dyn FnMut(usize) -> Option<Stopped>;
 
-/// The runs of one search, and the most replies that it may try.
+/// The parameters of one search on the ideal store: what a get may return (`rule`), which runs are
+/// searched (`bounds`), and the maximum number of replies to try.
 #[derive(Clone, Copy)]
 pub(super) struct Scope {
     pub(super) rule: Rule,
@@ -24,7 +29,8 @@ pub(super) struct Scope {
     pub(super) replies: usize,
 }
 
-/// One ending, and the goals that it meets.
+/// The end of one run: the final state of each client (`points`), and the goals that the run meets.
+/// A goal is the index of a condition that the run violates (`always`) or satisfies (`sometimes`).
 pub(super) struct Ending {
     pub(super) points: Vec<Point>,
     pub(super) goals: Vec<usize>,
@@ -32,12 +38,12 @@ pub(super) struct Ending {
     pub(super) is_complete: bool,
 }
 
-/// Finds the endings of one scope, one after the other.
+/// A search on the ideal store that returns the endings of its runs one by one.
 pub(super) struct Endings {
     pub(super) search: IdealSearch,
     scope: Scope,
     next_look: usize,
-    /// Whether the search has given up, because the scope is too wide.
+    /// Whether the search has given up, because `scope` allows too many runs or endless ones.
     pub(super) is_too_large: bool,
     /// The user's limit that has stopped the search.
     pub(super) stopped: Option<Stopped>,
@@ -49,7 +55,8 @@ impl Endings {
         Endings { search, scope, next_look: REPLIES_A_LOOK, is_too_large: false, stopped: None }
     }
 
-    /// Returns `None` if the search is complete, has given up, or was stopped.
+    /// Returns the next ending. Returns `None` if the search is complete, has given up, or was
+    /// stopped.
     pub(super) fn next(
         &mut self,
         points: &mut Points<'_>,
@@ -63,7 +70,8 @@ impl Endings {
                 self.next_look = self.search.replies + REPLIES_A_LOOK;
                 self.stopped = watch(self.search.replies);
             }
-            // A client that is cut while failures are free probably retries for ever.
+            // If failures are unbounded and a client had to be cut off, the client probably retries
+            // for ever. Give up then, so that the caller can bound the failures.
             let is_endless = self.search.is_cut && self.scope.bounds.failures.is_none();
             self.is_too_large = is_endless
                 || self.search.has_overflowed
@@ -81,28 +89,34 @@ impl Endings {
     }
 }
 
-/// The most endings of one goal, and the most successes, that a listing keeps. Each needs a check.
+/// The maximum number of endings that a listing keeps for one goal, including `SUCCESS`. Each kept
+/// ending later needs a check of the cluster.
 const MAX_KEPT: usize = 50_000;
 
 #[derive(Default)]
 pub(super) struct Listing {
     /// For each goal, the endings that meet it.
     pub(super) meeting: BTreeMap<usize, BTreeSet<Logs>>,
-    /// The goals that have more endings than `meeting` keeps.
+    /// The goals that have more than `MAX_KEPT` endings, so that their sets in `meeting` are
+    /// incomplete.
     pub(super) overfull: BTreeSet<usize>,
-    /// Whether a client had more to send than the bound allows.
+    /// Whether some client was cut off, because it wanted to send more requests than the bound
+    /// allows.
     pub(super) is_cut: bool,
-    /// Whether the bound has kept a request from failing.
+    /// Whether some runs were left out, because they have more failed requests than the bound
+    /// allows.
     pub(super) lacks_failures: bool,
     /// The user's limit that has ended the listing early.
     pub(super) stopped: Option<Stopped>,
     pub(super) replies: usize,
 }
 
-/// The goal of an ending in which all clients return, and no request fails.
+/// A special goal number for the endings in which all clients finish and no request fails. A run
+/// with such an ending shows that a "holds" is not vacuous.
 pub(super) const SUCCESS: usize = usize::MAX;
 
-/// Lists the endings for all goals but those in `skipped`. Returns `None` if `scope` is too wide.
+/// Searches the ideal store, and lists the endings that meet each goal, except for the goals in
+/// `skipped`. Returns `None` if `scope` allows too many runs to list.
 pub(super) fn list(
     points: &mut Points<'_>,
     scope: Scope,
@@ -131,8 +145,8 @@ pub(super) fn list(
     Ok(Some(Listing { is_cut, lacks_failures, replies, stopped: endings.stopped, ..listing }))
 }
 
-/// Returns the members of `goals` that some ending in `scope` may meet. If the search is incomplete, that
-/// is all of them.
+/// Returns those of `goals` that some ending in `scope` meets. If the search is incomplete, no goal
+/// can be ruled out, so the function returns all of `goals`.
 pub(super) fn possible(
     points: &mut Points<'_>,
     scope: Scope,
@@ -149,7 +163,8 @@ pub(super) fn possible(
     Ok(if is_complete { met } else { goals.clone() })
 }
 
-/// Replaces two endings that differ only in the kind of one failure by one ending. Each needs a search.
+/// Merges two endings into one if they differ only in how one request fails: "not applied" or
+/// "maybe applied". This saves time, because each ending needs its own search of the cluster.
 fn merge_kinds_of_failure(endings: &mut BTreeSet<Logs>) {
     for client in 0..MAX_CLIENTS {
         for step in 0..MAX_STEPS {

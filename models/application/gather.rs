@@ -1,11 +1,15 @@
-//! Runs the searches of an application, from the cheapest to the dearest.
+//! Runs the searches that check an application, from the cheapest to the most expensive. A *goal*
+//! is a run to look for, such as one that violates a condition. An *ending* is the clients'
+//! requests and answers in one run. The *ideal store* is a store without nodes (`ideal_store/`).
 //!
-//! 1. Runs of the ideal store that meet a goal are repeated on the shipped nodes (`reenact.rs`).
-//! 2. All endings that could meet the other goals are listed. If a theorem says that the cluster is an ideal
-//!    store, these are the endings of that store, and a correct application has none. Otherwise a get may
-//!    return any put.
-//! 3. The checker decides each listed ending (`search.rs`).
-//! 4. The theorem is about a model. So it counts only after a check of the shipped code on one key.
+//! 1. Find runs of the ideal store that meet a goal, and repeat them on the real protocol code
+//!    (`reenact.rs`).
+//! 2. List all endings that could meet the remaining goals. If the theorems show that the cluster
+//!    behaves like the ideal store, list only the endings of that store. A correct application
+//!    then has none. Otherwise, assume that a get may return any put.
+//! 3. Let the model checker decide whether each listed ending can happen (`search.rs`).
+//! 4. If step 2 relied on the theorems, check the real protocol code on one key. The theorems
+//!    alone are not enough, because they are about an abstract model.
 
 use super::ApplicationError;
 use super::endings::{Endings, FEW_REPLIES, Listing, SUCCESS, Scope, list, possible};
@@ -20,45 +24,57 @@ use crate::scenario::internal::{Down, is_calm};
 use crate::scenario::{FaultCounts, Faults, MAX_STEPS, Property, Scenario, Versioning};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most requests of one client on the ideal store. A client with more probably waits in a loop.
+/// The maximum number of requests of one client on the ideal store. A client that sends more is
+/// probably polling in a loop.
 const MAX_REQUESTS: usize = 100;
-/// The most replies for a "holds" on the ideal store. That takes about a minute and a few gigabytes.
+/// The budget of the long search that must show that a condition holds on the ideal store, as a
+/// number of replies to try. This many replies take about a minute and a few gigabytes.
 const MANY_REPLIES: usize = 40_000_000;
-/// The most endings of one goal that one search tries to repeat on the nodes.
+/// For each goal, one search tries to repeat at most this many runs of the ideal store on the real
+/// protocol code.
 const MAX_REENACTMENTS: usize = 8;
-/// The most failed requests in a run that is repeated on the nodes. The checker takes the other runs.
+/// The maximum number of failed requests in a run that `reenact.rs` tries to repeat on the real
+/// protocol code. Runs with more failures are left to the model checker.
 const MAX_REENACTED_FAILURES: usize = 2;
 
-/// These scripts test `regular` with a put that replaces another, and with two concurrent puts. Their check
-/// is quick only without faults, and with at most `MAX_OWNERS_FOR_TWO_PUTS` owners.
+/// Client scripts for `check_one_key`. They test `regular` with a put that replaces another, and
+/// with two concurrent puts. Their check is quick only without faults, and only if N is at most
+/// `MAX_OWNERS_FOR_TWO_PUTS`.
 const TWO_PUTS: &str =
     "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k', 'put k', 'get k']";
 const MAX_OWNERS_FOR_TWO_PUTS: usize = 3;
-/// These scripts test `regular` under the user's faults.
+/// Client scripts for `check_one_key` that are small enough to test `regular` under the user's
+/// faults.
 const ONE_PUT: &str = "[[client]]\nsteps = ['put k']\n[[client]]\nsteps = ['get k']";
-/// The most states of a check on one key. If the core is broken, the abstraction may not apply, and a search
-/// of all runs would not end.
+/// The state limit of each check in `check_one_key`. If the protocol code has a bug, the checker
+/// may be unable to use its abstraction, and a search of all runs without a limit would not end.
 const MAX_STATES_ON_ONE_KEY: u64 = 5_000_000;
 
-/// Why the endings that a listing leaves out cannot happen.
+/// The reason why a listing may be trusted: why the endings that it leaves out cannot happen.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Basis {
-    /// In any cluster, a get returns only values that were put.
+    /// The listing assumes only that a get returns values that were put, which is true of any
+    /// cluster.
     AnyStore,
-    /// The cluster is an ideal store, by the theorems and by the check on one key.
+    /// The listing assumes that the cluster behaves like the ideal store. The theorems show that,
+    /// and the check of the protocol code on one key (`check_one_key`) agrees.
     IdealStore,
-    /// The theorems apply, but a limit has stopped the check on one key.
+    /// As for `IdealStore`, but the check of the protocol code on one key hit a limit. So the
+    /// assumption is not confirmed.
     Unchecked,
 }
 
-/// The listed endings, and what limits the list.
+/// The result of the searches: the listed endings, with the bounds and the assumption (`basis`)
+/// under which the list was made.
 pub(super) struct Gathered {
     pub(super) listing: Listing,
     pub(super) bounds: Bounds,
     pub(super) basis: Basis,
-    /// The goals that no answers at all can meet.
+    /// The goals that no store could make the clients meet, whatever it answers. A "holds" for such
+    /// a condition is vacuous.
     pub(super) impossible: BTreeSet<usize>,
-    /// In a scenario without faults, the goals that a failed request could meet.
+    /// The goals that could be met if a request failed. This is filled only for a scenario without
+    /// faults, in which no request fails, so that the report can warn of this gap.
     pub(super) after_a_failure: BTreeSet<usize>,
 }
 
@@ -66,12 +82,14 @@ pub(super) struct Gatherer<'a, 's> {
     pub(super) setting: &'a Setting,
     pub(super) points: Points<'a>,
     pub(super) searches: &'a mut Searches<'s>,
-    /// The number of conditions, which is also the goal of a panic.
+    /// The number of the user's conditions. Their goals are numbered from 0, and this next number
+    /// is the goal "the user's code panics".
     pub(super) conditions: usize,
     pub(super) max_failures: Option<usize>,
 }
 
-/// Whether the theorems `regular` and `exact_siblings` apply to the cluster and its faults.
+/// Whether the cluster, under its faults, is proved to behave like the ideal store. That is so if
+/// the theorems `regular` and `exact_siblings` apply.
 pub(super) fn is_ideal(scenario: &Scenario) -> bool {
     scenario.setup.is_empty() && theorems_for(scenario, Property::Regular).is_some()
 }
@@ -94,14 +112,16 @@ impl Gatherer<'_, '_> {
         Ok(Gathered { listing, bounds, basis, impossible, after_a_failure })
     }
 
-    /// Returns `None` if the shipped code is not an ideal store, although the theorems apply.
+    /// Lists and decides the endings, assuming that the cluster behaves like the ideal store.
+    /// Returns `None` if a check of the real protocol code refutes this assumption.
     fn on_ideal_store(&mut self) -> Result<Option<Gathered>, ApplicationError> {
         let has_no_fault = is_calm(&self.setting.scenario.faults);
         let mut widest = self.widest(MAX_REQUESTS);
         if has_no_fault {
             widest.failures = Some(0);
         }
-        // If each condition has its run, only a panic is left to find.
+        // If a run was already found for every condition, only a panic is left to look for, and a
+        // short search is enough.
         let replies = if self.open_goals().is_empty() { FEW_REPLIES } else { MANY_REPLIES };
         let (mut listing, bounds) = self.list_within(Rule::Exact, widest, replies)?;
         if !has_no_fault && listing.meeting.keys().any(|goal| *goal != SUCCESS) {
@@ -128,7 +148,8 @@ impl Gatherer<'_, '_> {
         }
         let mut after_a_failure = BTreeSet::new();
         if has_no_fault {
-            // The check on one key has shown that no request fails, so the bound has left nothing out.
+            // Without faults no request fails, as `check_one_key` confirms. So the bound of zero
+            // failures has left out no real run.
             listing.lacks_failures = false;
             after_a_failure = self.possible(Rule::Exact, &open)?;
         }
@@ -136,12 +157,15 @@ impl Gatherer<'_, '_> {
         Ok(Some(Gathered { listing, bounds, basis, impossible, after_a_failure }))
     }
 
-    /// The listing for any store has the cleared endings again, and must not count them twice.
+    /// Discards the record of which endings were ruled out, and keeps the runs that were found. The
+    /// caller next lists the endings for an arbitrary store. That list contains the same endings
+    /// again, and they must not be counted twice.
     fn forget_cleared_endings(&mut self) {
         self.searches.evidence.retain(|_, evidence| evidence.run.is_some());
     }
 
-    /// The conditions that have no run. Without a condition, the only goal is a panic.
+    /// Returns the goals of the conditions for which no run has been found yet. If the application
+    /// has no conditions, the only goal is a panic, which then has the number 0.
     fn open_goals(&self) -> BTreeSet<usize> {
         &BTreeSet::from_iter(0..self.conditions.max(1)) - &self.searches.found()
     }
@@ -157,9 +181,12 @@ impl Gatherer<'_, '_> {
         }
     }
 
-    /// Tries to repeat some runs of the ideal store on the nodes, for each goal and for a success.
+    /// Searches the ideal store for runs with at most `failures` failed requests, and tries to
+    /// repeat some of them on the real protocol code. It looks for one real run for each goal, and
+    /// for one in which all clients succeed.
     fn reenact_endings(&mut self, failures: usize) -> Result<(), ApplicationError> {
-        // Under last-writer-wins, the first endings usually fit too: they have no siblings.
+        // `Rule::Exact` models a store with siblings, but is used for last-writer-wins too. The
+        // first endings that the search finds usually have no siblings, so they fit both.
         let bounds =
             Bounds { requests: MAX_REQUESTS, failures: Some(failures), has_instant_gets: true };
         let scope = Scope { rule: Rule::Exact, bounds, replies: FEW_REPLIES };
@@ -188,8 +215,9 @@ impl Gatherer<'_, '_> {
         Ok(())
     }
 
-    /// Lists all endings if it can. Otherwise each fault may fail one request, and the clients are cut until
-    /// the list fits.
+    /// Lists all endings within `bounds`, and tightens the bounds while there are too many. It
+    /// first allows only one failed request for each fault of the scenario. It then lowers the
+    /// number of requests per client until the list fits. Returns the list and the final bounds.
     fn list_within(
         &mut self,
         rule: Rule,
@@ -211,7 +239,8 @@ impl Gatherer<'_, '_> {
                 let most = budgets.min(faults.total.unwrap_or(u8::MAX));
                 bounds.failures = Some(usize::from(most) + usize::from(has_down));
             } else {
-                // No verdict can hold any more, so a short search is enough. Without requests, it always fits.
+                // Once requests are cut off, the verdict cannot be "holds", so a short search is
+                // enough. The loop ends, because a listing with zero requests always fits.
                 (bounds.requests, replies) = (MAX_STEPS.min(bounds.requests - 1), FEW_REPLIES);
             }
         }
@@ -224,7 +253,8 @@ impl Gatherer<'_, '_> {
         self.searches.decide(&mut queries(self.setting, &meeting, self.searches.deadline)?)
     }
 
-    /// Returns the members of `goals` that some ending under `rule` may meet, with any failures.
+    /// Returns those of `goals` that may be met if gets follow `rule`, and any request may fail (up
+    /// to the user's `max_failures`).
     fn possible(
         &mut self,
         rule: Rule,
@@ -234,8 +264,8 @@ impl Gatherer<'_, '_> {
         possible(&mut self.points, scope, goals, &mut |replies| self.searches.watch(replies))
     }
 
-    /// Checks on one key that the shipped code has the properties of the ideal store. Returns the first
-    /// verdict that is not "holds".
+    /// Checks, with small scripts on one key, that the real protocol code has the properties of the
+    /// ideal store. Returns the first verdict that is not "holds", or "holds" if there is none.
     fn check_one_key(&mut self) -> Result<Status, ApplicationError> {
         let mut scenarios = vec![self.setting.with_scripts(ONE_PUT)?];
         if usize::from(self.setting.scenario.cluster.n) <= MAX_OWNERS_FOR_TWO_PUTS {

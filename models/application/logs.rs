@@ -10,10 +10,12 @@ pub(super) type Place = (usize, usize);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Answer {
-    /// `None` if the kind of failure makes no difference.
+    /// The request failed in this way. `None` stands for any kind of failure, where the kind makes
+    /// no difference.
     Failed(Option<Failed>),
     Stored,
-    /// A get returns the values of these puts. A client cannot see a tombstone beside them, but a line can.
+    /// A get returned the values of `puts`. `has_tombstone` says that a tombstone was a sibling of
+    /// these values. The client cannot see that, but a line of `[outcomes]` must state it.
     Read {
         puts: Vec<Place>,
         has_tombstone: bool,
@@ -47,7 +49,8 @@ impl Logs {
             .any(|(_, request, answer)| !request.is_write() && matches!(answer, Answer::Failed(_)))
     }
 
-    /// Whether this ending needs a refused write, and no get returns such a write.
+    /// Whether some write is refused ("not applied") in these logs, and no get returns a refused
+    /// write. Only a store that really refuses a write can give these answers.
     pub(super) fn needs_true_refusal(&self) -> bool {
         let (mut refused, mut returned) = (BTreeSet::new(), BTreeSet::new());
         for (place, _, answer) in self.entries() {
@@ -60,8 +63,9 @@ impl Logs {
         !refused.is_empty() && refused.is_disjoint(&returned)
     }
 
-    /// Whether a write fails, and a get of its key that may come later misses it. Only then can it matter
-    /// that the write reaches its node after the client has given up.
+    /// Whether a write fails as "maybe applied", and a get of its key that may come later does not
+    /// see it. Only such logs can depend on a *late put*: a write that reaches its node after the
+    /// client has given up.
     pub(super) fn may_need_late_put(&self) -> bool {
         for (place @ (writer, step), write, answer) in self.entries() {
             let is_in_doubt =
@@ -84,7 +88,8 @@ impl Logs {
         false
     }
 
-    /// Whether a scenario can have these clients, so that a check can search for this ending.
+    /// Whether the numbers of clients and requests are within the limits of a scenario. Only then
+    /// can the model checker search for a run with these logs.
     pub(super) fn fits_a_scenario(&self) -> bool {
         self.0.len() <= MAX_CLIENTS && self.0.iter().all(|log| log.len() <= MAX_STEPS)
     }

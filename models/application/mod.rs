@@ -1,4 +1,5 @@
-//! Checks your own code against a [`Store`], in every order and under faults. `docs/applications.md` is the manual.
+//! Checks your own code, written against a [`Store`], in every order of events and under faults.
+//! `docs/applications.md` is the manual.
 //!
 //! ```
 //! use dynamo_models::application::{Application, Failed, Store};
@@ -21,8 +22,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Nodes never look into a value (`tests/own_code/values.rs` tests that). So each run of an application
-//! is a run of fixed scripts, in which `v1`, `v2` and so on stand for its values.
+//! Nodes never inspect a value (`tests/own_code/values.rs` tests that). So each run of an
+//! application is also a run of a scenario with fixed client scripts, in which `v1`, `v2` and so on
+//! stand for the application's values. The requests and answers of one run are its *ending*.
 //!
 //! | file | job |
 //! |---|---|
@@ -33,7 +35,7 @@
 //! | `scripts.rs` | turns one ending into a scenario and a line of `[outcomes]`, and a run back into replies |
 //! | `reenact.rs` | repeats a run of the ideal store on the shipped nodes |
 //! | `requests.rs` | describes a run by its requests |
-//! | `search.rs` | asks `Check` which of the endings that matter are real |
+//! | `search.rs` | asks `Check` which of the listed endings can really happen in the cluster |
 //! | `gather.rs` | chooses the searches and their bounds |
 //! | `verdicts.rs` | derives the verdicts |
 
@@ -71,10 +73,10 @@ pub struct Application<'a, T> {
     plan: Plan<'a>,
 }
 
-/// All of an application that does not depend on the type of its results.
+/// The parts of an `Application` that do not depend on the result type `T`.
 struct Plan<'a> {
     setting: Setting,
-    /// The name of each condition, and whether one run that meets it is enough.
+    /// For each condition, its name and its kind: true for `sometimes`, false for `always`.
     conditions: Vec<(&'static str, bool)>,
     max_failures: Option<usize>,
     limits: Limits,
@@ -94,17 +96,20 @@ pub enum ApplicationError {
     /// The code did two different things after the same answers.
     #[error("{0}: pass clocks, random numbers and other state into the code as arguments")]
     NotDeterministic(String),
-    /// The clients or the conditions are beyond what the checker takes.
+    /// The checker cannot handle these clients or conditions, for example because there are too
+    /// many clients.
     #[error("{0}")]
     Unsupported(String),
 }
 
 impl<'a, T: Debug + PartialEq> Application<'a, T> {
-    /// An application without clients. `cluster` is the text of a scenario with `[cluster]`, and perhaps
-    /// with `[faults]`, `[membership]` and `[search]`. It needs no `format`.
+    /// Creates an application without clients. `cluster` is the text of a scenario with
+    /// `[cluster]`, and optionally `[faults]`, `[membership]` and `[search]`. The key `format` may
+    /// be omitted.
     ///
     /// # Errors
-    /// If the text is not such a scenario, or has clients or questions of its own.
+    /// Fails if the text is not a valid scenario, or if it has its own clients, properties or
+    /// outcomes.
     pub fn on(cluster: &str) -> Result<Self, ApplicationError> {
         let plan = Plan {
             setting: Setting::parse(cluster)?,
@@ -117,10 +122,11 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
         Ok(Application { closures: Closures { clients, conditions, results }, plan })
     }
 
-    /// Adds a client that races with the one before it.
+    /// Adds a client that runs concurrently with the client that was added before it.
     ///
-    /// Unless the cluster is known to be regular (`docs/applications.md`), there can be four clients, and a
-    /// "holds" covers up to eight requests of each.
+    /// There can be at most four clients, and a "holds" covers at most eight requests of each.
+    /// These limits do not apply if the cluster is proved to satisfy `regular`
+    /// (`docs/applications.md`).
     pub fn client(mut self, code: impl Fn(&mut dyn Store) -> T + 'a) -> Self {
         let stages = &mut self.plan.setting.stages;
         stages.push(stages.last().copied().unwrap_or(0));
@@ -151,14 +157,16 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
         self
     }
 
-    /// Checks only the runs with at most this many failed requests in all. A client that retries for ever
-    /// needs such a bound. Without it, the check chooses one, and is then at best inconclusive.
+    /// Checks only the runs in which at most `failures` requests fail, over all clients. A client
+    /// that retries for ever needs such a bound. If you set none for such a client, the check
+    /// chooses a bound itself. It can then refute a condition, but cannot report that it holds.
     pub fn max_failures(mut self, failures: usize) -> Self {
         self.plan.max_failures = Some(failures);
         self
     }
 
-    /// Limits the time and the memory of the whole check, and the states of each question in it.
+    /// Sets the limits. Those on time and memory apply to the whole check. The limit on states
+    /// applies separately to each scenario that the check searches.
     pub fn limits(mut self, limits: Limits) -> Self {
         self.plan.limits = limits;
         self
@@ -170,8 +178,8 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
         self
     }
 
-    /// Runs the check. The report has a finding for each condition, and one named [`NO_PANIC`] if some
-    /// answers make the code panic.
+    /// Runs the check. The report has a finding for each condition. It also has a finding named
+    /// [`NO_PANIC`] if some answers of the store could make your code panic.
     ///
     /// # Errors
     /// See [`ApplicationError`]. A refuted condition is not an error.
@@ -190,7 +198,8 @@ pub mod internal {
     use crate::ideal_store::{Bounds, Rule};
     use std::collections::BTreeSet;
 
-    /// Returns the indexes of the conditions whose goal some run of the ideal store meets. No node takes part.
+    /// Returns the indexes of the conditions that some run of the ideal store violates (`always`)
+    /// or satisfies (`sometimes`). This runs no protocol code.
     pub fn met_on_ideal_store<T: Debug + PartialEq>(
         application: &Application<'_, T>,
     ) -> Result<BTreeSet<usize>, ApplicationError> {

@@ -1,6 +1,8 @@
-//! Presents the user's functions to the ideal store. A *point* is one client after some answers.
+//! Presents the user's client functions to the search of the ideal store (`ideal_store/`). A
+//! *point* identifies the state of one client, by the answers that it has received so far.
 //!
-//! The points of a client form a tree, and the user's code runs once for each.
+//! The points of a client form a tree, with one edge for each answer. The user's code runs only
+//! when a point is first reached.
 
 use super::logs::{Answer, Logs};
 use super::program::{Next, Program, Replies, Request, ResultId};
@@ -16,7 +18,8 @@ struct TreeNode {
     client: usize,
     /// The number of requests before this point.
     step: usize,
-    /// The point before this one, and the answer to its request.
+    /// The previous point, and the answer that led from there to this point: in full, and as the
+    /// client saw it. `None` before the client's first request.
     parent: Option<(Point, Answer, Seen)>,
     next: Next<ResultId>,
     /// The next request, if there is one.
@@ -25,16 +28,18 @@ struct TreeNode {
 
 pub(super) struct Points<'a> {
     program: &'a dyn Program,
-    /// For each client, a number. It starts when all clients with a lower one have ended.
+    /// For each client, its stage. A client starts when all clients of lower stages have finished.
     stages: &'a [usize],
-    /// Whether a line of `[outcomes]` can tell that a tombstone stands beside a value.
+    /// Whether the cluster keeps siblings, which is false for last-writer-wins. Only then can a get
+    /// find a tombstone beside a value.
     has_siblings: bool,
-    /// The first entries are the clients before their first requests.
+    /// The tree nodes of all clients, indexed by `Point`. Entry `i` is the root of client `i`.
     nodes: Vec<TreeNode>,
-    /// The point after an answer, by the fingerprint of the point before and of that answer.
+    /// The edges of the trees. It maps the fingerprint of a point and an answer to the next point.
     children: HashMap<u128, Point>,
     keys: HashMap<String, usize>,
-    /// The first error of the user's code. The search goes on without that run, so its caller must look here.
+    /// The first error from running the user's code, such as non-determinism. The search only skips
+    /// that run and continues, so its caller must check this field.
     pub(super) error: Option<ApplicationError>,
 }
 
@@ -91,7 +96,7 @@ impl<'a> Points<'a> {
         }
     }
 
-    /// Returns the requests before `point` with their answers, the first one first.
+    /// Returns the requests that the client sent before `point`, with their answers, oldest first.
     fn history(&self, mut point: Point) -> impl Iterator<Item = (&Request, &Answer, &Seen)> {
         let mut history = Vec::new();
         while let Some((before, answer, seen)) = &self.nodes[point].parent {
@@ -107,11 +112,13 @@ impl<'a> Points<'a> {
             let entries = self.history(*point);
             Vec::from_iter(entries.map(|(request, answer, _)| (request.clone(), answer.clone())))
         };
-        // The clients after one that is cut have not started.
+        // Omit empty logs. They belong to clients that never started, because an earlier client was
+        // cut off at the bound on requests.
         Logs(points.iter().map(log).filter(|log| !log.is_empty()).collect())
     }
 
-    /// Returns the goals that the ending at `points` meets.
+    /// Evaluates the user's conditions on a run that ends with the clients at `points`. Returns the
+    /// goals that the run meets, as in `Judged::goals`.
     pub(super) fn goals(&self, points: &[Point]) -> Vec<usize> {
         let last = Vec::from_iter(points.iter().map(|point| &self.nodes[*point].next));
         self.program.judge(&last, false).goals
@@ -122,12 +129,13 @@ impl<'a> Points<'a> {
         points.iter().flat_map(|point| self.history(*point)).any(|(.., seen)| seen.is_err())
     }
 
-    /// The most requests that a client has sent at any point so far.
+    /// Returns the largest number of requests that one client has sent in any run so far.
     pub(super) fn longest(&self) -> usize {
         self.nodes.iter().map(|node| node.step).max().unwrap_or(0)
     }
 
-    /// Returns `reply` as a line of `[outcomes]` names it, and the values that the client gets.
+    /// Converts the ideal store's `reply` to the request at `point` into two forms: the `Answer`
+    /// for the logs, which identifies the puts, and the result that the user's code receives.
     fn answer(&self, point: Point, reply: &Reply) -> (Answer, Result<Vec<&String>, Failed>) {
         let senders = match reply {
             Reply::Stored => return (Answer::Stored, Ok(Vec::new())),

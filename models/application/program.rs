@@ -1,7 +1,7 @@
 //! Runs the user's code on given replies.
 //!
-//! A closure cannot be paused or copied. So it starts again each time, gets the replies so far, and is
-//! unwound at its first new request.
+//! A closure cannot be paused or copied. So a client's closure runs from its start each time, and
+//! gets the recorded replies. At its first request without a reply, it is stopped by unwinding.
 
 use super::{ApplicationError, Failed, Store};
 use std::cell::{Cell, RefCell};
@@ -16,10 +16,11 @@ pub(super) enum Request {
     Delete(String),
 }
 
-/// One client's requests so far, each with the siblings of a get, or with the failure.
+/// One client's requests so far, each with its result: the values that a get has returned (none for
+/// a write), or the failure.
 pub(super) type Replies = Vec<(Request, Result<Vec<String>, Failed>)>;
 
-/// What a client does after its replies.
+/// What a client does next, after it has received a given list of replies.
 #[derive(PartialEq)]
 pub(super) enum Next<T> {
     Sends(Request),
@@ -27,25 +28,28 @@ pub(super) enum Next<T> {
     Panics(String),
 }
 
-/// The number of a result that a client has returned.
+/// Identifies a value that a client has returned. It is an index into `Closures::results`.
 pub(super) type ResultId = usize;
 
-/// What the conditions say about one ending.
+/// The result of evaluating the user's conditions at the end of one run.
 #[derive(Default)]
 pub(super) struct Judged {
-    /// The indexes of the conditions whose goal it meets. The index after the last stands for a panic.
+    /// The goals that the run meets: the indexes of the `always` conditions that it violates, and
+    /// of the `sometimes` conditions that it satisfies. The index after the last condition means
+    /// that the user's code has panicked.
     pub(super) goals: Vec<usize>,
-    /// A clause on the results, or on the panic.
+    /// A clause for the report that describes the clients' results, or the panic.
     pub(super) words: String,
 }
 
-/// The user's code, without the type of its results.
+/// The user's clients and conditions, behind a trait that hides the type of the clients' results.
 pub(super) trait Program {
     /// Runs `client` on `replies`, and keeps its result if it returns.
     fn next(&self, client: usize, replies: &Replies) -> Result<Next<ResultId>, ApplicationError>;
 
-    /// Asks the conditions about an ending in which the clients do `last`. An ending in which a client has
-    /// more to send meets no goal, unless another client panics. Only with `describes` does it get words.
+    /// Evaluates the conditions at the end of a run. `last` has each client's last action. If a
+    /// client still has a request to send, the run meets no goal, unless another client has
+    /// panicked. The clients' results are described in `Judged::words` only if `describes` is true.
     fn judge(&self, last: &[&Next<ResultId>], describes: bool) -> Judged;
 }
 
@@ -54,9 +58,11 @@ type Condition<'a, T> = Box<dyn Fn(&[T]) -> bool + 'a>;
 
 pub(super) struct Closures<'a, T> {
     pub(super) clients: Vec<Client<'a, T>>,
-    /// Each condition, and the value that makes a run worth showing: false for an `always`.
+    /// Each condition, with the result that the check searches for: false for `always` (a
+    /// counterexample), and true for `sometimes` (an example).
     pub(super) conditions: Vec<(Condition<'a, T>, bool)>,
-    /// The results by their ids. A result cannot be cloned, so it leaves this list while a condition reads it.
+    /// The values that clients have returned, indexed by `ResultId`. `T` need not be `Clone`, so
+    /// `judge` takes the values out while the conditions read them, and then puts them back.
     pub(super) results: RefCell<Vec<Option<T>>>,
 }
 
@@ -79,7 +85,8 @@ impl<T: Debug + PartialEq> Closures<'_, T> {
 impl<T: Debug + PartialEq> Program for Closures<'_, T> {
     fn next(&self, client: usize, replies: &Replies) -> Result<Next<ResultId>, ApplicationError> {
         let first = self.replay(client, replies)?;
-        // The next replay repeats a request anyway, but nothing would repeat the client's end.
+        // If the client has returned or panicked, run it again to test that it is deterministic. A
+        // request needs no such test here, because the next replay repeats and compares it.
         if !matches!(first, Next::Sends(_)) {
             let second = self.replay(client, replies)?;
             if first != second && !matches!((&first, &second), (Next::Panics(_), Next::Panics(_))) {
@@ -150,8 +157,9 @@ struct Replay<'a> {
 
 impl Replay<'_> {
     fn ask(&mut self, request: Request) -> Result<Vec<String>, Failed> {
-        // A guard may use the store while it is dropped, and a second unwinding would abort the process.
-        // A failure could make the guard retry for ever, or panic.
+        // A `Drop` in the user's code may use the store while the client is being unwound.
+        // Unwinding again would abort the process, and an error could make the `Drop` panic or
+        // retry for ever. So let the request succeed with no values.
         if std::thread::panicking() {
             return Ok(Vec::new());
         }
@@ -185,8 +193,8 @@ thread_local! {
     static PANIC_LOCATION: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-/// Runs `code`, and returns its panic as in `at main.rs:7:5: no sibling`. The panic is not printed, because
-/// most of the tried answers never happen.
+/// Runs `code`, and turns a panic into an error text such as `at main.rs:7:5: no sibling`. The
+/// panic is not printed, because the search tries many answers that the cluster can never give.
 fn quietly<T>(code: impl FnOnce() -> T) -> Result<T, String> {
     install_hook();
     let was_quiet = IS_QUIET.replace(true);
@@ -199,7 +207,8 @@ fn quietly<T>(code: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// All other panics go to the hook that the program had before.
+/// Installs, once per process, a panic hook that records the location of a panic inside `quietly`
+/// and prints nothing. The hook passes all other panics to the previous hook.
 fn install_hook() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

@@ -1,8 +1,10 @@
-//! Repeats a run of the ideal store on the shipped nodes.
+//! Repeats a run of the ideal store (`ideal_store/`) in the cluster model, which runs the real
+//! protocol code.
 //!
-//! The requests come in the order of the ideal run. For each, the search tries which owner coordinates it,
-//! which other owners its messages reach, and for a failure which fault causes it. The other messages stay in
-//! flight. Each action is one that the cluster model offers, so the result is a real run.
+//! The requests are sent in the order of the ideal run. For each request, a backtracking search
+//! chooses the coordinator, the other owners that its messages reach, and, if the request must
+//! fail, the fault that causes this. All other messages stay in flight. The search takes only
+//! actions that the cluster model allows, so the result is a real run.
 //!
 //! The search is incomplete. If it finds no run, `search.rs` asks the checker.
 
@@ -15,9 +17,11 @@ use dynamo_protocol::ids::{Key, NodeId, RequestId};
 use dynamo_protocol::message;
 use std::collections::BTreeMap;
 
-/// The most ways that the search tries for all requests together. A way takes about 0.1 ms.
+/// The maximum number of attempts (`Way`s) that the search tries, over all requests. One attempt
+/// takes about 0.1 ms.
 const MAX_TRIES: usize = 2_000;
-/// The most actions in one part of a request. A variant of the protocol could send messages for ever.
+/// The maximum number of actions in one call of `take_all`. The limit is needed because a modified
+/// protocol could send messages for ever.
 const MAX_ACTIONS: usize = 100;
 
 /// Returns a run of the cluster in which the clients get the replies of `logs`. `order` has the clients in
@@ -32,7 +36,8 @@ pub(super) fn reenact(setting: &Setting, logs: &Logs, order: &[usize]) -> Option
     Some(Trace::new(&model, None, &actions))
 }
 
-/// A request, or one half of a put that a get returns before the put has ended.
+/// One unit of the run to repeat. It is usually a whole request, which both `begins` and `ends`. A
+/// write that a get sees before the write has ended is split into two parts, around that get.
 #[derive(Clone, Copy)]
 struct Part {
     place: Place,
@@ -40,7 +45,8 @@ struct Part {
     ends: bool,
 }
 
-/// Splits the requests of `order` into parts. A write begins right before the first get that may need it.
+/// Turns the requests of `order` into a list of parts. If a get may have seen another client's
+/// unfinished write, that write begins right before the first such get, and ends later.
 fn parts(logs: &Logs, order: &[usize]) -> Vec<Part> {
     let (mut parts, mut done) = (Vec::<Part>::new(), vec![0; logs.0.len()]);
     for &client in order {
@@ -51,7 +57,8 @@ fn parts(logs: &Logs, order: &[usize]) -> Vec<Part> {
             let Some((next, _)) = logs.0[other].get(done[other]) else { continue };
             let is_needed = match answer {
                 Answer::Read { puts, .. } if next.value().is_some() => puts.contains(&write),
-                // A reply does not name the deletes that it has met.
+                // An answer does not say which deletes the get has seen. So assume that the get
+                // needs this delete if it found a tombstone or no value.
                 Answer::Read { puts, has_tombstone } => {
                     next.is_write() && (*has_tombstone || puts.is_empty())
                 }
@@ -73,7 +80,8 @@ fn parts(logs: &Logs, order: &[usize]) -> Vec<Part> {
 struct Position {
     state: State,
     actions: Vec<Action>,
-    /// For each client with an open request, its id. A request that sends no message has none.
+    /// For each client with an open request, the id of that request. The id is read from the
+    /// request's messages, so a request that has sent none has no entry.
     open: BTreeMap<usize, RequestId>,
     /// For each client, the answer to its last request, if a node has given one.
     answers: BTreeMap<usize, message::Answer>,
@@ -92,7 +100,8 @@ impl Position {
             }
         });
         for (client, answer) in answers {
-            // A client that has given up its request does not hear the answer.
+            // Record the answer only if this action ends the client's request. A client that has
+            // already given up does not receive it.
             let has_ended =
                 |&client: &usize| before.run.clients[client].done != after.run.clients[client].done;
             self.answers.extend(client.filter(has_ended).map(|client| (client, answer)));
@@ -102,26 +111,27 @@ impl Position {
     }
 }
 
-/// One way to take a part of a request.
+/// One way to run a `Part` in the cluster: the choices that the search makes for it.
 struct Way<'a> {
-    /// The action that sends the request, if the part begins it.
+    /// The action that sends the request to its coordinator. `None` if an earlier part has sent it.
     call: Option<&'a Action>,
     /// The owners that no message of the request reaches in this part.
     unreached: Vec<NodeId>,
-    /// The fault that makes the request fail.
+    /// The fault to inject so that the request fails, if any.
     fault: Option<&'a Action>,
 }
 
 struct Reenactment<'a> {
     model: &'a ClusterModel,
     logs: &'a Logs,
-    /// The name of each key in the model.
+    /// Maps each key of the application to its name in the model.
     keys: BTreeMap<&'a str, Key>,
     tries: usize,
 }
 
 impl<'a> Reenactment<'a> {
-    /// Returns the actions of the whole run, or else the key of a request that has no way.
+    /// Runs `parts` from the position `before`, with backtracking. Returns the actions of the whole
+    /// run. If that fails, returns the key of a request that could not get its expected reply.
     fn play(&mut self, parts: &[Part], before: &Position) -> Result<Vec<Action>, &'a str> {
         let Some((part, rest)) = parts.split_first() else { return Ok(before.actions.clone()) };
         let key = self.logs.0[part.place.0][part.place.1].0.key();
@@ -133,8 +143,9 @@ impl<'a> Reenactment<'a> {
             }
             let Some(after) = self.take(*part, &way, before) else { continue };
             match self.play(rest, &after) {
-                // Another way for this key rarely helps a request of another key, so the search goes
-                // back to the last request of that one.
+                // A later request failed. If it has the same key, try the next way for this part.
+                // If it has another key, changing this part rarely helps, so backtrack further, to
+                // the last request on that key.
                 Err(other) if other == key => {}
                 result => return result,
             }
@@ -142,7 +153,8 @@ impl<'a> Reenactment<'a> {
         Err(key)
     }
 
-    /// Returns the ways to take `part`. Those with the fewest messages come first.
+    /// Lists the ways to run `part`: each combination of a coordinator, the owners to reach, and a
+    /// fault. The ways that reach the fewest owners come first.
     fn ways<'o>(&self, part: Part, key: &str, offered: &'o [Action]) -> Vec<Way<'o>> {
         let owners = self.model.config().ring().preference_list(&self.keys[key]).primaries();
         let fails = self.logs.reply(part.place).is_err();
@@ -181,7 +193,8 @@ impl<'a> Reenactment<'a> {
         ways
     }
 
-    /// Takes `part` in one `way`. Returns `None` if the request gets another reply than it should.
+    /// Runs `part` with the choices in `way`. Returns `None` if the request does not get the reply
+    /// that `self.logs` has for it.
     fn take(&self, part: Part, way: &Way<'_>, before: &Position) -> Option<Position> {
         let (client, step) = part.place;
         let has_ended = |at: &Position| usize::from(at.state.run.clients[client].done) > step;
@@ -195,7 +208,9 @@ impl<'a> Reenactment<'a> {
         }
         let id = at.open.get(&client).copied();
         let wanted = self.logs.reply(part.place);
-        // A put whose answer is lost goes on after its client has given up.
+        // Deliver the request's messages to the chosen owners, until the request ends. If it must
+        // fail, deliver them even after that: a put whose answer is lost still goes on in the
+        // cluster after its client has given up.
         self.take_all(&mut at, &|at, action| {
             let Action::Deliver(sent) = action else { return false };
             let is_of_request = id.is_some() && sent.message.request() == id;
@@ -225,7 +240,8 @@ impl<'a> Reenactment<'a> {
         is_right.then_some(at)
     }
 
-    /// Takes offered actions as long as one is `wanted`. Those that are no fault come first.
+    /// Takes possible actions for which `is_wanted` is true, until none is left. It takes a fault
+    /// only if no other wanted action is possible.
     fn take_all(&self, at: &mut Position, is_wanted: &dyn Fn(&Position, &Action) -> bool) {
         for _ in 0..MAX_ACTIONS {
             let offered = self.model.actions(&at.state).into_iter();
@@ -243,7 +259,8 @@ fn contact(call: &Action) -> Option<NodeId> {
     }
 }
 
-/// Whether `action` brings the request `id` of `client` nearer to a failure.
+/// Whether `action` helps to make the request `id` of `client` fail: the client gives up, a message
+/// of the request is lost, or the request times out.
 fn ends_request(action: &Action, client: usize, id: Option<RequestId>) -> bool {
     match action {
         Action::GiveUp { client: other, .. } => *other == client,

@@ -6,9 +6,10 @@ use super::program::{Replies, Request};
 use super::scripts::quoted;
 use crate::trace::Trace;
 
-/// Returns the lines for `run`, in the order in which the requests begin. `replies` has its answers.
+/// Describes each request of `run` in one line, in the order in which the requests begin. `replies`
+/// has each client's requests with their answers.
 pub(super) fn lines_of_run(run: &Trace, replies: &[Replies]) -> Vec<String> {
-    // Each entry is a request, and the last other request that began before it ended.
+    // Each entry is a request, and the last other request that began while it was open, if any.
     let mut requests: Vec<(Place, Option<Place>)> = Vec::new();
     for (index, step) in run.steps.iter().enumerate() {
         for client in 0..replies.len() {
@@ -36,12 +37,13 @@ pub(super) fn lines_of_run(run: &Trace, replies: &[Replies]) -> Vec<String> {
     lines
 }
 
-/// Returns the lines for an ending that has no real run, client by client.
+/// Describes each request of `logs` in one line, client by client. This is for answers for which no
+/// real run was found, so that the order of the requests is unknown.
 pub(super) fn lines_of_ending(logs: &Logs) -> Vec<String> {
     logs.entries().map(|(place, request, _)| line(place, request, &logs.reply(place))).collect()
 }
 
-/// Such as `c0.2 put "n" = "1": stored`.
+/// Formats one request with its reply, such as `c0.2 put "n" = "1": stored`.
 fn line((client, step): Place, request: &Request, reply: &Result<Vec<String>, Failed>) -> String {
     let value = request.value().map_or(String::new(), |value| format!(" = {}", quoted(value)));
     let answer = match reply {

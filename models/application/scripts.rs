@@ -1,4 +1,6 @@
-//! Turns an ending into a scenario and a line of `[outcomes]`, and a run of that scenario back into replies.
+//! Converts between an application and the model checker. An *ending* (the clients' requests and
+//! answers in one run) becomes a scenario and a line of `[outcomes]`. A run of that scenario
+//! becomes replies for the user's code.
 
 use super::logs::{Answer, Logs, Place};
 use super::program::{Replies, Request};
@@ -14,16 +16,18 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A trace shows this many characters of a value.
 const SHOWN_CHARS: usize = 40;
 
-/// The most requests and clients of one run. The model numbers them in small bit sets.
+/// The maximum numbers of requests and of clients in a run that is repeated in the cluster model.
+/// The model stores them in small bit sets.
 const MAX_REENACTED_REQUESTS: usize = 63;
 const MAX_REENACTED_CLIENTS: usize = 15;
 
 /// The cluster and its faults, and the order of the clients.
 pub(super) struct Setting {
     text: String,
-    /// The scenario with one get, for its settings.
+    /// The parsed `text`, with one dummy client that sends a get. It is used to read the settings
+    /// and faults.
     pub(super) scenario: Scenario,
-    /// For each client, a number. It starts when all clients with a lower one have ended.
+    /// For each client, its stage. A client starts when all clients of lower stages have finished.
     pub(super) stages: Vec<usize>,
 }
 
@@ -44,7 +48,8 @@ impl Setting {
             );
             return Err(ApplicationError::Unsupported(why));
         }
-        // The text of a raw string often begins with an empty line. The numbers of its lines then stay.
+        // Add the line `format = 1` if it is missing. A raw string often begins with an empty line.
+        // Replace that line, so that the line numbers in error messages stay correct.
         let text = match text.strip_prefix('\n') {
             _ if has_key("format") => text.into(),
             rest => format!("format = 1\n{}", rest.unwrap_or(text)),
@@ -53,7 +58,8 @@ impl Setting {
         Ok(Setting { text, scenario, stages: Vec::new() })
     }
 
-    /// The table `[[client]]` for each log.
+    /// Returns TOML text with one `[[client]]` table for each client in `logs`. A client's first
+    /// step waits for the last steps of the clients in the previous stage.
     pub(super) fn scripts(&self, logs: &Logs) -> String {
         let mut text = String::new();
         for (client, mut steps) in steps_of(logs).into_iter().enumerate() {
@@ -67,13 +73,15 @@ impl Setting {
         text
     }
 
-    /// The scenario with `scripts`. It asks nothing.
+    /// Returns the user's scenario with the `[[client]]` tables in `scripts` added. The scenario
+    /// has no properties to check yet.
     pub(super) fn with_scripts(&self, scripts: &str) -> Result<Scenario, ApplicationError> {
         parse(&self.text, scripts)
     }
 
-    /// Returns a scenario in which the clients send the requests of `logs`, for one run. It may have more
-    /// clients and steps than a search could take. Returns `None` if even one run has too many.
+    /// Returns a scenario in which the clients send the requests of `logs`. It is meant for
+    /// replaying a single run, so it may have more clients and steps than a search allows. Returns
+    /// `None` if `logs` is too large even for that.
     pub(super) fn scenario_of(&self, logs: &Logs) -> Option<Scenario> {
         if logs.fits_a_scenario() {
             return self.with_scripts(&self.scripts(logs)).ok();
@@ -110,7 +118,9 @@ fn parse(setting: &str, scripts: &str) -> Result<Scenario, ApplicationError> {
     Ok(scenario)
 }
 
-/// The name of each key in a scenario. A key keeps its own if a step can have it, and no label is a part of it.
+/// Maps each key of the application to its name in a scenario. A key keeps its own name if that is
+/// valid in a scenario's step, and contains no word like `v1` or `key1`, which `labels` would
+/// replace in a trace. Any other key gets a name such as `key1`.
 pub(super) fn key_names(logs: &Logs) -> BTreeMap<&str, String> {
     let is_label = |word: &str| {
         let number = word.strip_prefix('v').or(word.strip_prefix("key"));
@@ -128,12 +138,13 @@ pub(super) fn key_names(logs: &Logs) -> BTreeMap<&str, String> {
     names
 }
 
-/// `v1` for the first write, and so on.
+/// Returns the name of each write's value in the scenario: `v1` for the first write, and so on.
 fn value_names(logs: &Logs) -> BTreeMap<Place, String> {
     (1..).zip(logs.writes()).map(|(number, (place, _))| (place, format!("v{number}"))).collect()
 }
 
-/// The answers of `logs` as an outcome of `scenario`, which has its scripts.
+/// Converts the answers in `logs` to a line of `[outcomes]`. The clients of `scenario` must send
+/// the requests of `logs`.
 pub(super) fn line(logs: &Logs, scenario: &Scenario) -> ClientOutcome {
     let (names, mut parts) = (value_names(logs), Vec::new());
     for ((client, step), _, answer) in logs.entries() {
@@ -154,7 +165,9 @@ pub(super) fn line(logs: &Logs, scenario: &Scenario) -> ClientOutcome {
     ClientOutcome::parse(&parts.join(", "), scenario).expect("the scenario has these requests")
 }
 
-/// The text that people see for each value, and for each renamed key. Equal values also name their puts.
+/// Maps the scenario's names, such as `v1` and `key1`, to the application's own values and keys,
+/// for display in a trace. If two puts write equal values, each label also names its request, as in
+/// `"1"(c0.2)`.
 pub(super) fn labels(logs: &Logs) -> BTreeMap<String, String> {
     let (names, mut labels) = (value_names(logs), BTreeMap::new());
     let shown = |request: &Request| request.value().map(|value| quoted(value));
@@ -179,7 +192,8 @@ pub(super) fn quoted(text: &str) -> String {
     }
 }
 
-/// The replies that the nodes give in `run`. It takes only the requests from `logs`, and none of their answers.
+/// Returns the replies that each client receives in `run`. `logs` supplies only the requests. The
+/// answers come from the run itself, so that the caller can confirm them independently.
 pub(super) fn replies_in(run: &Trace, logs: &Logs) -> Vec<Replies> {
     let mut all = vec![Replies::new(); logs.0.len()];
     for step in &run.steps {
@@ -198,7 +212,8 @@ pub(super) fn replies_in(run: &Trace, logs: &Logs) -> Vec<Replies> {
     all
 }
 
-/// Returns what the client sees if the request at `place` gets `answer` from a node, or gets none.
+/// Converts a node's `answer` to the result that the user's code receives for the request `step` of
+/// `client`. `answer` is `None` if the client got no answer.
 pub(super) fn reply_of(
     answer: Option<&message::Answer>,
     logs: &Logs,

@@ -1,7 +1,9 @@
-//! Asks [`Check`] which endings are real.
+//! Asks [`Check`] which *endings* can really happen in the cluster. An ending is the clients'
+//! requests and answers in one run.
 //!
-//! Endings with the same scripts form one query. If a lemma rules them out, one check of that lemma clears
-//! them all. Only if it does not hold does each ending get a search of its own.
+//! Endings with the same requests form one query. A *lemma* is a property, such as `regular`, that
+//! makes these endings impossible if it holds. One check of the lemma then rules out (*clears*)
+//! them all. Otherwise, each ending gets a search of its own.
 
 use super::ApplicationError;
 use super::logs::Logs;
@@ -18,33 +20,38 @@ use crate::search::{Exploration, Limits, Progress, Stopped};
 use crate::trace::Trace;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The limits of states with which the queries take turns, so that a hard one does not hide an easy
-/// counterexample. The user's limit comes last.
+/// The state limits of successive rounds. Every query runs with one limit before any query gets the
+/// next, so that a hard query does not delay an easy counterexample. A last round uses the user's
+/// limit.
 const TURNS: [u64; 4] = [400_000, 1_600_000, 6_400_000, 25_600_000];
-/// The most lines of one check. It builds a model for each line in each placement.
+/// The maximum number of `[outcomes]` lines in one check. The check builds a model for each line
+/// and each placement of the keys.
 const LINES_A_CHECK: usize = 16;
 
-/// An ending, and the goals that it meets.
+/// An ending that may or may not be possible in the cluster, with its line of `[outcomes]` and the
+/// goals that it would meet.
 struct Candidate {
     logs: Logs,
     line: ClientOutcome,
     goals: Vec<usize>,
 }
 
-/// The endings with equal scripts and an equal lemma.
+/// A group of endings that are checked together, because they have the same requests and the same
+/// lemma.
 pub(super) struct Query {
     scenario: Scenario,
-    /// `None` too once it is refuted.
+    /// A property that, if it holds, makes all endings in `open` impossible. `None` if no such
+    /// property is known, or if a check has refuted it.
     lemma: Option<Property>,
     open: Vec<Candidate>,
 }
 
-/// What is known of one goal.
+/// What the searches have found out about one goal, such as the violation of one condition.
 #[derive(Default)]
 pub(super) struct Evidence {
-    /// A run, with its ending.
+    /// A real run that meets the goal, with its requests and answers.
     pub(super) run: Option<(Trace, Logs)>,
-    /// The checks that have cleared endings.
+    /// The reports of the checks that have shown some endings of this goal to be impossible.
     pub(super) bases: Vec<Report>,
     pub(super) cleared: usize,
 }
@@ -53,11 +60,14 @@ pub(super) struct Searches<'a> {
     pub(super) deadline: Deadline,
     pub(super) progress: &'a mut dyn FnMut(&Progress) -> bool,
     pub(super) evidence: BTreeMap<usize, Evidence>,
-    /// The sum of all checks, and the last limit that has left an ending open.
+    /// The total counts of all checks so far. Its `stopped` is the last limit that a search has
+    /// hit.
     pub(super) counts: Exploration<Action>,
 }
 
-/// Those that need no lemma come first, because they are usually possible. Then come the simplest.
+/// Groups the endings in `meeting` into queries, in the order in which to check them. Queries
+/// without a lemma (a property that would rule them out) come first, because their endings can
+/// usually happen. Within both groups, fewer failures come first, and then fewer requests.
 pub(super) fn queries(
     setting: &Setting,
     meeting: &BTreeMap<usize, BTreeSet<Logs>>,
@@ -78,7 +88,8 @@ pub(super) fn queries(
     for (scripts, endings) in by_scripts {
         let scenario = setting.with_scripts(&scripts)?;
         let mut by_lemma = BTreeMap::<_, Vec<_>>::new();
-        // An ending that is left out here is never cleared.
+        // Stop at the deadline. This is safe: an ending that is left out is never counted as ruled
+        // out, so its condition cannot be reported as holding.
         for (logs, goals) in endings.into_iter().take_while(|_| deadline.met().is_none()) {
             let candidate = Candidate { logs: logs.clone(), line: line(logs, &scenario), goals };
             by_lemma.entry(ruling_out(&scenario, &candidate.line)).or_default().push(candidate);
@@ -96,7 +107,8 @@ pub(super) fn queries(
 }
 
 impl Searches<'_> {
-    /// Searches until each goal has a run, or has no ending left.
+    /// Checks the queries in rounds with growing state limits. It continues until each goal has a
+    /// run or has all its endings ruled out, or until the last limit is reached.
     pub(super) fn decide(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
         let most = self.deadline.limits.states;
         let turns = TURNS.into_iter().filter(|states| most.is_none_or(|most| *states < most));
@@ -106,7 +118,7 @@ impl Searches<'_> {
         Ok(())
     }
 
-    /// Gives each query only its first turn.
+    /// Like `decide`, but runs only the first round, which has the smallest state limit.
     pub(super) fn look_briefly(&mut self, queries: &mut [Query]) -> Result<(), ApplicationError> {
         let states = self.deadline.limits.states.map_or(TURNS[0], |most| most.min(TURNS[0]));
         queries.iter_mut().try_for_each(|query| self.ask(query, Some(states)))
@@ -120,7 +132,8 @@ impl Searches<'_> {
             match report.finding(lemma.name()).map(|finding| finding.status) {
                 Some(Status::Holds) => self.clear(&std::mem::take(&mut query.open), &report),
                 Some(Status::Refuted) => query.lemma = None,
-                // The lines share as many states as their lemma has had.
+                // The lemma is undecided, and this is not the last round. Divide this round's state
+                // limit among the endings, so that together they cost no more than the lemma did.
                 _ if states != self.deadline.limits.states => {
                     states = states.map(|all| all.div_ceil(query.open.len() as u64));
                 }
@@ -136,7 +149,8 @@ impl Searches<'_> {
                 query.open.extend(asked.into_iter().chain(waiting));
                 break;
             };
-            // A check ends at its first run, so its other lines have not had their turn.
+            // A check stops at the first run that it finds, before it has searched all its other
+            // lines. In that case, those lines go back to `waiting` below.
             let has_run = report.outcomes().iter().any(|line| line.finding.trace.is_some());
             let mut left = Vec::new();
             for (candidate, line) in asked.into_iter().zip(report.outcomes()) {
@@ -156,7 +170,8 @@ impl Searches<'_> {
         Ok(())
     }
 
-    /// `None` if the time is up, or the user has interrupted.
+    /// Checks `scenario` with a limit of `states`, and adds its counts to `self.counts`. Returns
+    /// `None` without checking if the time is up, or if the user has interrupted.
     pub(super) fn check(
         &mut self,
         scenario: &Scenario,
@@ -182,7 +197,8 @@ impl Searches<'_> {
         Ok(Some(report))
     }
 
-    /// Reports the progress of a search on the ideal store, and returns the limit that has come, if any.
+    /// Reports the progress of a search on the ideal store, which has tried `replies` replies.
+    /// Returns the reason to stop, if the time is up or the user has interrupted.
     pub(super) fn watch(&mut self, replies: usize) -> Option<Stopped> {
         let now = Progress { generated: replies as u64, ..Progress::default() };
         let goes_on = (self.progress)(&self.counts.progress.and(&now));
@@ -192,7 +208,7 @@ impl Searches<'_> {
         self.counts.stopped.filter(|_| self.is_stopped())
     }
 
-    /// The goals that have a run.
+    /// Returns the goals for which a real run has been found.
     pub(super) fn found(&self) -> BTreeSet<usize> {
         self.evidence.iter().filter(|entry| entry.1.run.is_some()).map(|entry| *entry.0).collect()
     }
@@ -222,7 +238,9 @@ impl Searches<'_> {
     }
 }
 
-/// Runs the user's code on the answers in `run`. Returns the run with the real values, and its description.
+/// Runs the user's code again on the answers that the nodes give in `run`, and confirms that the
+/// run meets `goal`. Returns the run for the report: with the application's own values in place of
+/// `v1`, `v2` and so on, and with a description.
 pub(super) fn confirm(
     program: &dyn Program,
     goal: Option<usize>,

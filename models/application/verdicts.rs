@@ -1,7 +1,8 @@
 //! Derives the verdicts of an application from its searches.
 //!
-//! A condition holds only if the listing has left out no ending, except by the user's own bound, and if a
-//! check has cleared each listed ending that violates it.
+//! An *ending* is the clients' requests and answers in one run. A condition holds only if the list
+//! of endings is complete (within the user's own `max_failures`), and the model checker has ruled
+//! out each listed ending that violates the condition.
 
 use super::endings::{Listing, SUCCESS};
 use super::gather::{Basis, Gathered, Gatherer};
@@ -60,7 +61,9 @@ pub(super) fn check(mut plan: Plan<'_>, program: &dyn Program) -> Result<Report,
     }
 
     let mut start = all.iter().find_map(|one| Some(one.run.as_ref()?.trace.model.clone()));
-    // After a limit, only a condition that holds is worth a further search.
+    // An `always` condition without a counterexample needs a witness: a run in which all clients
+    // succeed, which shows that the verdict is not vacuous. If a limit was already hit, search for
+    // one only on behalf of a condition that holds.
     let needs_witness = |one: &Condition| {
         one.run.is_none() && !one.is_wanted && (one.open.is_none() || !verdicts.is_limited)
     };
@@ -83,16 +86,17 @@ struct Verdicts<'a> {
     setting: &'a Setting,
     gathered: Gathered,
     extent: Extent,
-    /// The limit that has stopped a search, if one has.
+    /// The limit to name in the report if a search was stopped early.
     limit: Stopped,
-    /// The most requests of one client.
+    /// The largest number of requests that one client has sent in any run.
     longest: usize,
-    /// Whether that limit has left a condition open.
+    /// Whether `limit` has left some condition undecided.
     is_limited: bool,
 }
 
-/// A run without a failed request, or else the reason for which a "holds" is empty. The run is `None` if
-/// nothing is known of such runs, or if they are too long for the model.
+/// The result of searching for a run in which no request fails. `Ok(Some(_))` is such a run. `Err`
+/// says why none was found, which makes a "holds" vacuous. `Ok(None)` means that nothing is known
+/// about such runs, or that they are too long for the model.
 type Witness = Result<Option<(Trace, Logs)>, &'static str>;
 
 impl Verdicts<'_> {
@@ -133,8 +137,10 @@ impl Verdicts<'_> {
         Ok(condition)
     }
 
-    /// Returns why a goal without a run is still open: the cause, a clause on how far the searches came, and
-    /// an ending that shows the doubt. The checker has `cleared` this many of the goal's `endings`.
+    /// For a goal for which no run was found, returns why it still cannot be declared impossible,
+    /// or `None` if it can. The result has the cause, a clause on how far the searches came, and
+    /// possibly an ending that could not be ruled out. `cleared` is the number of the goal's
+    /// `endings` that the checker has ruled out.
     fn doubt<'e>(
         &mut self,
         goal: usize,
@@ -168,8 +174,10 @@ impl Verdicts<'_> {
         Some(((reason, far), None))
     }
 
-    /// The model has late puts only on demand, unlike the ideal store and real nodes. Each fault may fail
-    /// one request.
+    /// Returns one of `endings` that the checker may have ruled out only because the model lacks
+    /// *late puts*: puts that arrive after their client has given up. The ideal store and real
+    /// nodes have them, but the model needs `late-puts = "on"`. Only endings with at most one
+    /// failed request for each fault of the scenario count.
     fn ending_with_late_put<'e>(&self, endings: &'e BTreeSet<Logs>) -> Option<&'e Logs> {
         let faults = &self.setting.scenario.faults;
         if faults.has(FaultMode::LatePuts) {
@@ -204,8 +212,9 @@ impl Verdicts<'_> {
     }
 }
 
-/// The failures that only real clients have, if they could lead to one of `endings`. Each has a setting
-/// with which the model has such a failure.
+/// Lists the failures that real clients can see and this scenario's model lacks, if they could lead
+/// to one of `endings`. Each entry has a description, and the fault that the user can add to the
+/// scenario to model such a failure.
 fn gaps(scenario: &Scenario, endings: &BTreeSet<Logs>) -> Vec<(&'static str, Option<Fault>)> {
     let mut gaps = Vec::new();
     if endings.iter().any(Logs::needs_true_refusal) {
@@ -219,7 +228,7 @@ fn gaps(scenario: &Scenario, endings: &BTreeSet<Logs>) -> Vec<(&'static str, Opt
     gaps.into_iter().map(|(what, fault)| (what, Some(fault))).collect()
 }
 
-/// The bounds that have left endings out of a listing.
+/// The bounds that made the list of endings incomplete. A bound is `None` if it left out no run.
 struct Extent {
     requests: Option<usize>,
     failures: Option<usize>,
@@ -235,7 +244,8 @@ impl Extent {
         }
     }
 
-    /// Such as ` with up to 1 failed request`.
+    /// Describes the bounds as the end of a sentence, such as ` with up to 1 failed request`.
+    /// Returns an empty string if no bound applied.
     fn scope(&self) -> String {
         let requests =
             self.requests.map(|most| format!("up to {} of each client", counted(most, "request")));

@@ -1,5 +1,6 @@
-//! The bound with which `stateright::Explorer` was released. The Explorer therefore still reaches its
-//! model through the earlier trait [`Space`].
+//! The trait bound `Explorable`, which is part of the released API of `stateright::Explorer`. To
+//! keep that API unchanged, the Explorer still uses its model through the deprecated trait
+//! [`Space`].
 
 use super::explore::{Adapter, Space, explore};
 use crate::actor_model::ActorCluster;
@@ -23,7 +24,7 @@ pub trait Explorable:
     + Sync
     + 'static
 {
-    /// Searches with our engine.
+    /// Checks the properties in `asked` with our own search engine, and not with Stateright's.
     fn explore(
         &self,
         asked: &[Property],
@@ -40,7 +41,7 @@ impl Explorable for ActorCluster {}
 
 impl Explorable for Encoded {}
 
-/// The model as a space of the engine.
+/// Wraps `model` so that it implements the engine's current `Space` trait.
 pub(crate) fn space<M: Explorable>(
     model: &M,
 ) -> impl search::Space<State = <M as Model>::State, Action = <M as Model>::Action> {

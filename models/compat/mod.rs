@@ -1,7 +1,8 @@
 //! Deprecated modules of earlier releases. Each name forwards to its replacement.
 //!
-//! `explore/` has the earlier searches, and `explorable.rs` a bound of the Explorer that rests on them.
-//! A deprecated name in a module that still exists is in the `compat.rs` of that module.
+//! `explore/` has the deprecated search functions. `explorable.rs` has a trait bound of the
+//! Explorer that depends on them. A deprecated name in a module that still exists is in the
+//! `compat.rs` of that module.
 
 #![allow(deprecated)]
 
@@ -9,7 +10,7 @@
 pub(crate) mod explorable;
 pub mod explore;
 
-/// The earlier paths of modules.
+/// Re-exports modules under the paths that they had in earlier releases.
 pub(crate) mod paths {
     pub use super::{explore, seal};
     pub use crate::analyses::{

@@ -1,4 +1,5 @@
-//! The rows and the columns of the table of theorems.
+//! Defines the rows (configurations) and the columns (properties) of the table that
+//! `dynamo theorems` prints.
 
 use super::sizes::enough_nodes;
 use crate::scenario::{Cluster, Property, Quorum, ReadRepair, Settings};

@@ -1,12 +1,13 @@
-//! What is known of a configuration without a search. Both a check and `dynamo promises` ask it.
+//! Says which guarantees a cluster configuration gives, where that is known without a search. Both
+//! `dynamo check` and `dynamo promises` use this module.
 //!
 //! | file | job |
 //! |---|---|
 //! | `proved.rs` | what the theorems of `dynamo prove` guarantee, for any size |
 //! | `table.rs`, `configuration.rs` | most settings with N up to 3, precomputed by searches that take minutes |
-//! | `rules.rs` | larger N, where a search does not finish, and the cases that the table lacks |
-//! | `settled.rs` | asks these three, in this order |
-//! | `sizes.rs` | the nodes that a question needs |
+//! | `rules.rs` | closed-form rules for larger N, where a search does not finish, and for the cases that the table lacks |
+//! | `settled.rs` | tries the proofs, the table and the rules, in this order |
+//! | `sizes.rs` | how many nodes a cluster needs to show every violation |
 
 pub(crate) mod configuration;
 pub(crate) mod proved;

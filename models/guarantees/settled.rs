@@ -106,7 +106,7 @@ fn settled_for_one_put(cluster: &Cluster, promise: Promise) -> Option<Settled> {
     row().or_else(rule)
 }
 
-/// Whether the answer is known without a search, if `most` faults may happen.
+/// Whether the answer for runs with at most `most` faults is known without a search.
 pub fn is_settled(cluster: &Cluster, promise: Promise, most: u8) -> bool {
     proved(cluster, promise, most).is_some()
         || settled(cluster, promise).is_some_and(|known| most <= 1 || !known.by.is_empty())

@@ -1,4 +1,5 @@
-//! The number of nodes that a question about a guarantee needs.
+//! Computes how many nodes a cluster needs, so that a search can show the violations of a
+//! guarantee.
 
 use crate::scenario::{Cluster, MAX_NODES, Quorum, Settings};
 

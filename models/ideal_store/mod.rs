@@ -3,8 +3,9 @@
 //! The store keeps a register with siblings for each key. Any request may fail, and a failed put may still
 //! take effect at any later time. A [`Rule`] says which puts a get may return.
 //!
-//! Each request begins as soon as its client may send it. A put is then visible for longer, and a get must
-//! return fewer puts, so an early beginning only adds runs. A step of the search is the end of one request.
+//! Each request begins as soon as its client may send it. This loses no runs: an earlier put is
+//! visible for longer, and an earlier get has fewer acknowledged puts that it must return. So the
+//! search chooses only the order in which requests end. Each of its steps ends one request.
 //!
 //! | file | job |
 //! |---|---|
@@ -20,16 +21,18 @@ use dynamo_protocol::application::Failed;
 use registers::{MAX_WRITES, Registers, Writes};
 use std::collections::{HashMap, HashSet};
 
-/// Without a bound on failures, a client that goes on after this many of them counts as endless.
+/// If `Bounds::failures` is `None`, a client that sends another request after more than this many
+/// failures is assumed to retry for ever. The search cuts that client off.
 const MAX_FAILURES_OF_A_CLIENT: usize = 8;
 
-/// The number that [`Clients`] gives to one client after some replies.
+/// Identifies the state of one client after some replies. The implementation of [`Clients`] chooses
+/// these numbers.
 pub(crate) type Point = usize;
 
 /// The next request of a client.
 #[derive(Clone, Copy)]
 pub(crate) struct Call {
-    /// Equal keys have equal numbers.
+    /// A number that identifies the key. Requests for the same key have the same number.
     pub(crate) key: usize,
     pub(crate) kind: CallKind,
 }
@@ -46,37 +49,43 @@ pub(crate) enum CallKind {
 pub(crate) enum Reply {
     Stored,
     Failed(Failed),
-    /// A get returns the puts and deletes that were sent at these points.
+    /// The result of a get: a set of puts and deletes. Each is identified by the `Point` at which
+    /// its client sent it.
     Read(Vec<Point>),
 }
 
 /// The clients of a search: a user's functions, or the scripts of a scenario.
 pub(crate) trait Clients {
-    /// Returns `None` if the client has finished.
+    /// Returns the request that a client at `point` sends next, or `None` if the client has
+    /// finished.
     fn call(&self, point: Point) -> Option<Call>;
 
-    /// Whether `client` may send its next request, while all clients are at `points`.
+    /// Whether `client` may send its next request now. `points` has the current state of every
+    /// client.
     fn may_begin(&self, client: usize, points: &[Point]) -> bool;
 
-    /// Returns the point after `reply`. With `None`, the search omits all runs that have this reply.
+    /// Returns the state of a client that is at `point` and receives `reply`. If this returns
+    /// `None`, the search omits all runs with this reply.
     fn after(&mut self, point: Point, reply: &Reply) -> Option<Point>;
 }
 
-/// The runs that a search keeps to.
+/// The limits on the runs that a search explores.
 #[derive(Clone, Copy)]
 pub(crate) struct Bounds {
-    /// The most requests of each client.
+    /// The maximum number of requests of each client.
     pub(crate) requests: usize,
-    /// The most failed requests of all clients together.
+    /// The maximum number of failed requests of all clients together. `None` means no limit.
     pub(crate) failures: Option<usize>,
-    /// Whether each get begins only when it ends. Such runs are fewer, and easier to repeat on real nodes.
+    /// If true, each get begins and ends in the same step, so it sees every write that is
+    /// acknowledged by then. This gives fewer runs, and they are easier to repeat on real nodes.
     pub(crate) has_instant_gets: bool,
 }
 
 /// A state that the search has reached.
 pub(crate) struct Visit {
     pub(crate) points: Vec<Point>,
-    /// Whether no client takes a further step, because each has finished, waits, or has met a bound.
+    /// Whether the run ends in this state, because each client has finished, waits for another
+    /// client, or has reached a bound.
     pub(crate) is_last: bool,
 }
 
@@ -84,7 +93,8 @@ pub(crate) struct Visit {
 struct State {
     clients: Vec<Client>,
     registers: Registers,
-    /// The failed requests so far. They are counted only while a bound needs them.
+    /// The number of failed requests so far. It stays 0 if failures have no bound, so that it does
+    /// not make otherwise equal states differ.
     failures: usize,
 }
 
@@ -93,8 +103,9 @@ struct Client {
     point: Point,
     requests: usize,
     failures: usize,
-    /// `None` until the next request has begun. For a get, the set has the writes of its key that were
-    /// acknowledged by then. For a write, it has that write.
+    /// The client's open request, or `None` until its next request begins. For a get, the set has
+    /// the writes of its key that were acknowledged when the get began. For a write, the set has
+    /// only that write.
     open: Option<Writes>,
 }
 
@@ -102,18 +113,21 @@ struct Client {
 pub(crate) struct IdealSearch {
     rule: Rule,
     bounds: Bounds,
-    /// Each state that waits, with the length of the run before its last step, and the client of that step.
+    /// The states that are still to visit. Each comes with the length of the run before its last
+    /// step, and with the client that took that step. `visit` rebuilds `order` from these two.
     stack: Vec<(State, usize, Option<usize>)>,
     seen: HashSet<u128>,
-    /// The bit that stands for the write of a client and a step.
+    /// Maps a write, given by its client and its request index, to its bit in a `Writes` set.
     bits: HashMap<(usize, usize), usize>,
-    /// The clients in the order in which their requests end, in the run to the last visited state.
+    /// The run that leads to the last visited state: for each step, the client whose request ended.
     pub(crate) order: Vec<usize>,
     /// The number of replies that the search has tried.
     pub(crate) replies: usize,
-    /// Whether a client had more to send than the bounds allow.
+    /// Whether some client was cut off, because it wanted to send more requests than the bounds
+    /// allow.
     pub(crate) is_cut: bool,
-    /// Whether the bound on failures has kept a request from failing.
+    /// Whether some runs were left out, because they have more failed requests than the bound
+    /// allows.
     pub(crate) lacks_failures: bool,
     /// Whether the search has left out runs because they have too many writes.
     pub(crate) has_overflowed: bool,
@@ -145,7 +159,8 @@ impl IdealSearch {
         self.order.extend(last);
         let points = Vec::from_iter(state.clients.iter().map(|client| client.point));
         let mut calls = self.begin_requests(&mut state, &points, clients);
-        // If a get may return any put, an early write only gives it more to choose from.
+        // Partial-order reduction: if a get may return any put, ending a write first loses no
+        // answers of later gets. So if some write is open, explore only the step that ends it.
         if self.rule.allows_any_put()
             && let Some(&write) = calls.iter().find(|(_, call)| call.kind != CallKind::Get)
         {
@@ -197,8 +212,9 @@ impl IdealSearch {
         (bit < MAX_WRITES).then_some(bit)
     }
 
-    /// Returns each reply to the open request of `client`, with the state after it. Failures come last, so
-    /// that the search takes them first, and meets an endless retry at once.
+    /// Returns each possible reply to the open request of `client`, with the state after it.
+    /// Failures are last in the list, so they end up on top of the stack. The search thus takes
+    /// them first, and quickly detects a client that retries for ever.
     fn ends(&mut self, state: &State, client: usize, call: Call) -> Vec<(Reply, State)> {
         let open = state.clients[client].open.expect("the request has begun");
         let mut ends = Vec::new();

@@ -7,7 +7,8 @@ pub(super) type Writes = u128;
 
 pub(super) const MAX_WRITES: usize = Writes::BITS as usize;
 
-/// A get chooses among at most this many writes, because each subset is a possible reply.
+/// The maximum number of optional writes among which a get may choose. Each subset of them is a
+/// possible reply, so the work doubles with each write.
 const MAX_READABLE: u32 = 17;
 
 /// Which writes of its key a get may return. It never returns one that has not begun.
@@ -17,10 +18,12 @@ pub(crate) enum Rule {
     AnyPuts,
     /// Any one write, or none. A cluster with last-writer-wins obeys this rule.
     AnyOnePut,
-    /// The property `regular`: the set has each write that was acknowledged before the get began, or a
-    /// write that has replaced it. It has no write that such an acknowledged one has replaced.
+    /// A get follows the property `regular`. For each write that was acknowledged before the get
+    /// began, it returns that write or one that has replaced it. It returns no write that such an
+    /// acknowledged write has replaced.
     Regular,
-    /// Like `Regular`. Also, no write of the set has replaced another, and no refused write is ever read.
+    /// Like `Regular`, with two more restrictions. A get never returns both a write and one that
+    /// has replaced it, and never returns a refused write.
     Exact,
 }
 
@@ -34,7 +37,7 @@ impl Rule {
 struct Write {
     bit: Writes,
     key: usize,
-    /// The point at which the client sent the write.
+    /// The state that the client was in when it sent the write. It identifies the write in a reply.
     sender: Point,
     /// The writes that this one replaces, directly or through others.
     replaces: Writes,
@@ -47,7 +50,8 @@ pub(super) struct Registers {
     acknowledged: Writes,
     /// The writes that some get has returned, but that are not acknowledged.
     read_early: Writes,
-    /// For a client and a key, the writes that its last get has returned. The list is sorted.
+    /// For each client and key, the writes that the client's last get of that key has returned. The
+    /// client's next write replaces them. The list is sorted by client and key.
     contexts: Vec<((usize, usize), Writes)>,
 }
 
@@ -116,7 +120,8 @@ impl Registers {
         if rule == Rule::AnyOnePut {
             return Some(self.members(candidates).map(|write| write.bit).chain([0]).collect());
         }
-        // No other write can stand in for an acknowledged write that nothing has replaced.
+        // An acknowledged write that no other write has replaced must be in every result. Only the
+        // remaining `candidates` are optional.
         let mut required = 0;
         if rule != Rule::AnyPuts {
             required = acknowledged & !self.replaced_by(candidates);

@@ -1,5 +1,5 @@
-//! The Explorer of a bare model, the earlier actor model, and a shorthand for a check. `Explorer`,
-//! `ActorCluster` and `Check` replace them.
+//! Keeps three APIs of earlier releases: the Explorer for a model that was not checked first, the
+//! old actor model, and the function `check`. `Explorer`, `ActorCluster` and `Check` replace them.
 
 #![allow(deprecated)]
 
@@ -37,7 +37,7 @@ pub fn check(
     Check::new(scenario).engine(engine).reductions(reductions).limits(limits).progress(report).run()
 }
 
-/// The page at which to open the Explorer.
+/// The result of a search, with the page at which to open the Explorer.
 #[derive(Clone, Debug)]
 pub struct Opening {
     pub progress: Progress,
@@ -83,7 +83,7 @@ impl<M: Explorable> Browsable for M {
     }
 }
 
-#[inline] // Compiled only by a caller.
+#[inline] // With `inline`, the Explorer for this model is compiled only in a crate that calls this.
 pub fn browse_cluster(model: ClusterModel) -> Box<dyn Browsable> {
     Box::new(model)
 }

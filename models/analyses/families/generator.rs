@@ -1,8 +1,9 @@
-//! Draws a scenario in which each feature of the language is on or off by itself.
+//! Generates a random scenario. Each feature of the scenario language is turned on or off
+//! independently of the others.
 //!
-//! A mistake often needs two or three features that nobody has thought of together, so no draw looks at
-//! another unless the result would be invalid or pointless. `models/tests/families.rs` lists the keys that
-//! are never drawn, each with its reason.
+//! A bug often needs two or three features that nobody has thought of combining. So one random
+//! choice depends on another only where the result would otherwise be invalid or pointless.
+//! `models/tests/families.rs` lists the scenario keys that are never generated, with the reasons.
 
 use super::{Rng, guarantees};
 use crate::cluster_model::hashed::fingerprint;
@@ -10,15 +11,17 @@ use crate::scenario::{Fault, Scenario};
 use std::fmt::Write as _;
 
 const MAX_NODES: usize = 5;
-/// The most commands of one operator that a scenario allows.
+/// The maximum number of commands that a scenario allows for one operator.
 const MAX_ORDERS: usize = 6;
 
-/// Returns the scenario that `title` stands for. Each of `features` is a text that its file must have.
+/// Generates a scenario, with `title` as the random seed. It retries until the scenario is valid
+/// and its TOML text contains each string in `features`.
 pub(super) fn scenario(title: &str, features: &[&str]) -> Scenario {
     let rng = &mut Rng(fingerprint(&title));
     loop {
         let text = file(rng);
-        // Some combinations are invalid, such as a level that asks for more replicas than a key has.
+        // Retry if parsing fails. Some random combinations are invalid, such as a consistency level
+        // that asks for more than N replicas.
         if features.iter().all(|feature| text.contains(feature))
             && let Ok(scenario) = Scenario::parse(&text, title)
         {
@@ -55,7 +58,8 @@ fn file(rng: &mut Rng) -> String {
         let operators = Vec::from_iter(plan.operators.iter().filter(|orders| !orders.is_empty()));
         text += &format!("[membership]\nfounders = {founders}\noperators = {operators:?}\n");
     }
-    // A founder may be down from the start. If an operator declares one down, it is usually that one.
+    // Choose a founder that is down from the start, or none. Prefer the founder that an operator
+    // declares down, so that the declaration is often true.
     let declared = plan.dead.filter(|dead| *dead < founders && rng.percent(50));
     let down = declared.or_else(|| rng.percent(30).then(|| rng.below(founders)));
     text + &faults(rng, down, has_zones)
@@ -102,7 +106,9 @@ fn ring(rng: &mut Rng, nodes: usize, has_zones: bool) -> String {
 
 fn clients(rng: &mut Rng, founders: usize, [has_zones, reaps]: [bool; 2]) -> String {
     let keys = &["a", "b", "c", "d", "e"][..rng.one_of(&[1, 1, 2, 3, 5, 5])];
-    // A scenario has one level, so that most have no weak one. `_` stands for `r` or `w`.
+    // Choose one consistency level for the whole scenario, and not one for each request. Otherwise
+    // most scenarios would contain some weak level, and so guarantee little. Below, `_` becomes `r`
+    // for a get and `w` for a write.
     let level = match (has_zones && rng.percent(60), rng.percent(15)) {
         (true, _) => rng.one_of(&[" _=local-quorum", " _=each-quorum"]),
         (_, true) => rng.one_of(&[" _=all", " _=all", " _=quorum", " _=one", " p_=1", " strict"]),
@@ -158,14 +164,15 @@ fn faults(rng: &mut Rng, down: Option<usize>, has_zones: bool) -> String {
     text
 }
 
-/// The commands of the operators, and the cluster that they lead to if all succeed.
+/// The randomly chosen commands of the operators, and the cluster that results if all succeed.
 struct Plan {
-    /// The second operator has at most one command, which races with those of the first.
+    /// The commands of each of two operators. The second operator has at most one command, which
+    /// races with those of the first.
     operators: [Vec<String>; 2],
     members: Vec<usize>,
     /// The number of founders and joiners.
     nodes: usize,
-    /// The replicas of a key.
+    /// The replication factor N after the commands so far.
     n: usize,
     /// The member that was last declared down.
     dead: Option<usize>,
@@ -180,7 +187,8 @@ impl Plan {
             let (contact, others) = plan.contact_and_others(rng);
             let mut orders = vec![plan.change(rng, &others)];
             if rng.percent(25) {
-                // One command can combine several parts, but each node takes part only once.
+                // Add a second change to the same command. A node may appear only once in a
+                // command, so the second change must not remove a node that the first has removed.
                 let mut staying = others.clone();
                 staying.retain(|member| plan.members.contains(member));
                 if !staying.is_empty() {
@@ -209,7 +217,8 @@ impl Plan {
         plan
     }
 
-    /// Draws a member that takes a command, and returns it with the other members.
+    /// Picks a random member to receive an operator's command, but not the one that is declared
+    /// down. Returns that member, and all other members.
     fn contact_and_others(&self, rng: &mut Rng) -> (usize, Vec<usize>) {
         let mut alive = self.members.clone();
         alive.retain(|member| Some(*member) != self.dead);
@@ -217,7 +226,8 @@ impl Plan {
         (contact, self.members.iter().copied().filter(|member| *member != contact).collect())
     }
 
-    /// Draws a change of the layout, and applies it. Only one of `others` can leave.
+    /// Picks a random layout change, applies it to this plan, and returns its command text. If the
+    /// change removes a node, that node is one of `others`.
     fn change(&mut self, rng: &mut Rng, others: &[usize]) -> String {
         let mut kinds = vec!["replication"; 2];
         if self.nodes < MAX_NODES {
@@ -239,7 +249,8 @@ impl Plan {
             "leave" => format!("leave {leaver}"),
             "replace" => format!("replace {leaver} {joiner}"),
             _ => {
-                // The new quorums intersect, as `guarantees.rs` assumes.
+                // Choose the new R so that R + W > N. `guarantees.rs` assumes that the quorums of
+                // every later layout intersect.
                 self.n = 1 + rng.below(self.members.len().min(3));
                 let w = 1 + rng.below(self.n);
                 format!("replication {} {} {w}", self.n, self.n - w + 1)

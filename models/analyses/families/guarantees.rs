@@ -16,7 +16,8 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let (cluster, faults) = (scenario.cluster, scenario.faults);
     let is_dotted = cluster.versioning == Versioning::Dotted;
     let (losses, least_w) = (lost_disks(&scenario), least_w(&scenario));
-    // The new owners fetch nothing from a member that is declared down, so its copy is lost too.
+    // Count each member that is declared down as one more lost copy, because the new owners fetch
+    // nothing from such a member.
     let lost_copies = losses + declared_down(&scenario).len() as u8;
     let has_durable_copy = cluster.durability == Durability::OneDurable
         && cluster.w == cluster.n
@@ -27,11 +28,13 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     let keeps_writes = is_dotted && (lost_copies < least_w || has_durable_copy);
     scenario.f = least_w.saturating_sub(lost_copies + 1);
     let (is_fixed, overlaps) = (scenario.membership.is_none(), quorums_overlap(&scenario));
-    // With zones, `f` counts zones, and one zone may have a whole quorum.
+    // With zones, `f` counts failed zones and not nodes, and one zone may contain a whole quorum.
+    // So a scenario with zones is not expected to satisfy `durable-f` or `available-*`.
     let has_zones = !scenario.placement.zones.is_empty();
     let holds = |property: &Property| match property {
         Property::OnlyMerges => true,
-        // A node refuses a local level if its zone has no owner.
+        // A request with a zone-local consistency level can fail without a fault: a node refuses it
+        // if the node's zone has no owner of the key.
         Property::NoFalseFailure => {
             !scenario.levels().any(|level| level.is_local()) && !may_refuse_falsely(&scenario)
         }
@@ -58,7 +61,8 @@ pub(super) fn expecting(mut scenario: Scenario) -> Scenario {
     scenario
 }
 
-/// Whether the quorum of each get shares a copy with the quorum of each earlier put.
+/// Whether the quorum of each get is sure to include a replica that stored each earlier
+/// acknowledged put, and still has it.
 fn quorums_overlap(scenario: &Scenario) -> bool {
     let (cluster, losses) = (scenario.cluster, lost_disks(scenario));
     // A node detects a rollback of its disk only if all its neighbours answer. So detection is
@@ -74,10 +78,12 @@ fn quorums_overlap(scenario: &Scenario) -> bool {
     let knows_its_losses = !scenario.declares_down()
         && (cluster.durability == Durability::Durable || losses == 0)
         && (!scenario.faults.has(FaultMode::DiskCheck) || is_told);
-    // A later layout can have any N, R and W.
+    // Whether some request's own consistency level may wait for fewer than all N replicas. Try
+    // every possible N, because a layout change can set any N, R and W.
     let may_be_weak =
         scenario.levels().any(|level| (1..=cluster.nodes).any(|n| level.can_be_below(n, n)));
-    // In a layout change, one lost disk can cause a stale get (`docs/membership.md`).
+    // The number of lost disks that the quorums tolerate. It is zero if the layout can change,
+    // because one lost disk can then cause a stale get (`docs/membership.md`).
     let tolerated = if scenario.membership.is_some() { 0 } else { cluster.w - 1 };
     cluster.quorum == Quorum::Strict
         && !may_be_weak
@@ -91,7 +97,9 @@ fn converges(scenario: &Scenario) -> bool {
     let is_fixed = scenario.membership.is_none();
     // A lost disk can erase the operator's command, and the joining node then waits for ever.
     let may_forget_command = !is_fixed && (faults[Fault::DiskLoss] > 0 || faults.restored_disks);
-    // An owner with an open get keeps a tombstone that the others remove, and only anti-entropy repairs that.
+    // Whether the replicas converge even without anti-entropy, because no replica misses an update.
+    // Reaping prevents that: an owner with an open get keeps a tombstone that the other owners
+    // remove, and only anti-entropy repairs this difference.
     let misses_nothing = is_fixed
         && !cluster.reap
         && has_only(
@@ -141,7 +149,8 @@ fn declared_down(scenario: &Scenario) -> BTreeSet<u8> {
     members
 }
 
-/// The fewest copies with which a put can be acknowledged, in any layout and at any level of the clients.
+/// Returns the smallest number of copies with which a put can be acknowledged. It considers the W
+/// of every layout, and every consistency level that the clients use.
 fn least_w(scenario: &Scenario) -> u8 {
     let mut layouts = vec![(scenario.cluster.n, scenario.cluster.w)];
     for command in commands(scenario) {
@@ -161,18 +170,23 @@ fn least_w(scenario: &Scenario) -> u8 {
     least
 }
 
-/// Whether a request may fail although no fault has happened (`docs/membership.md`). A change may remove a
-/// running member that is declared down. And without dots, a put that another has replaced cannot begin again.
+/// Whether a request may fail although no fault has happened (`docs/membership.md`). There are two
+/// cases. First, a layout change may remove a member that is declared down but still runs. Second,
+/// an open put starts again when a layout change enters its next stage. Without dotted versions,
+/// that fails if another put has replaced it in the meantime.
 pub(super) fn may_fail_without_fault(scenario: &Scenario) -> bool {
     let has_dots = scenario.cluster.versioning == Versioning::Dotted;
     scenario.declares_down() || (scenario.membership.is_some() && !has_dots)
 }
 
-/// A member without which each layout change must end, once the running members have declared it down.
+/// Returns a member that an operator declares down, if the layout changes must finish even though
+/// that member never restarts. `stalls.rs` tests that they do.
 pub(super) fn dispensable_member(scenario: &Scenario) -> Option<u8> {
-    // Nodes with new disks wait until other members confirm their layout, and those may be too few.
+    // After two lost disks, a change may be stuck for a valid reason. A node with a new disk waits
+    // until other members confirm its layout, and too few of them may be left.
     let may_lack_confirmation = lost_disks(scenario) > 1;
-    // A leaving node waits until it has handed off its hints.
+    // A change may also be stuck if handoff is off, because a leaving node waits until it has
+    // handed off its hints.
     declared_down(scenario)
         .pop_last()
         .filter(|_| !may_lack_confirmation && scenario.cluster.handoff)

@@ -1,4 +1,5 @@
-//! For Dynamo's other crates. Nothing here is offered to users.
+//! Lists and tests all generated scenarios, for `dynamo check`. These items are only for the other
+//! crates of this project, and are not a public API.
 
 use super::changes::{KINDS, Kind};
 use super::pairs::{self, Pair};
@@ -8,10 +9,10 @@ use crate::scenario::Scenario;
 
 pub use super::runs::Tested;
 
-/// The number of scenarios that one check takes from the generator.
+/// The number of scenarios that one `dynamo check` takes from `generator.rs`.
 pub const DRAWN: u64 = 7 * SCENARIOS;
 
-/// One generated scenario, which is not built yet.
+/// The recipe for one generated scenario: its source and its seed. The scenario is built on demand.
 pub struct Draw {
     source: Source,
     seed: u64,
@@ -23,7 +24,8 @@ enum Source {
     Pair(Pair),
 }
 
-/// The scenarios of one check, alternating between their sources. Each `round` has others.
+/// Lists the generated scenarios that one `dynamo check` tests. Those of `generator.rs` and
+/// `changes.rs` alternate, and those of `pairs.rs` come last. Each `round` uses different seeds.
 pub fn draws(round: u64) -> Vec<Draw> {
     let mut all = Vec::new();
     let seed_of = |number| round.wrapping_mul(SCENARIOS).wrapping_add(number);
@@ -38,7 +40,8 @@ pub fn draws(round: u64) -> Vec<Draw> {
     all
 }
 
-/// The scenarios with one procedure after another.
+/// Returns the scenarios of `pairs.rs`. In each, one operational event, such as a crash or a join,
+/// is followed by a second one.
 pub fn pairs() -> Vec<Scenario> {
     pairs::all().into_iter().map(pairs::scenario).collect()
 }
@@ -49,7 +52,7 @@ impl Draw {
         Draw { source: Source::Generator, seed }
     }
 
-    /// Such as `drawn-7`.
+    /// Returns the name of the scenario: its source and its seed, such as `drawn-7`.
     pub fn name(&self) -> String {
         let name = match self.source {
             Source::Generator => "drawn",
@@ -67,7 +70,8 @@ impl Draw {
         }
     }
 
-    /// The scenario, if its `setup` is impossible. Then the protocol has changed, and it cannot be tested.
+    /// Returns the scenario if the model cannot run its `setup` steps, and `None` otherwise. Such a
+    /// scenario cannot be tested: the protocol has changed, and the fixed steps no longer fit it.
     pub fn with_impossible_setup(&self) -> Option<Scenario> {
         let has_setup = !matches!(self.source, Source::Generator);
         let scenario = has_setup.then(|| self.scenario())?;

@@ -5,14 +5,14 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | this one | the named parts of the generator's scenarios |
-//! | `generator.rs` | draws each feature of the scenario language by itself |
+//! | this one | the families: named subsets of the generator's scenarios |
+//! | `generator.rs` | turns each feature of the scenario language on or off at random |
 //! | `guarantees.rs` | the properties that a scenario must satisfy |
 //! | `runs.rs` | the random runs |
 //! | `stalls.rs` | whether a layout change ends without a member that is declared down |
 //! | `changes.rs` | small scenarios for the races of a layout change or a recovery |
-//! | `pairs.rs` | one procedure of the manual after another |
-//! | `internal.rs` | the list of all generated scenarios, for the command |
+//! | `pairs.rs` | scenarios with two operational events in a row, such as a crash and then a join |
+//! | `internal.rs` | the list of all generated scenarios, for `dynamo check` |
 
 mod changes;
 mod generator;
@@ -28,13 +28,14 @@ pub use runs::{Sample, sample};
 use crate::cluster_model::hashed::fingerprint;
 use crate::scenario::Scenario;
 
-/// The unit in which `dynamo check` counts generated scenarios. Its `--seed` skips this many seeds.
+/// The base number of generated scenarios. `dynamo check` tests a multiple of this number, and each
+/// increase of its `--seed` advances the scenarios' seeds by a multiple of it too.
 pub const SCENARIOS: u64 = 160;
 
-/// The generated scenarios that have certain features.
+/// A named subset of the generated scenarios: those that have certain features.
 pub struct Family {
     pub name: &'static str,
-    /// Each of these texts occurs in the file of each scenario.
+    /// The strings that a scenario's TOML text must all contain to belong to this family.
     features: &'static [&'static str],
 }
 

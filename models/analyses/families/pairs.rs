@@ -1,18 +1,22 @@
-//! Scenarios with one procedure of the manual after another. Each is safe alone, but the first can
-//! leave a node without something that the second relies on.
+//! Generates scenarios with two operational events in a row: a crash, a lost disk, a restored
+//! backup, a join or a leave. Each event is safe alone, but the first can leave a node without some
+//! state that the second relies on.
 //!
-//! The setup applies the first procedure to n1, and repairs the cluster. The second is left to the
-//! search, so a fault hits n1 or a neighbour. A scenario has only one kind of backup, so the two pairs
-//! of a noticed and an unnoticed one are missing.
+//! The setup applies the first event to n1, and repairs the cluster. The random runs choose the
+//! second event, so its fault may hit n1 or a neighbour. A restored backup is *noticed* if the node
+//! is told about it, and *unnoticed* otherwise. A scenario can have only one of these two kinds, so
+//! no pair combines them.
 //!
-//! Before an unnoticed backup, the repair also comes in a *lossy* form. It loses the one message that no
-//! timer repeats: the rollback counter that n0 sends with its page.
+//! If the second event is an unnoticed backup, some pairs also have a *lossy* form. There, the
+//! repair loses the one message that no timer repeats: the rollback counter that n0 sends along
+//! with the data for n1.
 
 use super::runs::{Sample, model_of, runs_of};
 use crate::scenario::Scenario;
 
 const RUNS: u64 = 40;
-/// A lossy pair is small, and its bad runs are rare.
+/// The number of random runs for a pair whose repair loses a message. Such a scenario gets more
+/// runs, because they are cheap and only few of them can show a bug.
 const LOSSY_RUNS: u64 = 400;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +76,9 @@ pub(super) fn scenario(Pair { routines: pair, is_lossy }: Pair) -> Scenario {
         count(Crash) + count(NoticedBackup) + count(UnnoticedBackup),
         count(LostDisk),
     );
-    // Without the counter, a backup goes unnoticed. So it does at a former member (`docs/disks.md`).
+    // Expect `regular` only if an old disk is sure to be detected. That is not so if the message
+    // with the rollback counter is lost, or if the backup is restored on a node that has left the
+    // cluster (`docs/disks.md`).
     if is_lossy {
         text += "faults.drops = 1\n";
     } else if pair != [Leave, UnnoticedBackup] {
@@ -93,18 +99,21 @@ pub(super) fn sample(pair: Pair, seed: u64) -> Sample {
     runs_of(&model_of(&scenario(pair)), seed, if pair.is_lossy { LOSSY_RUNS } else { RUNS })
 }
 
-/// Two puts with the backups between them, and then the first procedure.
+/// Returns the setup steps of a pair: a put, the flushes that serve as backups (if needed), a
+/// second put, and then the first event with its repair.
 fn setup([first, second]: [Routine; 2], founders: usize, is_lossy: bool) -> Vec<&'static str> {
     let mut steps = vec!["call 0"];
     if matches!(first, NoticedBackup | UnnoticedBackup) || second == UnnoticedBackup {
-        // A flush raises the node's counters. In the second order, both backups have the same counter of n0.
+        // A flush takes the node's backup, and raises its rollback counter. In the lossy form n1
+        // flushes first, so that the backups of both nodes record the same counter for n0.
         steps.extend(if is_lossy { ["flush 1", "flush 0"] } else { ["flush 0", "flush 1"] });
     }
     steps.push("call 0");
     steps.extend_from_slice(match (first, second) {
         (Join | Leave, _) => &["order 0", "settled"],
         (LostDisk, _) => &["lose-disk 1", "recover 1"],
-        // With backups, a crash takes the disk back to its last flush. This one loses no put.
+        // In a scenario with backups, a crash takes the disk back to its last flush. Flush first,
+        // so that this crash is an ordinary one and loses no put.
         (Crash, NoticedBackup | UnnoticedBackup) => &["flush 1", "crash 1", "recover 1"],
         _ => &["crash 1", "recover 1"],
     });

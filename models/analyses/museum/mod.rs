@@ -2,7 +2,8 @@
 //! or one protocol decision. With the bug, the checker must find a counterexample within a stated
 //! length. Without the bug, the same property must hold in the same scenario.
 //!
-//! `placement.rs` and `reconcile.rs` re-create the bugs that need no scenario: in placing replicas, and in merging memberships.
+//! `placement.rs` and `reconcile.rs` re-create the bugs that need no scenario: bugs in the
+//! placement of replicas, and bugs in the merging of membership lists.
 
 mod placement;
 mod reconcile;

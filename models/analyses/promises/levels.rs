@@ -97,7 +97,7 @@ impl KeyInZones<'_> {
         Level::from(count).demands(self.owners, asked, |node| self.zone(node))
     }
 
-    /// One node of each zone.
+    /// Returns one member of each zone, to stand for the nodes that may receive a request there.
     fn contacts(&self) -> Vec<NodeId> {
         let mut members = Vec::from_iter(self.layout.members());
         members.sort_by_key(|member| &member.zone);

@@ -1,8 +1,9 @@
 //! Computes the guarantees of a cluster configuration, for `dynamo promises`. For each [`Promise`],
 //! it finds all minimal sets of faults that break the guarantee.
 //!
-//! An answer comes from `models/guarantees/` if a proof, the [`table`] or a rule has one. Otherwise it is
-//! [`explored`] in the standard scenarios ([`Promise::scenarios`]), which also give all counterexamples.
+//! An answer comes from `models/guarantees/` if a proof, the precomputed [`table`] or a closed-form
+//! rule covers the cluster. Otherwise [`explored`] searches the standard scenarios
+//! ([`Promise::scenarios`]). Counterexamples always come from a search of these scenarios.
 //!
 //! | file | job |
 //! |---|---|
@@ -77,7 +78,8 @@ pub struct Explored {
     pub states: u64,
 }
 
-/// Computes the answer by a search, with at most `most` faults in a run.
+/// Finds the minimal sets of faults that break the guarantee, by a search of the runs with at most
+/// `most` faults.
 ///
 /// # Errors
 /// The cluster's settings are invalid.

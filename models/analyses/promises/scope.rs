@@ -1,5 +1,6 @@
-//! What a "Yes" does not cover. One list gives the printed words, and decides whether a scenario is
-//! inside the answer, so that `tests/falsifier/` tries what the words allow.
+//! Lists the features that a "Yes" of `dynamo promises` does not cover. The same list gives the
+//! printed text, and decides whether an answer covers a given scenario. So `tests/falsifier/` tests
+//! an answer on exactly the scenarios that its text allows.
 
 use super::Source;
 use super::words::Answer;
@@ -55,20 +56,23 @@ impl Answer {
         features.chain(needs_owners.then_some(Excluded::SloppyRequests)).collect()
     }
 
-    /// What clients and operators can do that this answer does not cover.
+    /// Describes the actions of clients and operators that this answer does not cover, such as
+    /// restoring a backup.
     pub fn not_covered(&self) -> Vec<String> {
         self.excluded().iter().map(ToString::to_string).collect()
     }
 
-    /// Whether `scenario` has nothing of [`Answer::not_covered`].
+    /// Whether this answer applies to `scenario`, which is so if the scenario uses none of the
+    /// features that [`Answer::not_covered`] lists.
     #[doc(hidden)]
     pub fn covers(&self, scenario: &Scenario) -> bool {
         !self.excluded().iter().any(|it| it.is_in(scenario))
     }
 }
 
-/// The answer for a store with strict quorums that stamps a write before it forwards it. There, a node
-/// that does not own the key changes no answer.
+/// Adapts `answer` to another database (`--like`) that has strict quorums, and gives a write its
+/// timestamp before it forwards the write to an owner. In such a database, nodes that do not own
+/// the key cannot change an answer. So this function removes the condition on the cluster's size.
 pub fn without_forwarding(mut answer: Answer) -> Answer {
     answer.terms.conditions.retain(|it| *it != super::Condition::FewNodes);
     Answer { forwards: false, ..answer }

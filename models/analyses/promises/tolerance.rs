@@ -1,4 +1,4 @@
-//! Says how many nodes may be down.
+//! Describes how many nodes may be down while the cluster still answers puts and gets.
 
 use super::{LARGEST_SEARCHED, may_be_down, may_be_down_by_rule};
 use crate::check::CheckError;

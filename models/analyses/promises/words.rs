@@ -38,7 +38,9 @@ pub struct Answer {
     /// guarantee holds.
     pub terms: Terms,
     pub(super) cluster: Cluster,
-    /// See `without_forwarding` in `scope.rs`.
+    /// Whether a put gets its timestamp only after it was forwarded to an owner, as in our
+    /// protocol. If this is false, `advice` omits the condition on the cluster's size. See
+    /// `without_forwarding` in `scope.rs`.
     pub(super) forwards: bool,
 }
 
@@ -61,7 +63,8 @@ impl Answer {
         Answer::find_among(&|_| true, cluster, promise, most, limits, report)
     }
 
-    /// Like [`Answer::find`], for a store that has only the settings for which `is_possible` is true.
+    /// Like [`Answer::find`], but suggests only changes of settings for which `is_possible` is
+    /// true. This is for another database, which may lack some of our settings.
     #[doc(hidden)]
     pub fn find_among(
         is_possible: &dyn Fn(&Cluster) -> bool,
@@ -130,7 +133,8 @@ impl Answer {
         let is_example = is_example || is_partial;
         let mut terms = Terms::of(cluster, promise, most);
         if promise == Promise::Converges && source == Source::Proof {
-            // The theorems also cover the faults that the searches omit.
+            // A search for `converges` leaves out some kinds of fault. A proof covers all kinds, so
+            // the answer may name them all.
             terms.faults = Faults::any(most, cluster);
         }
         let (cluster, remedies) = (*cluster, Vec::new());
@@ -192,7 +196,7 @@ impl Answer {
         with_conditions(text, &terms)
     }
 
-    /// The answer for `--json`.
+    /// Returns the answer as JSON, for `--json`. `show` is the command that shows a counterexample.
     pub fn json(&self, show: &str) -> Value {
         let counts = |way: &FaultCounts| -> Value {
             way.iter()
@@ -234,7 +238,7 @@ impl Answer {
     }
 }
 
-/// The text, followed by the conditions if there are any.
+/// Appends the sentence with the conditions of `terms` to `text`, if there are any conditions.
 fn with_conditions(text: String, terms: &Terms) -> String {
     terms.sentence().iter().fold(text, |text, conditions| format!("{text} {conditions}"))
 }
@@ -244,7 +248,8 @@ pub fn broken(promise: Promise, ways: &[FaultCounts]) -> String {
     broken_when(promise, " if", ways)
 }
 
-/// `when` leads to the faults.
+/// Returns the sentence that says that the guarantee can be broken by the faults in `ways`. `when`
+/// is the text that introduces these faults, such as `" if"` or `", for example if"`.
 fn broken_when(promise: Promise, when: &str, ways: &[FaultCounts]) -> String {
     let broken = match promise {
         Promise::NoLostWrite | Promise::DurableF => "An acknowledged write can be lost",

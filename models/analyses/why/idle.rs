@@ -1,7 +1,10 @@
-//! Finds the wrong choices that are *idle*: they change no step of a node in a search of the scenario.
+//! Finds the injected bugs that `--why` need not check. A *wrong choice* is a value in `[policy]`
+//! that turns on a known bug. It is *idle* if it changes no step of any node during a search of the
+//! scenario.
 //!
-//! Each step is repeated with all idle choices at once, and with each alone only if that differs. One
-//! choice could hide another in that way, so an idle choice is reported as skipped, never as harmless.
+//! To save time, each step is repeated with many idle choices at once. The choices are tried one by
+//! one only if that gives a different result. Two choices could cancel each other out in the
+//! combined step, so an idle choice is reported as skipped, and never as harmless.
 
 use crate::cluster_model::{ClusterModel, Disk, Variant};
 use crate::scenario::Choice;
@@ -14,7 +17,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 pub(super) struct IdleChoices {
     variant: Variant,
     config: Arc<Config>,
-    /// Each group has at most one choice for a decision, and a configuration with all its choices.
+    /// The choices that are still idle, in groups that can be turned on together. A group has at
+    /// most one choice for each policy key, and comes with a configuration that makes all its
+    /// choices.
     groups: Mutex<Vec<(Vec<Choice>, Arc<Config>)>>,
 }
 
@@ -29,7 +34,8 @@ impl IdleChoices {
         self.groups().iter().flat_map(|it| it.0.clone()).collect()
     }
 
-    /// Takes the step, and drops each choice that would change it.
+    /// Lets `node` handle `input` as usual. Also repeats the step with the idle choices turned on,
+    /// and removes from `groups` each choice that changes the node's state or effects.
     pub(super) fn handle(&self, node: &mut Node<Disk>, input: &Input) -> Effects {
         let before = node.clone();
         let effects = self.variant.handle(node, input.clone());
@@ -41,7 +47,9 @@ impl IdleChoices {
             if is_same(together.clone()) {
                 continue;
             }
-            // A choice that matters only beside an earlier one is dropped too, so no step is tried twice.
+            // Keep a choice only if it changes nothing alone, and nothing together with the choices
+            // kept so far. The remaining group then passes this step, so the same step never needs
+            // this slow loop again.
             for choice in std::mem::take(choices) {
                 let is_idle = is_same(making(&self.config, [&choice]))
                     && is_same(making(&self.config, choices.iter().chain([&choice])));

@@ -1,10 +1,15 @@
-//! Says what a verdict rests on, or what would prevent a run. [`Report::why`] checks each *neighbour*:
-//! the scenario with one other setting, one other level, or one protection of the protocol removed.
-//! Majorities count as one change, and so do new owners that answer before they have fetched.
+//! Explains a verdict, for `dynamo check --why`. If a property holds, it finds the settings and
+//! protections that the property depends on. If a run was found, it finds the changes that prevent
+//! that run (*remedies*).
+//!
+//! [`Report::why`] checks each *neighbour*: the scenario with one change (a *choice*). A choice
+//! sets another value for a setting, sets another consistency level for a request, or removes one
+//! protection of the protocol. Two combinations also count as one choice: raising all quorums to
+//! majorities, and letting new owners answer before they have fetched their data.
 //!
 //! | file | job |
 //! |---|---|
-//! | `neighbours.rs`, `idle.rs` | the choices to try; those that change no step of a node |
+//! | `neighbours.rs`, `idle.rs` | lists the choices to try; finds those that change no step of a node |
 //! | `search.rs` | checks the neighbours in rounds |
 //! | `price.rs`, `words.rs` | what a remedy costs; the sentences and the JSON |
 //!
@@ -34,53 +39,61 @@ use crate::search::{Limits, Progress};
 use crate::trace::Trace;
 use std::collections::BTreeMap;
 
-/// One choice that reverses one verdict. It prints as a paragraph.
+/// One change to the scenario that reverses one verdict. `Display` prints it as a paragraph.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Reason {
-    /// The property, or the line of `[outcomes]`.
+    /// The name of the property, or the line of `[outcomes]`, whose verdict is reversed.
     pub goal: String,
-    /// `None` for an outcome.
+    /// The property whose verdict is reversed. `None` if the verdict is on a line of `[outcomes]`.
     pub property: Option<Property>,
-    /// The choice in which the neighbour differs.
+    /// The change to the scenario, such as `r=2`.
     pub choice: Choice,
-    /// The run that the choice allows. `None` for a remedy, which prevents the scenario's run.
+    /// The counterexample or example that becomes possible with the change. `None` if the change is
+    /// a remedy, which prevents the run that was found in the original scenario.
     pub run: Option<Trace>,
-    /// The bug of the museum that has this choice.
+    /// The id of the known bug that the change re-creates, if any, as `dynamo museum` lists it.
     pub bug: Option<&'static str>,
-    /// The drawback of a remedy.
+    /// The drawback of the change, if the change is a remedy.
     pub cost: Option<String>,
-    /// Sentences on why a remedy gives less than it seems to.
+    /// Sentences that warn of the limits of a remedy, for example that it makes more requests fail.
     pub warnings: Vec<String>,
     sentence: String,
 }
 
-/// The neighbours of one verdict. It prints as a paragraph on those that are not in [`Reasons::found`].
+/// The results of all changes that were tried for one verdict. `Display` prints a summary, without
+/// the details of [`Reasons::found`].
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Reasons {
-    /// The property, or the line of `[outcomes]`.
+    /// The name of the property, or the line of `[outcomes]`, that the verdict is about.
     pub goal: String,
     /// The choices that reverse the verdict.
     pub found: Vec<Reason>,
-    /// The choices that keep it. Missed heartbeats get a shorter search than in a plain check.
+    /// The choices with which the verdict stays the same. For these, the extra search with missed
+    /// heartbeats has a smaller budget than in an ordinary check.
     pub same: Vec<Choice>,
-    /// Sentences that limit the verdicts of neighbours, each with the choices that it concerns.
+    /// Caveats on the verdicts of the changed scenarios. Each sentence maps to the choices to which
+    /// it applies.
     pub caveats: BTreeMap<String, Vec<Choice>>,
-    /// The choices whose check has ended at its budget, or in which the scenario's setup is impossible.
+    /// The choices without a verdict: their check hit its budget, or the scenario's setup steps
+    /// cannot run with them.
     pub unknown: Vec<Choice>,
-    /// The wrong choices that were not checked, because they changed no step of a search.
+    /// The injected bugs that got no check of their own, because they changed no step of any node
+    /// during a search of the original scenario.
     pub skipped: Vec<Choice>,
-    /// Whether that search came to its end.
+    /// Whether the search that selected the `skipped` choices was exhaustive.
     has_seen_all_steps: bool,
     verdict: Conclusion,
 }
 
 impl Report {
-    /// The reasons for the verdict on each property and outcome of the scenario, without your own properties.
+    /// Finds the single changes to the scenario that reverse a verdict. Returns one entry for each
+    /// property and each line of `[outcomes]`. User-defined properties are left out.
     ///
-    /// `limits.states` is for each neighbour. Without it, the search ends after a fixed effort. `found` gets
-    /// each reason at once, and the search stops if `progress` returns false.
+    /// `limits.states` limits the check of each changed scenario. If it is not set, the whole
+    /// search stops after a fixed amount of work. `found` is called with each reason as soon as it
+    /// is known. The search stops if `progress` returns false.
     pub fn why(
         &self,
         limits: Limits,
@@ -91,7 +104,7 @@ impl Report {
     }
 }
 
-/// The choices that are not known for some of `goals`, each once.
+/// Returns the choices that are still undecided for at least one of `goals`, without duplicates.
 fn open_choices(goals: &[Reasons]) -> Vec<Choice> {
     let mut all = Vec::new();
     for choice in goals.iter().flat_map(|goal| &goal.unknown) {

@@ -1,4 +1,5 @@
-//! The choices that make a *neighbour*: a scenario that differs in one choice.
+//! Lists the changes (*choices*) that `--why` tries. Each gives a *neighbour*: a scenario that
+//! differs from the original in that one choice.
 
 use crate::cluster_model::placements::has_changes;
 use crate::scenario::internal::together;
@@ -7,13 +8,14 @@ use dynamo_protocol::level::Count;
 use dynamo_protocol::policy::Policy;
 use dynamo_protocol::settings::SETTINGS;
 
-/// A line of `protections.txt`: the words for a choice that re-creates a bug of the museum.
+/// A protection of the protocol, with the choice that removes it and so re-creates a known bug of
+/// the museum. Each line of `protections.txt` describes one protection.
 pub(super) struct Protection {
     pub(super) choice: Choice,
     pub(super) bug: &'static str,
     /// The protection that the choice removes, as a noun phrase.
     pub(super) name: &'static str,
-    /// The behaviour without it, as a clause.
+    /// A clause that says what a node does without the protection.
     pub(super) otherwise: &'static str,
 }
 
@@ -25,7 +27,9 @@ pub(super) fn protections() -> impl Iterator<Item = Protection> {
     })
 }
 
-/// Many other stores lack this protection. In a change, neither of its two choices removes it alone.
+/// The protection that a new or wiped owner fetches its keys before it answers. Many other stores
+/// lack it. Its `choice` sets two policy keys, because during a layout change neither key alone
+/// removes the protection.
 pub(super) fn fetching_first() -> Protection {
     Protection {
         choice: "commit=at-once,while-refilling=answers".parse().expect("a choice"),
@@ -35,14 +39,16 @@ pub(super) fn fetching_first() -> Protection {
     }
 }
 
-/// The choices that may allow a run, the most likely first.
+/// Lists the choices to try if the check found no run, for example because a property holds. Each
+/// may make such a run possible. The most likely ones come first.
 pub(super) fn risks(scenario: &Scenario) -> Vec<Choice> {
     let fetches = has_changes(scenario) || scenario.faults[Fault::DiskLoss] > 0;
     let first = Vec::from_iter(fetches.then(|| fetching_first().choice));
     [first, settings(scenario), wrong_choices(scenario)].concat()
 }
 
-/// The choices that may prevent a run. A wrong choice is never one.
+/// Lists the choices that may prevent a run that the check has found. The list never includes a
+/// choice that injects a bug.
 pub(super) fn remedies(scenario: &Scenario) -> Vec<Choice> {
     let mut all = settings(scenario);
     if let Some(choice) = majorities(scenario).filter(|choice| !all.contains(choice)) {
@@ -53,7 +59,9 @@ pub(super) fn remedies(scenario: &Scenario) -> Vec<Choice> {
     all
 }
 
-/// Raises each quorum that is below a majority. `None` if none is, or if zones count.
+/// Returns one combined choice that raises to a majority each R, W and per-request level that is
+/// below one. Returns `None` if there is nothing to raise, if the scenario lacks gets or puts, or
+/// if a consistency level depends on zones.
 pub(super) fn majorities(scenario: &Scenario) -> Option<Choice> {
     let (cluster, mut raised) = (&scenario.cluster, Vec::new());
     let has_gets = scenario.clients.iter().flatten().any(|step| !step.is_put());
@@ -74,7 +82,7 @@ pub(super) fn majorities(scenario: &Scenario) -> Option<Choice> {
     together(raised)
 }
 
-/// Each request with its name, such as `c0.1`.
+/// Returns each request with its name. For example, `c0.1` is the first request of client 0.
 fn requests(scenario: &Scenario) -> impl Iterator<Item = (String, &Step)> {
     scenario.clients.iter().enumerate().flat_map(|(client, steps)| {
         (1..).zip(steps).map(move |(number, step)| (format!("c{client}.{number}"), step))
@@ -85,14 +93,17 @@ fn own_count(step: &Step) -> Option<Count> {
     step.quorum?.level()?.replicas
 }
 
-/// Whether a request waits for the setting `r` or `w`. Properties add requests of a kind that no client sends.
+/// Whether any request uses the cluster's setting `key`, which is `r` or `w`. A request with its
+/// own consistency level does not. If the clients send no gets (or no puts) at all, the setting
+/// still counts as used if the scenario has properties, because their checks add such requests.
 fn is_used(scenario: &Scenario, key: &str) -> bool {
     let steps = scenario.clients.iter().flatten().filter(|step| step.is_put() == (key == "w"));
     let counts = Vec::from_iter(steps.map(own_count));
     counts.contains(&None) || (counts.is_empty() && !scenario.expect.is_empty())
 }
 
-/// The wrong choices of `[policy]` for the decisions that `scenario` makes correctly.
+/// Lists the values of `[policy]` that inject a known bug. It omits the policy keys for which
+/// `scenario` already injects one.
 pub(super) fn wrong_choices(scenario: &Scenario) -> Vec<Choice> {
     let mut all = Vec::from_iter(protections().map(|it| it.choice));
     all.retain(|it| Policy::default().choose(&it.key, &it.value));
@@ -100,7 +111,9 @@ pub(super) fn wrong_choices(scenario: &Scenario) -> Vec<Choice> {
     all
 }
 
-/// The other values of settings and levels, and the correction of each wrong choice. N and the ring stay.
+/// Lists the choices that inject no bug: each other value of a setting, each other consistency
+/// level of a request that has its own, and the fix for each bug that the scenario injects. N and
+/// the ring's settings are not varied.
 fn settings(scenario: &Scenario) -> Vec<Choice> {
     let (cluster, mut all) = (&scenario.cluster, Vec::new());
     let has_delete = scenario.clients.iter().flatten().any(|it| it.op == Op::Delete);
@@ -130,7 +143,9 @@ fn settings(scenario: &Scenario) -> Vec<Choice> {
     all
 }
 
-/// A request with its own level ignores R and W.
+/// Lists the alternatives to a request's own `quorum`: the other kind of quorum, and other
+/// consistency levels. They are needed because a request with its own level ignores the cluster's R
+/// and W, so changing those would not affect it.
 fn other_levels(quorum: Quorum, n: u8) -> Vec<String> {
     let mut others = Vec::new();
     if let Some(kind) = quorum.kind() {
@@ -148,7 +163,8 @@ fn other_levels(quorum: Quorum, n: u8) -> Vec<String> {
     others
 }
 
-/// The value of a setting or a decision in `scenario`. `None` for a request.
+/// Returns the current value of the setting or policy key `key` in `scenario`. Returns `None` if
+/// `key` is neither, as for the name of a request.
 pub(super) fn present(scenario: &Scenario, key: &str) -> Option<String> {
     let setting = scenario.cluster.entries().find(|it| it.0.key == key);
     let decision = scenario.cluster.policy.choices().find(|it| it.0 == key);

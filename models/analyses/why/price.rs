@@ -1,4 +1,5 @@
-//! The price of a remedy, and the reasons for which it may give less than it seems to.
+//! Describes the drawbacks of a *remedy*: a change to a scenario that prevents a run that the check
+//! has found. Also warns if a remedy guarantees less than it seems to.
 
 use crate::analyses::promises::{Promise, cost as of_stronger, enough_nodes, may_be_down_by_rule};
 use crate::check::internal::Conclusion;
@@ -10,7 +11,8 @@ use crate::guarantees::settled::settled;
 use crate::scenario::{Choice, Cluster, Property, Quorum, Scenario, Step};
 use crate::trace::Trace;
 
-/// The drawback of making `choice` in `before`. `None` for the correction of a bug.
+/// Describes the drawback of `choice`, which turns the scenario `before` into `after`. Returns
+/// `None` if there is no drawback, as when the choice fixes an injected bug.
 pub(super) fn cost(choice: &Choice, before: &Scenario, after: &Scenario) -> Option<String> {
     let (key, value) = (choice.key.as_str(), choice.value.as_str());
     let (old, new) = sizes(before, after);
@@ -45,7 +47,9 @@ pub(super) fn cost(choice: &Choice, before: &Scenario, after: &Scenario) -> Opti
     Some(text.into())
 }
 
-/// The two clusters. If the level of a request differs, they have that level as their R or W.
+/// Returns the clusters of `before` and `after`, so that their R and W can be compared. If the
+/// scenarios differ in a request's own consistency level, that level replaces R (for a get) or W
+/// (for a put) in each cluster.
 fn sizes(before: &Scenario, after: &Scenario) -> (Cluster, Cluster) {
     let steps = before.clients.iter().flatten().zip(after.clients.iter().flatten());
     let mut clusters = (before.cluster, after.cluster);
@@ -65,7 +69,8 @@ fn as_asked_by(step: &Step, mut cluster: Cluster) -> Cluster {
     cluster
 }
 
-/// Says that the quorums of some get and some put no longer overlap.
+/// Returns a warning if R + W > N is true for some get and some put in `before`, but not in
+/// `after`.
 pub(super) fn lost_overlap(before: &Scenario, after: &Scenario) -> Option<String> {
     let overlaps = |get: &Cluster, put: &Cluster| get.r + put.w > get.n;
     for (old_get, new_get) in &quorums(before, after, false) {
@@ -78,7 +83,9 @@ pub(super) fn lost_overlap(before: &Scenario, after: &Scenario) -> Option<String
     None
 }
 
-/// The cluster as each put, or else each get, asks it before and after. Omits the requests that count zones.
+/// Returns a pair of clusters for each put (if `of_puts`) or each get: the settings that apply to
+/// this request in `before`, and in `after`. The request's own consistency level replaces R or W.
+/// Requests whose level depends on zones are omitted.
 fn quorums(before: &Scenario, after: &Scenario, of_puts: bool) -> Vec<(Cluster, Cluster)> {
     let has_zones =
         |step: &Step| step.quorum.and_then(Quorum::level).is_some_and(|level| level.has_zones());
@@ -96,7 +103,8 @@ fn quorums(before: &Scenario, after: &Scenario, of_puts: bool) -> Vec<(Cluster, 
     pairs
 }
 
-/// Says that fewer nodes may be down, unless fallbacks can take their place.
+/// Returns a warning if `after` tolerates fewer owners that are down than `before` does. There is
+/// no warning if fallbacks can stand in for those owners.
 pub(super) fn failing_requests(before: &Scenario, after: &Scenario) -> Option<String> {
     let (before, after) = &sizes(before, after);
     if after.quorum == Quorum::Sloppy && after.nodes > after.n {
@@ -112,7 +120,9 @@ pub(super) fn failing_requests(before: &Scenario, after: &Scenario) -> Option<St
     (!parts.is_empty()).then(|| format!("It makes requests fail: {}.", parts.join(", and ")))
 }
 
-/// Says that `dynamo promises` denies, for the cluster of `after`, a guarantee that the run of `verdict` breaks.
+/// Returns a warning if a remedy helps only in this scenario. That is so if the run of `verdict`
+/// breaks a guarantee, and `dynamo promises` says that the changed cluster (that of `after`) still
+/// does not give this guarantee in general.
 pub(super) fn denial(verdict: &Conclusion, after: &Scenario) -> Option<String> {
     let mut cluster = after.cluster;
     if after.clients.iter().flatten().any(|it| it.quorum.is_some()) {
@@ -123,7 +133,8 @@ pub(super) fn denial(verdict: &Conclusion, after: &Scenario) -> Option<String> {
         None => broken_by(verdict.run.as_ref()?)?,
     };
     Promise::ALL.iter().filter(|it| broken.contains(&it.property())).find_map(|&promise| {
-        // The rules on gets need enough fallbacks, so `promises` assumes that many nodes.
+        // The rules for guarantees about gets apply only to a cluster with enough fallbacks. If
+        // this cluster is too small for them, use the default size of `dynamo promises`.
         let usual = Cluster { nodes: enough_nodes(&cluster).max(cluster.nodes), ..cluster };
         let (known, nodes) = match settled(&cluster, promise) {
             Some(known) => (known, String::new()),
@@ -136,7 +147,9 @@ pub(super) fn denial(verdict: &Conclusion, after: &Scenario) -> Option<String> {
     })
 }
 
-/// The cluster whose R and W are the levels of the requests, if all gets agree, and all puts.
+/// Returns the scenario's cluster, with R set to the consistency level of its gets, and W to that
+/// of its puts. Returns `None` if the gets or the puts differ in their levels, or if a level is
+/// more than a plain number of replicas.
 fn with_common_levels(scenario: &Scenario) -> Option<Cluster> {
     let usual = &scenario.cluster;
     let size = |is_put, default| {
@@ -150,7 +163,8 @@ fn with_common_levels(scenario: &Scenario) -> Option<Cluster> {
     Some(cluster)
 }
 
-/// The guarantees that the run of an outcome breaks.
+/// Replays `run`, which was found for a line of `[outcomes]`. Returns those of `no-lost-write`,
+/// `monotonic-reads` and `regular` that it violates, or `None` if the replay fails.
 fn broken_by(run: &Trace) -> Option<Vec<Property>> {
     let mut all = vec![Property::NoLostWrite, Property::MonotonicReads, Property::Regular];
     let mut scenario = run.model.scenario().clone();

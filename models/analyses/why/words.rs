@@ -1,4 +1,4 @@
-//! The sentences and the JSON of the reasons.
+//! Formats the results of `dynamo check --why` as sentences and as JSON.
 
 use super::neighbours::{fetching_first, majorities, present, protections};
 use super::price::{cost, denial, failing_requests, lost_overlap};
@@ -87,7 +87,7 @@ impl fmt::Display for Reason {
 }
 
 impl Reasons {
-    /// The entry of `why` in `dynamo check --why --json`.
+    /// Returns these reasons as one entry of the list `why` in `dynamo check --why --json`.
     pub fn json(&self) -> Value {
         let names = |all: &[Choice]| Vec::from_iter(all.iter().map(ToString::to_string));
         let caveats =
@@ -142,7 +142,9 @@ impl fmt::Display for Reasons {
     }
 }
 
-/// The sentences that limit the reasons of `all` verdicts, each once and without the tallies.
+/// Returns the closing sentences of a brief `--why` report on `all` verdicts. They name the
+/// verdicts that no change reverses, the caveats, and the undecided choices. Each sentence appears
+/// once, and none counts the choices that were tried.
 pub fn brief_ending(all: &[Reasons]) -> Vec<String> {
     let mut unexplained = BTreeMap::<_, Vec<_>>::new();
     for Reasons { verdict, .. } in all.iter().filter(|reasons| reasons.found.is_empty()) {
@@ -172,7 +174,8 @@ pub fn brief_ending(all: &[Reasons]) -> Vec<String> {
     }
     let mut unknown = Vec::new();
     for choice in open_choices(all) {
-        // A choice may explain one verdict, and be open for another.
+        // A choice may reverse one verdict and be undecided for another. Name the undecided
+        // verdicts then, so that the same choice does not appear as both a reason and "not known".
         if all.iter().flat_map(|reasons| &reasons.found).any(|reason| reason.choice == choice) {
             let open = all.iter().filter(|reasons| reasons.unknown.contains(&choice));
             let goals = listed(open.map(|reasons| subject(&reasons.verdict)), " or ");

@@ -1,4 +1,5 @@
-//! Translates between the earlier [`Space`] and the engine's, in both directions.
+//! Translates between the deprecated trait [`Space`] and `dynamo_engine::Space`, in both
+//! directions.
 
 use super::{Agreement, Space};
 use crate::cluster_model::{self as model, Violated};
@@ -8,7 +9,8 @@ use crate::search::{self, Duty, Goal, Known, Marks, Spent};
 use crate::{actor_model::ActorCluster, actor_state::ActorState};
 use dynamo_engine as engine;
 
-/// Forwards the methods that both traits share to `$To`, whose receiver is `$to(self)`.
+/// Implements the methods that both `Space` traits have in common. Each calls the method of the
+/// same name in the trait `$To`, on the value `$to(self)` of the type `$From`.
 macro_rules! forward {
     ($From:ty as $To:path, $to:expr) => {
         forward! { $From as $To, $to;
@@ -36,7 +38,7 @@ macro_rules! forward {
     )*};
 }
 
-/// Lets the engine search an implementation of the earlier trait.
+/// Wraps an implementation of the deprecated `Space` trait, so that the engine can search it.
 pub(crate) struct Adapter<'a, S>(pub(crate) &'a S);
 
 #[deny(clippy::missing_trait_methods)]
@@ -71,7 +73,8 @@ impl<S: Space> engine::Space for Adapter<'_, S> {
     }
 }
 
-/// Gives the earlier trait to the spaces that were released with it.
+/// Implements the deprecated `Space` trait for a type that implements the engine's trait. It is for
+/// the types that had the deprecated trait in earlier releases.
 macro_rules! released {
     ($Space:ty, $State:ty, $Action:ty) => {
         #[deny(clippy::missing_trait_methods)]
@@ -120,7 +123,8 @@ released!(model::Abstraction, model::AbstractState, model::AbstractStep);
 #[cfg(feature = "stateright")]
 released!(ActorCluster, ActorState, model::Action);
 
-// An inherent `actions` would hide that of Stateright's `Model`.
+// Offer `initial` and `step` as inherent methods of `ActorCluster`. `actions` is left out, because
+// an inherent method of that name would hide `actions` of Stateright's `Model` trait.
 #[cfg(feature = "stateright")]
 model::inherent_space! { ActorCluster, ActorState, model::Action;
     initial() -> ActorState;

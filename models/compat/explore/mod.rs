@@ -1,7 +1,7 @@
-//! The module `explore`, whose searches took a trait of their own. Each function forwards to
-//! [`dynamo_engine::Search`].
+//! The deprecated module `explore`. Its search functions take the deprecated trait `Space`, and
+//! forward to [`dynamo_engine::Search`].
 //!
-//! `space.rs` has that trait, and `adapter.rs` translates between it and the trait of the engine.
+//! `space.rs` defines that trait, and `adapter.rs` translates between it and the engine's trait.
 
 mod adapter;
 mod space;
@@ -39,7 +39,8 @@ pub fn explore_frontier<S: Space>(
     search::of(&Adapter(space), asked, limits, report).minimal_faults()
 }
 
-/// Cannot check `converges` or `can-converge`, so `asked` must not contain them.
+/// Searches depth-first. This search cannot check `converges` or `can-converge`, so `asked` must
+/// not contain them.
 #[deprecated(note = "use `dynamo_engine::Search::depth_first`")]
 pub fn explore_depth_first<S: Space>(
     space: &S,

@@ -1,4 +1,4 @@
-//! The earlier trait for a state space.
+//! The deprecated trait for a state space, which `dynamo_engine::Space` replaces.
 
 use super::{Duty, Known, Marks};
 use crate::cluster_model::Violated;
@@ -6,7 +6,8 @@ use crate::scenario::{FaultCounts, Property};
 use dynamo_engine::long_fingerprint;
 use std::hash::Hash;
 
-/// Each method means the same as in [`dynamo_engine::Space`].
+/// A state space, as earlier releases defined it. Each method means the same as in
+/// [`dynamo_engine::Space`].
 #[deprecated(note = "use `dynamo_engine::Space`")]
 pub trait Space: Sync {
     type State: Clone + Hash + Send + Sync;

@@ -1,5 +1,6 @@
-//! Searches on from a state of the page. Each run that is found becomes another start, because it
-//! may need another model than the run that it continues.
+//! Searches the runs that continue from the state that the Explorer's page shows. Each run that is
+//! found gets its own initial state (a `Start`), because it may need a different model than the run
+//! that it continues.
 
 use super::states::States;
 use super::{Encodes, indexes};
@@ -11,14 +12,16 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The time limit of one answer.
+/// The time limit of the search for one `/.ahead` request.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A run that is found beyond this many starts gets no link.
+/// The maximum number of runs (`Start`s) that the Explorer keeps. A run that is found after that
+/// gets no link on the page.
 const MAX_STARTS: usize = 1_000;
 
 impl<M: Encodes> States<'_, M> {
-    /// The answer to `/.ahead`: the verdicts on the runs that continue `run`, and what limits them.
+    /// Answers the page's request `/.ahead`. Returns the verdicts on the runs that continue `run`,
+    /// with their caveats.
     pub(super) fn ahead(&self, run: &Trace) -> Value {
         let ahead = match self.search_from(run) {
             Ok(ahead) => ahead,
@@ -43,7 +46,8 @@ impl<M: Encodes> States<'_, M> {
         let scenario = run.model.scenario().clone().asking_as(report.model.scenario());
         let model = model_for(&scenario, None).map_err(|it| it.to_string())?;
         let actions = actions_after_setup(run);
-        // The run of a user's property may deliver a message that the search has pruned.
+        // Check that this model can replay the whole run. A run that was found for a user-defined
+        // property may deliver a message that this model prunes.
         if indexes(&model.clone().with_heartbeats(), &actions).len() < actions.len() {
             return Err(
                 "This run has a step that the search omits, so it cannot be continued.".into()
