@@ -192,11 +192,12 @@ impl<'a, T: Debug + PartialEq> Application<'a, T> {
 /// Not part of the API.
 #[doc(hidden)]
 pub mod internal {
-    use super::endings::{FEW_REPLIES, Scope, possible};
-    use super::points::Points;
-    use super::{Application, ApplicationError, Debug};
+    use crate::application::endings::{FEW_REPLIES, Scope, possible};
+    use crate::application::points::Points;
+    use crate::application::{Application, ApplicationError};
     use crate::ideal_store::{Bounds, Rule};
     use std::collections::BTreeSet;
+    use std::fmt::Debug;
 
     /// Returns the indexes of the conditions that some run of the ideal store violates (`always`)
     /// or satisfies (`sometimes`). This runs no protocol code.

@@ -6,7 +6,7 @@
 
 use super::Report;
 use crate::scenario::internal::{Down, names_request, sought_line};
-use crate::scenario::{Ending, Fault, FaultMode, Property, Scenario};
+use crate::scenario::{Ending, Fault, FaultMode, Kind, Property, Scenario, SetupStep};
 
 /// Runs of real clusters that a verdict leaves out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,10 +85,15 @@ pub(super) fn assumes_no_late_put(scenario: &Scenario) -> bool {
     can_fail && scenario.puts().iter().any(|put| may_matter(scenario, (put.client, put.index)))
 }
 
-/// Whether a late arrival of `put` could lead to the outcome that the scenario seeks. It cannot if
-/// the outcome says that this put is stored, or names no other request. Without an outcome, it
-/// always matters.
+/// Whether a late arrival of `put` could change the verdict. It cannot if the setup sends the put,
+/// because the setup also fixes its arrival. Nor can it if the scenario seeks an outcome that says
+/// that this put is stored, or that names no other request.
 fn may_matter(scenario: &Scenario, put: (usize, usize)) -> bool {
+    let (client, index) = put;
+    let is_call_of_client = |step: &&SetupStep| matches!(step, SetupStep::Once { kind: Kind::Call, of: Some(of), .. } if usize::from(*of) == client);
+    if index < scenario.setup.iter().filter(is_call_of_client).count() {
+        return false;
+    }
     let Some(line) = sought_line(scenario) else { return true };
     let scripts = scenario.clients.iter().enumerate();
     let requests =

@@ -43,3 +43,14 @@ fn with_dots_a_late_put_replaces_nothing_that_its_client_has_not_read() {
     report.assert_holds();
     assert!(!report.gaps().iter().any(|gap| gap.contains("given up")), "{report}");
 }
+
+#[test]
+fn a_put_of_the_setup_is_never_late() {
+    let names_late_puts = |setup: &str| {
+        let cluster = "nodes = 2, n = 2, r = 1, w = 1, anti-entropy = 'off'";
+        let rest = format!("setup = [{setup}]\nfaults.crashes = 1\nexpect.no-lost-write = 'holds'");
+        let report = Check::new(&crate::false_holds::scenario(cluster, "put k@0", &rest)).run();
+        report.unwrap().gaps().iter().any(|gap| gap.contains("given up"))
+    };
+    assert!(names_late_puts("") && !names_late_puts("'call 0'"));
+}

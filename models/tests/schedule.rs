@@ -51,6 +51,8 @@ fn a_proof_gets_more_states_than_the_other_searches() {
 fn a_hopeless_full_model_is_tried_once() {
     let join = "membership = { founders = 3, operators = [['join 3@0']] }";
     let join = scenario("nodes = 4, n = 3, r = 2, w = 2, partitions = 16", "put k, get k", join);
+    // Small batches keep the coarse form away from this change.
+    let join = Scenario { batches: Batches::Small, ..join };
     let report = Check::new(&asking(join, Property::Regular)).limits(up_to(60_000)).run().unwrap();
     assert!(searches(&report).iter().any(|it| it.delays == Some(1) && it.budget > Some(10_000)));
     assert_eq!(searches(&report).iter().filter(|it| it.kind == "full").count(), 1);
@@ -241,6 +243,8 @@ fn a_higher_bound_takes_the_place_of_a_distant_full_model() {
     let change = "membership = { founders = 2, operators = [['replace 1 2@0']] }";
     let change =
         scenario("nodes = 3, n = 2, r = 2, w = 1, quorum = 'strict'", "put k@0, get k@0", change);
+    // Small batches keep the coarse form from deciding it without a bound.
+    let change = Scenario { batches: Batches::Small, ..change };
     let report =
         Check::new(&asking(change, Property::Regular)).limits(up_to(300_000)).run().unwrap();
     assert_eq!(report.delays(Property::Regular), Some(3));
@@ -300,7 +304,7 @@ fn a_quick_check_of_a_leave_ends_after_one_placement_of_each_kind() {
     let leave =
         scenario("nodes = 5, n = 3, r = 2, w = 2, quorum = 'strict'", "put k@0, get k@0", rest);
     let report = Check::new(&leave).quick().run().unwrap();
-    let opening = searches(&report).iter().take_while(|it| it.delays == Some(0));
+    let opening = searches(&report).iter().filter(|search| search.row == "no-delay");
     let bounded = Vec::from_iter(searches(&report).iter().filter(|it| it.delays == Some(1)));
     assert!(opening.clone().count() > 20 && bounded.len() < 100);
     for first in opening {

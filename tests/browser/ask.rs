@@ -34,8 +34,9 @@ pub(crate) fn homework() {
             ("available-writes", w < 3),
             ("available-reads", r < 3),
         ] {
+            let class = if holds { "kept" } else { "broken" };
             let shown = page.text(&format!(
-                "all('.asked[data-goal={property}] p:not(.next)').map((it) => it.innerText).join(' ')"
+                "all('.{class}[data-goal={property}] p:not(.next)').map((it) => it.innerText).join(' ')"
             ));
             let verdict = if holds { "holds" } else { "is refuted" };
             assert!(shown.starts_with(&format!("{property} {verdict}")), "R={r} W={w}: {shown}");

@@ -210,9 +210,9 @@ fn each_way_back_to_the_editor_has_the_text_as_it_was_typed() {
 }
 
 #[test]
-fn a_question_is_neither_kept_nor_broken() {
+fn only_a_question_about_an_outcome_is_neither_kept_nor_broken() {
     let verdicts = ask(&Query::new("verdicts").with("text", ANY_DOWN).to_string());
-    assert_eq!(asked(&verdicts, "<li class"), ["broken", "asked", "asked"]);
+    assert_eq!(asked(&verdicts, "<li class"), ["broken", "broken", "asked"]);
 }
 
 #[test]
