@@ -2,7 +2,7 @@
 #![cfg(feature = "lab")]
 
 use crate::stories::{check, is_possible, parse};
-use crate::support::{dynamo, dynamo_with, file, out};
+use crate::support::{dynamo, dynamo_with, file, out, command, finish};
 use dynamo_lab::replay::{Venue, replay};
 use dynamo_models::check::internal::{conclusions, remarks};
 use dynamo_models::check::{Check, Encoding, Method, Outcome};
@@ -291,13 +291,8 @@ fn each_story_of_the_manual_is_answered_in_twelve_lines() {
     }
     assert!(files.len() > 40);
     for file in files {
-        let output = std::process::Command::new(env!("CARGO_BIN_EXE_dynamo"))
-            .arg("check")
-            .arg(file)
-            .output()
-            .unwrap();
-        let text = String::from_utf8(output.stdout).unwrap();
-        assert!(output.status.success() && text.lines().count() <= 12, "{text}");
+        let (code, text, _) = finish(command("check").arg(file));
+        assert!(code == Some(0) && text.lines().count() <= 12, "{text}");
     }
 }
 

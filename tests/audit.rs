@@ -1,7 +1,7 @@
 //! Runs `dynamo audit` on the journals of real nodes.
 #![cfg(feature = "lab")]
 
-use crate::support::Cluster;
+use crate::support::{Cluster, command};
 use dynamo_journal::files::Files;
 use dynamo_journal::format::Header;
 use dynamo_journal::recorder::{self, Recorder};
@@ -33,8 +33,7 @@ pub(crate) fn audit(journal: &Path) -> (Option<i32>, Json) {
 
 /// Runs `dynamo audit` with these flags.
 fn run(journal: &Path, flags: &[&str]) -> Output {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("audit").arg(journal).args(flags).output().unwrap()
+    command("audit").arg(journal).args(flags).output().unwrap()
 }
 
 /// Restarts `node` with journalling on. Returns the journal folder, which all nodes share.

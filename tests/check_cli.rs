@@ -1,24 +1,20 @@
 //! Runs `dynamo check` as a user does.
 #![cfg(feature = "lab")]
 
+use crate::support::{Ended, command, finish};
 use serde_json::Value;
 use std::process::{Command, Output, Stdio};
 
 const QUESTION: &[&str] = &["--n", "2", "--r", "1", "--w", "1"];
 
 fn check(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("check").args(arguments).current_dir(env!("CARGO_TARGET_TMPDIR"));
+    let mut command = command("check");
+    command.args(arguments).current_dir(env!("CARGO_TARGET_TMPDIR"));
     command
 }
 
-fn text(output: Output) -> (Option<i32>, String, String) {
-    let text = |bytes| String::from_utf8(bytes).expect("text is UTF-8");
-    (output.status.code(), text(output.stdout), text(output.stderr))
-}
-
-fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
-    text(check(arguments).output().expect("dynamo runs"))
+fn run(arguments: &[&str]) -> Ended {
+    finish(&mut check(arguments))
 }
 
 /// Writes a scenario file into `folder`, and returns its path. Also creates the subfolder
@@ -39,8 +35,8 @@ fn a_closed_output_causes_no_panic() {
         let (reader, writer) = std::io::pipe().expect("a pipe");
         drop(reader);
         let mut command = check(&[QUESTION, flags].concat());
-        let output = command.stdout(Stdio::from(writer)).output().expect("dynamo runs");
-        assert_eq!(text(output), (Some(141), String::new(), String::new()), "{flags:?}");
+        let ended = finish(command.stdout(Stdio::from(writer)));
+        assert_eq!(ended, (Some(141), String::new(), String::new()), "{flags:?}");
     }
 }
 
@@ -140,9 +136,8 @@ fn other_engines_give_a_second_opinion() {
 #[test]
 fn check_and_trace_take_the_actors() {
     let as_actors = |words: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-        let output = command.args(words).args(["--encoding", "actor"]).output().expect("it runs");
-        (output.status.code(), String::from_utf8(output.stdout).expect("text"))
+        let (code, stdout, _) = finish(command("").args(words).args(["--encoding", "actor"]));
+        (code, stdout)
     };
     let (code, stdout) = as_actors(&["check", "hint-handoff-off", "--json"]);
     let line: Value = serde_json::from_str(&stdout).expect("one JSON object");
@@ -318,7 +313,7 @@ fn a_limit_starts_no_check_of_another_scenario() {
 fn many_scenarios_are_summed_up() {
     let suite = |arguments: &[&str]| {
         let mut command = check(arguments);
-        text(command.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("dynamo runs"))
+        finish(command.current_dir(env!("CARGO_MANIFEST_DIR")))
     };
     let (code, stdout, stderr) = suite(&["hint-handoff-off", "available-313"]);
     assert_eq!(code, Some(0), "{stderr}");

@@ -45,7 +45,7 @@ impl User {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
+        let mut command = crate::support::command("");
         command.args(arguments).env("XDG_STATE_HOME", self.folder.path());
         command.env("DYNAMO_NODES", format!("127.0.0.1:{}", self.port));
         command.stdin(Stdio::null());

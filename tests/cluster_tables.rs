@@ -80,8 +80,7 @@ fn checked(table: &str) -> Settings {
 #[test]
 fn what_runs_can_be_checked() {
     let read = |file: &str| fs::read_to_string(Path::new(ROOT).join(file)).unwrap();
-    let help =
-        Command::new(env!("CARGO_BIN_EXE_dynamo")).args(["node", "--help"]).output().unwrap();
+    let help = crate::support::dynamo("node --help");
     let folder = tempfile::tempdir().unwrap();
     let (configs, _) = Plan::default().on_free_ports(folder.path()).unwrap();
     for (source, text) in [

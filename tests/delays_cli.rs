@@ -2,7 +2,7 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::{dynamo, file, out};
+use crate::support::{dynamo, file, out, command, finish};
 use serde_json::Value;
 use std::process::Command;
 
@@ -16,11 +16,9 @@ client = [{ steps = ["put k@0", "get k@1"] }]
 
 /// Asks `verb` about `regular` in a join. Returns the exit code, the output and the errors.
 fn ask(verb: &str, flags: &str) -> (i32, String, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg(verb).arg(file(&format!("{verb}{}.toml", flags.replace(' ', "")), JOIN));
-    let done = command.args(["--property", "regular"]).args(flags.split(' ')).output().unwrap();
-    let [output, errors] = [done.stdout, done.stderr].map(|it| String::from_utf8(it).unwrap());
-    (done.status.code().unwrap(), output, errors)
+    let file = file(&format!("{verb}{}.toml", flags.replace(' ', "")), JOIN);
+    let (code, output, errors) = finish(command(&format!("{verb} --property regular {flags}")).arg(file));
+    (code.unwrap(), output, errors)
 }
 
 #[test]
@@ -103,13 +101,9 @@ fn default_join(flags: &str) -> (Option<i32>, Value) {
         cluster = { nodes = 4, n = 3, r = 2, w = 2 }
         membership = { founders = 3, operators = [["join 3@0"]] }
         client = [{ steps = ["put k", "get k"] }]"#;
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("check").arg(file(&format!("default-join{flags}.toml"), join)).arg(flags);
-    let done = command
-        .args("--json --threads 2 --timeout 1h --max-memory 600MiB".split(' '))
-        .output()
-        .unwrap();
-    (done.status.code(), serde_json::from_slice(&done.stdout).unwrap())
+    let mut check = command("check --json --threads 2 --timeout 1h --max-memory 600MiB");
+    let (code, output, _) = finish(check.arg(file(&format!("default-join{flags}.toml"), join)).arg(flags));
+    (code, serde_json::from_str(&output).unwrap())
 }
 
 /// For each property, the number of placements that are cleared with one delay.

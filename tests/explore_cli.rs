@@ -1,7 +1,7 @@
 //! Runs `dynamo explore` as a user does.
 #![cfg(feature = "lab")]
 
-use crate::support::{Running, file};
+use crate::support::{Running, file, command, finish};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -11,18 +11,8 @@ use std::process::{Command, Output, Stdio};
 const STALE: &str = r#"
 format = 1
 title = "A read may go backwards"
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@0"]
-[[client]]
-steps = ["get k@0", "get k@1"]
+cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off" }
+client = [{ steps = ["put k@0"] }, { steps = ["get k@0", "get k@1"] }]
 [expect]
 no-lost-write = "holds"
 monotonic-reads = "refuted"
@@ -31,18 +21,15 @@ linearizable = "refuted"
 
 /// Builds a `dynamo explore` command for the scenario `file`. An empty `file` means no scenario.
 fn explore(file: &Path, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("explore").args(Some(file).filter(|file| *file != Path::new("")));
+    let mut command = command("explore");
+    command.args(Some(file).filter(|file| *file != Path::new("")));
     command.args(arguments.split_whitespace());
     command.current_dir(env!("CARGO_TARGET_TMPDIR"));
     command
 }
 
 fn refusal(file: &Path, arguments: &str) -> String {
-    let Output { status, stdout, stderr } = explore(file, arguments).output().expect("dynamo runs");
-    let stderr = String::from_utf8(stderr).expect("text is UTF-8");
-    assert_eq!(status.code(), Some(64), "{stderr}");
-    assert_eq!(String::from_utf8_lossy(&stdout), "");
+    let stderr = crate::support::refusal(&explore(file, arguments).output().expect("dynamo runs"));
     assert_eq!(stderr.trim_end().lines().count(), 1, "{stderr}");
     stderr
 }
@@ -246,7 +233,7 @@ fn an_incomplete_exploration_is_inconclusive() {
 #[test]
 fn a_mechanism_links_to_its_example_or_is_never_reached() {
     let reaches =
-        STALE.replace("[cluster]", "reaches = [\"siblings\", \"fresh-epoch\"]\n[cluster]");
+        format!("reaches = ['siblings', 'fresh-epoch']{STALE}");
     let page = Page::open(&file("reaches.toml", &reaches), "");
     assert_eq!(page.verdict("siblings"), ("⚠ Unreachable".into(), None));
     let (verdict, view) = page.verdict("fresh-epoch");
@@ -292,9 +279,7 @@ fn a_bug_of_the_museum_opens_at_its_counterexample() {
 /// Saves the trace that `dynamo trace` finds for `scenario`, and returns the path of the file.
 fn saved(name: &str, scenario: &str) -> PathBuf {
     let saved = file(name, "");
-    let mut trace = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    let traced = trace.args(["trace", scenario, "--save"]).arg(&saved).output();
-    assert!(traced.expect("dynamo runs").status.success());
+    assert_eq!(finish(command("trace --save").arg(&saved).arg(scenario)).0, Some(0));
     saved
 }
 

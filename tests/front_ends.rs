@@ -2,7 +2,7 @@
 #![cfg(feature = "lab")]
 
 use crate::explore_cli::Page;
-use crate::support::{out, root};
+use crate::support::{out, root, command};
 use dynamo::{Check, Limits, Scenario};
 use dynamo_models::check::Outcome;
 use dynamo_models::check::internal::{
@@ -57,7 +57,7 @@ fn has_key(file: &Path, place: &str, key: &str) -> bool {
 }
 
 fn dynamo(verb: &str, file: &Path, flags: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_dynamo")).arg(verb).arg(file).args(flags).output().unwrap()
+    command(verb).arg(file).args(flags).output().unwrap()
 }
 
 /// The text of a terminal or of HTML, in one line.

@@ -2,6 +2,7 @@
 //! write.
 #![cfg(feature = "lab")]
 
+use crate::support::{command, finish};
 use serde_json::Value;
 use std::fs;
 use std::io::Read as _;
@@ -23,11 +24,7 @@ fn run(history: impl AsRef<[u8]>, flags: &str) -> (Option<i32>, String, String) 
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("history");
     fs::write(&file, history).expect("it can be written");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(["audit", "--history"]).arg(&file).args(flags.split_whitespace());
-    let output = command.output().expect("it runs");
-    let text = |bytes| String::from_utf8(bytes).expect("text");
-    (output.status.code(), text(output.stdout), text(output.stderr))
+    finish(command("audit --history").arg(&file).args(flags.split_whitespace()))
 }
 
 /// Audits `history`. Returns the JSON output, and each violated property with its number of

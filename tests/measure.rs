@@ -60,8 +60,7 @@ fn latency_is_injected_between_nodes_only() {
 }
 
 fn command(folder: &Path, arguments: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("measure").args(arguments.split_whitespace());
+    let mut command = crate::support::command(&format!("measure {arguments}"));
     command.env("TMPDIR", folder).stdin(Stdio::null());
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command

@@ -226,8 +226,7 @@ fn damaged_files_are_refused_with_the_line() {
 fn ctrl_c_stops_it_without_results() {
     use std::io::Read as _;
     use std::{thread, time};
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(["pbs", "--distribution", "wan", "--samples", "100000000000"]);
+    let mut command = crate::support::command("pbs --distribution wan --samples 100000000000");
     command.stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped());
     let mut child = command.spawn().expect("dynamo runs");
     let pid = child.id();

@@ -1,7 +1,7 @@
 //! Runs `dynamo promises` as a user does, and compares it with the table of theorems.
 #![cfg(feature = "lab")]
 
-use crate::support::dynamo;
+use crate::support::{dynamo, printed};
 use dynamo_models::analyses::promises::{Promise, table};
 use dynamo_models::scenario::Fault;
 use serde_json::Value;
@@ -164,10 +164,7 @@ fn a_cluster_that_is_too_large_for_the_checker_is_not_searched() {
 
 /// Runs `dynamo check` with these arguments, and returns its output.
 fn checked(arguments: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    let output = command.arg("check").args(arguments.split_whitespace()).output().expect("it runs");
-    assert_eq!(output.status.code(), Some(0), "{arguments}: {output:?}");
-    String::from_utf8(output.stdout).expect("text")
+    printed(&dynamo(&format!("check {arguments}")), 0)
 }
 
 #[test]

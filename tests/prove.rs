@@ -1,18 +1,15 @@
 //! Tests the command `dynamo prove`. The tests of the proof itself are in `models/proofs/`.
 
+use crate::support::{command, finish};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 /// Runs `dynamo prove`, and returns its exit code and all its output.
 fn prove(folder: &Path, path: Option<&str>, arguments: &[&str]) -> (i32, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.current_dir(folder).envs(path.map(|path| ("PATH", path))).arg("prove").args(arguments);
-    let output = command.output().unwrap();
-    (
-        output.status.code().unwrap(),
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
-    )
+    let mut prove = command("prove");
+    let (code, output, errors) = finish(prove.current_dir(folder).envs(path.map(|path| ("PATH", path))).args(arguments));
+    (code.unwrap(), output + &errors)
 }
 
 #[test]

@@ -45,8 +45,7 @@ fn manifest(package: &str) -> Option<toml::Table> {
 fn fault(command: &str) -> Option<String> {
     let words: Vec<&str> = command.split_whitespace().collect();
     if words[0] == "dynamo" {
-        let help = Command::new(env!("CARGO_BIN_EXE_dynamo")).args([words[1], "--help"]).output();
-        let help = help.unwrap();
+        let help = crate::support::dynamo_with(&[words[1], "--help"]);
         let text = String::from_utf8(help.stdout).unwrap();
         let known: Vec<&str> = text.split([' ', '\n', ',']).collect();
         let mut flags = words.iter().filter(|word| word.starts_with("--"));

@@ -3,7 +3,7 @@
 //! array jobs.
 #![cfg(feature = "lab")]
 
-use crate::support::{DYNAMO, out, without_status};
+use crate::support::{DYNAMO, out, without_status, dynamo_in};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -14,8 +14,7 @@ const CHECK: &str = "check hint-handoff-off available-313 converges-drop durable
 const PROMISES: &str = "promises --n 5 --every r,w --quorum strict";
 
 fn run(folder: &Path, arguments: &str) -> (Option<i32>, String) {
-    let output =
-        Command::new(DYNAMO).args(arguments.split(' ')).current_dir(folder).output().unwrap();
+    let output = dynamo_in(folder, arguments);
     (output.status.code(), out(&output) + &without_status(&output.stderr))
 }
 

@@ -1,7 +1,7 @@
 //! Runs `dynamo simulate` and `dynamo merge` as a user does.
 #![cfg(feature = "lab")]
 
-use crate::support::{self, dynamo_in, printed};
+use crate::support::{self, dynamo_in, printed, command, finish};
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -249,9 +249,8 @@ fn the_table_of_the_library_is_checked_and_goes_with_the_results() {
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn every_step_of_a_changing_cluster_is_compared_with_the_models() {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/models/simulations/changes.toml");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(["simulate", file, "--runs", "2", "--refine", "all", "--json"]);
-    let sum: Value = serde_json::from_slice(&command.output().unwrap().stdout).unwrap();
+    let (_, json, _) = finish(command("simulate --runs 2 --refine all --json").arg(file));
+    let sum: Value = serde_json::from_str(&json).unwrap();
     let steps = &sum["refinement"]["steps"];
     assert!(steps["followed"].as_u64() > Some(1_000) && steps["deviated"] == 0, "{steps}");
     assert!(steps["outside"]["changes of the layout"].is_null(), "{steps}");

@@ -1,7 +1,7 @@
 //! An open check says what it knows: while it runs, at Ctrl-C, and in each front end.
 #![cfg(feature = "lab")]
 
-use crate::support::{DYNAMO, dynamo_with, file, out};
+use crate::support::{DYNAMO, dynamo_with, file, out, command};
 use dynamo::Limits;
 use dynamo_web::{Query, Work, cluster::Clusters};
 use rustix::process::{Pid, Signal, kill_process};
@@ -23,12 +23,8 @@ const PROVED: &str = "Proved of the model for any size (regular); the code follo
 
 /// Sends Ctrl-C after the second status. Returns the status lines, and the output.
 fn interrupted(name: &str, flags: &[&str]) -> (String, String) {
-    let mut command = Command::new(DYNAMO);
-    command
-        .arg("check")
-        .arg(file(name, LARGE))
-        .args(["--threads", "1", "--timeout", "3m"])
-        .args(flags);
+    let mut command = command("check --threads 1 --timeout 3m");
+    command.arg(file(name, LARGE)).args(flags);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut status = String::new();
     for line in BufReader::new(child.stderr.as_mut().unwrap()).lines().map(Result::unwrap) {
@@ -60,8 +56,8 @@ fn a_pipe_and_ctrl_c_get_a_short_status_and_a_command_that_ends() {
 fn failing(name: &str) -> Command {
     let text =
         LARGE.replace("regular = \"?\"", "linearizable = \"holds\"").replace("w = 2", "w = 1");
-    let mut command = Command::new(DYNAMO);
-    command.arg("check").arg(file(name, &text)).args(["--threads", "1", "--timeout", "3m"]);
+    let mut command = command("check --threads 1 --timeout 3m");
+    command.arg(file(name, &text));
     command
 }
 

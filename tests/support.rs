@@ -1,11 +1,12 @@
 //! Runs the command `dynamo` for the tests.
 #![cfg_attr(not(feature = "lab"), allow(dead_code))]
 
+pub(crate) use dynamo_harness::internal::{Ended, command, finish};
 pub(crate) use dynamo_harness::*;
 
 use dynamo_protocol::ids::Key;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Output;
 
 pub(crate) const DYNAMO: &str = env!("CARGO_BIN_EXE_dynamo");
 
@@ -14,15 +15,11 @@ pub(crate) fn dynamo(words: &str) -> Output {
 }
 
 pub(crate) fn dynamo_in(folder: &Path, words: &str) -> Output {
-    Command::new(DYNAMO)
-        .current_dir(folder)
-        .args(words.split_whitespace())
-        .output()
-        .expect("dynamo runs")
+    command(words).current_dir(folder).output().expect("dynamo runs")
 }
 
 pub(crate) fn dynamo_with(arguments: &[&str]) -> Output {
-    Command::new(DYNAMO).args(arguments).output().expect("dynamo runs")
+    command("").args(arguments).output().expect("dynamo runs")
 }
 
 /// The standard output of a run that exits with `code` and prints no errors.

@@ -2,31 +2,19 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::file;
+use crate::support::{file, command, finish};
 use dynamo_models::scenario::{Mechanism, Scenario};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
 const SCENARIO: &str = r#"format = 1
 title = "Reads of one replica go backwards"
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@0"]
-[[client]]
-steps = ["get k@0", "get k@1"]
+cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off" }
+client = [{ steps = ["put k@0"] }, { steps = ["get k@0", "get k@1"] }]
 "#;
 
 fn trace(name: &str, arguments: &[&str]) -> Output {
-    let scenario = file(name, SCENARIO);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg("trace").arg(scenario).args(arguments).output().expect("dynamo runs")
+    command("trace").arg(file(name, SCENARIO)).args(arguments).output().expect("dynamo runs")
 }
 
 fn text(bytes: &[u8]) -> &str {
@@ -94,9 +82,7 @@ fn bad_input_is_refused() {
         assert_eq!(output.status.code(), Some(64), "{arguments:?}");
         assert!(output.stdout.is_empty() && !output.stderr.is_empty());
     }
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    let output = command.args(["trace", "no-such.toml"]).output().expect("dynamo runs");
-    assert_eq!(output.status.code(), Some(64));
+    assert_eq!(dynamo("trace no-such.toml").0, Some(64));
 }
 
 /// `dynamo trace --from` searches for a violation, starting at a given step of a saved run. This
@@ -106,10 +92,8 @@ fn bad_input_is_refused() {
 fn a_trace_goes_on_from_a_step() {
     let run = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traces/two-disks-lost.json");
     let from = |arguments: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-        let command = command.args(["trace", run, "--property", "no-lost-write"]).args(arguments);
-        let output = command.output().expect("dynamo runs");
-        (output.status.code(), text(&output.stdout).to_owned())
+        let (code, shown, _) = finish(command("trace --property no-lost-write").arg(run).args(arguments));
+        (code, shown)
     };
     let (code, _) = from(&["--from", "3", "--faults", "0"]);
     assert_eq!(code, Some(1), "without a further fault nothing is lost");
@@ -121,10 +105,7 @@ fn a_trace_goes_on_from_a_step() {
 /// Runs `dynamo` in a folder outside the repository. Returns its exit code, standard output and
 /// standard error.
 fn dynamo(words: &str) -> (Option<i32>, String, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    let command = command.current_dir(env!("CARGO_TARGET_TMPDIR")).args(words.split(' '));
-    let output = command.output().expect("dynamo runs");
-    (output.status.code(), text(&output.stdout).into(), text(&output.stderr).into())
+    finish(command(words).current_dir(env!("CARGO_TARGET_TMPDIR")))
 }
 
 #[test]

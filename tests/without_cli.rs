@@ -2,7 +2,7 @@
 
 #![cfg(feature = "lab")]
 
-use crate::support::file;
+use crate::support::{file, command, finish};
 use std::process::Command;
 
 /// Last-writer-wins loses one of the two puts, with or without a fault.
@@ -16,10 +16,9 @@ expect.no-lost-write = "holds"
 /// Returns the exit code and the output of `verb` on `scenario`.
 fn run(verb: &str, scenario: &str, without: &str) -> (i32, String) {
     let path = file(&format!("without-{verb}-{}-{without}.toml", scenario.len()), scenario);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg(verb).arg(path).args(["--without", without]);
-    let done = command.args((verb == "explore").then_some("--print")).output().unwrap();
-    (done.status.code().unwrap(), String::from_utf8(done.stdout).unwrap())
+    let print = if verb == "explore" { "--print" } else { "" };
+    let (code, output, _) = finish(command(&format!("{verb} {print}")).arg(path).args(["--without", without]));
+    (code.unwrap(), output)
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! `cargo test --features workers --test workers`. The script `benches/workers.sh` makes the
 //! comparison for the whole suite, also with workers in separate network namespaces.
 
+use dynamo_harness::{internal::{command, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use std::io::Write;
@@ -19,8 +20,7 @@ const SAMPLE: &str = "hint-handoff-off lecture-311-sequential available-322-two-
 const ENDLESS: &str = "models/large/crash-and-partition.toml";
 
 fn start(arguments: &str) -> Child {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.args(["check", "--json"]).args(arguments.split(' '));
+    let mut command = command(&format!("check --json {arguments}"));
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
@@ -45,14 +45,6 @@ fn results(child: Child) -> Vec<Value> {
         object.into()
     };
     stdout.lines().map(object).collect()
-}
-
-fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !condition() {
-        assert!(Instant::now() < deadline, "waited in vain: {what}");
-        thread::sleep(Duration::from_millis(5));
-    }
 }
 
 /// Writes a hosts file with `count` free local addresses. Returns the `--workers` flag for the

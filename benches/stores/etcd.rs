@@ -1,9 +1,7 @@
-//! The benchmark driver for an etcd cluster of three servers.
+//! Starts an etcd cluster of three servers.
 
-use super::lines;
-use super::servers::{Servers, wait_for};
-use super::{Measured, Turn};
-use dynamo::bench::etcd::Etcd;
+use super::servers::Servers;
+use dynamo_harness::wait_until;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -16,7 +14,7 @@ fn clients() -> [SocketAddr; 3] {
 }
 
 pub(crate) fn start() -> Option<Servers> {
-    let mut servers = Servers::new();
+    let mut servers = Servers::new(&format!("--etcd {}", clients().map(|address| address.to_string()).join(",")));
     let url = |port: u16| format!("http://127.0.0.1:{port}");
     let all = PORTS.map(|port| format!("e{port}={}", url(port + 1))).join(",");
     for port in PORTS {
@@ -35,17 +33,15 @@ pub(crate) fn start() -> Option<Servers> {
         let arguments: Vec<String> = arguments.concat().into_iter().map(String::from).collect();
         servers.start(Path::new("etcd"), &arguments)?;
     }
-    wait_for("etcd", || {
+    let is_healthy = || {
         let mut line = TcpStream::connect(clients()[0]).ok()?;
         line.set_read_timeout(Some(Duration::from_secs(1))).ok()?;
         line.write_all(b"GET /health HTTP/1.0\r\n\r\n").ok()?;
         let mut text = String::new();
         line.read_to_string(&mut text).ok()?;
-        text.contains("true").then_some(())
-    });
+        Some(text.contains("true"))
+    };
+    wait_until("etcd", || is_healthy() == Some(true));
     Some(servers)
 }
 
-pub(crate) fn run(_: &Servers, turn: &Turn) -> Measured {
-    lines::run(&Etcd::default(), &clients(), turn)
-}

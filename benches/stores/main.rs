@@ -1,8 +1,8 @@
-//! Compares this store with Redis and etcd. Each runs three servers on this machine, and each
-//! client has one request at a time. Run
+//! Compares this store with Redis and etcd. Each runs three servers on this machine, and
+//! `dynamo bench` generates the load for all of them. Run
 //! `cargo bench --bench stores [-- SECONDS [ROUNDS] [STORE...]]`. The stores take turns, and each
 //! figure is the median of the rounds. A store that is not installed is skipped. `sealed` is this
-//! store with encryption. `raw` is a baseline with only sockets and a log.
+//! store with encryption, and `journal` is this store while it records journals.
 //!
 //! This store (N=3, R=W=2) and etcd answer a put when it is on two servers' disks. Redis answers
 //! when the put is on one server's disk and has reached a second server (`appendfsync always`,
@@ -11,62 +11,26 @@
 
 mod dynamo;
 mod etcd;
-mod lines;
-mod raw;
 mod redis;
 mod servers;
 
 use dynamo_harness::bench::sized;
-use hdrhistogram::Histogram;
 use servers::Servers;
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-const VALUE: [u8; 100] = [b'v'; 100];
-
-/// The results of one measurement of one store.
-pub(crate) struct Measured {
-    rate: f64,
-    latency_us: Histogram<u64>,
-}
-
-/// The parameters of one measurement, in which `clients` clients send requests for the time
-/// `length`. Puts write new keys, numbered from `first`. Gets read keys with lower numbers.
-pub(crate) struct Turn {
-    is_put: bool,
-    clients: usize,
-    length: Duration,
-    first: u64,
-}
-
-/// A store under test: its name, a function that starts its servers, and a function that runs one
-/// measurement.
-type Store = (&'static str, fn() -> Option<Servers>, fn(&Servers, &Turn) -> Measured);
-
-const STORES: [Store; 5] = [
-    ("dynamo", || dynamo::start(false), dynamo::run),
-    ("sealed", || dynamo::start(true), dynamo::run),
-    ("redis", redis::start, redis::run),
-    ("etcd", etcd::start, etcd::run),
-    ("raw", raw::start, raw::run),
-];
+const STORES: [&str; 5] = ["dynamo", "sealed", "journal", "redis", "etcd"];
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    if let [first, number, log] = &arguments[..]
-        && first == raw::SERVE
-    {
-        return raw::serve(number.parse().expect("a number"), log).expect("a socket and a disk");
-    }
-    let mut numbers = arguments.iter().filter_map(|argument| argument.parse().ok());
-    let length = Duration::from_millis(sized(1_000 * numbers.next().unwrap_or(5), 50));
-    let named = |name: &str| arguments.iter().any(|argument| argument == name);
-    let is_asked = |(name, ..): &Store| named(name) || !STORES.iter().any(|(name, ..)| named(name));
+    let mut numbers = arguments.iter().filter_map(|argument| argument.parse::<u32>().ok());
+    let seconds = sized(f64::from(numbers.next().unwrap_or(5)), 0.05);
+    let is_named = |name: &&str| arguments.iter().any(|argument| argument == name);
+    let is_asked = |name: &&str| is_named(name) || !STORES.iter().any(is_named);
     let mut rows = Rows::new();
     for _ in 0..numbers.next().unwrap_or(1) {
-        STORES.into_iter().filter(is_asked).for_each(|store| measure(store, length, &mut rows));
+        STORES.into_iter().filter(is_asked).for_each(|store| measure(store, seconds, &mut rows));
     }
-    println!("store         clients  a second   p50 us   p99 us  us of servers  rounds");
+    println!("store           clients  a second   p50 ms   p99 ms  us of servers  rounds");
     for ((operation, clients, name), rounds) in rows {
         let [rate, p50, p99, spent] = std::array::from_fn(|column| {
             let mut all: Vec<f64> = rounds.iter().map(|round| round[column]).collect();
@@ -75,7 +39,7 @@ fn main() {
         });
         let rates: Vec<u64> = rounds.iter().map(|round| round[0] as u64).collect();
         println!(
-            "{name:<8} {operation:<4} {clients:>7} {rate:>9.0} {p50:>8} {p99:>8} {spent:>14.1}  {rates:?}"
+            "{name:<8} {operation:<6} {clients:>7} {rate:>9.0} {p50:>8.1} {p99:>8.1} {spent:>14.1}  {rates:?}"
         );
     }
 }
@@ -84,19 +48,25 @@ fn main() {
 type Rows = BTreeMap<(&'static str, usize, &'static str), Vec<[f64; 4]>>;
 
 /// Starts new servers for a store, runs one round of measurements, and adds the results to `rows`.
-fn measure((name, start, run): Store, length: Duration, rows: &mut Rows) {
-    let Some(servers) = start() else { return println!("{name:<8} is not installed") };
-    let mut first = 0;
-    for (operation, clients) in [("put", 50), ("get", 50), ("put", 200), ("get", 200)] {
-        let is_put = operation == "put";
-        if name == "raw" && !is_put {
-            continue;
+fn measure(name: &'static str, seconds: f64, rows: &mut Rows) {
+    let servers: Option<Servers> = match name {
+        "redis" => redis::start(),
+        "etcd" => etcd::start(),
+        _ => dynamo::start(name == "sealed", name == "journal"),
+    };
+    let Some(servers) = servers else { return println!("{name:<8} is not installed") };
+    // This first run writes the keys that the gets read.
+    let keys = format!("--keys {} --distribution uniform", sized(10_000, 100));
+    servers.load(&format!("{keys} --workload c --seconds 0.01"));
+    for clients in [50, 200] {
+        for (operation, workload) in [("insert", "insert"), ("read", "c")] {
+            let before = servers.processor_seconds();
+            let load = format!("--workload {workload} --clients {clients} --seconds {seconds}");
+            let result = servers.load(&format!("{keys} --no-fill {load}"));
+            let of = |figure: &str| result["operations"][operation][figure].as_f64().expect(figure);
+            let spent = (servers.processor_seconds() - before) * 1e6 / of("succeeded");
+            let figures = [result["rate"].as_f64().expect("a rate"), of("p50-ms"), of("p99-ms"), spent];
+            rows.entry((operation, clients, name)).or_default().push(figures);
         }
-        let before = servers.processor_seconds();
-        let Measured { rate, latency_us } = run(&servers, &Turn { is_put, clients, length, first });
-        let spent = (servers.processor_seconds() - before) * 1e6 / latency_us.len().max(1) as f64;
-        let [p50, p99] = [0.5, 0.99].map(|share| latency_us.value_at_quantile(share) as f64);
-        rows.entry((operation, clients, name)).or_default().push([rate, p50, p99, spent]);
-        first += if is_put { latency_us.len() } else { 0 };
     }
 }

@@ -1,9 +1,7 @@
 //! Redis: a master and two replicas, each with an append-only file that is synced at each write.
 
-use super::lines;
-use super::servers::{Servers, wait_for};
-use super::{Measured, Turn};
-use dynamo::bench::redis::Redis;
+use super::servers::Servers;
+use dynamo_harness::wait_until;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -15,7 +13,7 @@ fn master() -> SocketAddr {
 }
 
 pub(crate) fn start() -> Option<Servers> {
-    let mut servers = Servers::new();
+    let mut servers = Servers::new(&format!("--redis {} --wait 1", master()));
     for place in 0..3 {
         let folder = servers.folder.path().join(place.to_string());
         std::fs::create_dir(&folder).expect("a folder");
@@ -31,15 +29,13 @@ pub(crate) fn start() -> Option<Servers> {
         servers.start(Path::new("redis-server"), &arguments)?;
     }
     // A replica can be "online" a second before it gets writes, so wait for one write.
-    wait_for("Redis", || {
+    let has_replicas = || {
         let mut line = TcpStream::connect(master()).ok()?;
         line.write_all(b"SET ready 1\r\nWAIT 2 500\r\n").ok()?;
         let replicas = BufReader::new(line).lines().nth(1)?.ok()?;
-        (replicas == ":2").then_some(())
-    });
+        Some(replicas == ":2")
+    };
+    wait_until("Redis", || has_replicas() == Some(true));
     Some(servers)
 }
 
-pub(crate) fn run(_: &Servers, turn: &Turn) -> Measured {
-    lines::run(&Redis::new(1), &[master()], turn)
-}

@@ -1,19 +1,33 @@
 //! Starts and stops the server processes that the benchmark measures.
 
+use dynamo_harness::internal::finish;
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// Three server processes. Dropping this value stops them and removes their data.
 pub(crate) struct Servers {
     processes: Vec<Child>,
     pub(crate) folder: TempDir,
+    /// The flags that point `dynamo bench` at these servers.
+    flags: String,
 }
 
 impl Servers {
-    pub(crate) fn new() -> Servers {
-        Servers { processes: Vec::new(), folder: tempfile::tempdir().expect("a folder") }
+    pub(crate) fn new(flags: &str) -> Servers {
+        let folder = tempfile::tempdir().expect("a folder");
+        // The clients run under another name, so that `benches/profile.py` samples only the nodes.
+        symlink(env!("CARGO_BIN_EXE_dynamo"), folder.path().join("load")).expect("a link");
+        Servers { processes: Vec::new(), folder, flags: flags.into() }
+    }
+
+    /// Runs `dynamo bench` with the flags `load` against these servers, and returns its results.
+    pub(crate) fn load(&self, load: &str) -> serde_json::Value {
+        let mut bench = Command::new(self.folder.path().join("load"));
+        bench.args(format!("bench --json {load} {}", self.flags).split_whitespace());
+        let (_, json, errors) = finish(bench.current_dir(self.folder.path()));
+        serde_json::from_str(&json).expect(&errors)
     }
 
     /// Starts a program; `None` if it is not installed.
@@ -47,14 +61,3 @@ impl Drop for Servers {
     }
 }
 
-/// Calls `attempt` repeatedly until it returns a value.
-pub(crate) fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(30);
-    loop {
-        if let Some(found) = attempt() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "{what} does not come up");
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}

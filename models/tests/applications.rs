@@ -6,12 +6,9 @@ use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario, Step};
 
 fn scenario(clients: &[&[&str]], rest: &str) -> Scenario {
-    let clients =
-        String::from_iter(clients.iter().map(|steps| format!("{{ steps = {steps:?} }},")));
-    let cluster = "{ nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off' }";
-    let text =
-        format!("format = 1\ntitle = 't'\ncluster = {cluster}\nclient = [{clients}]\n{rest}");
-    Scenario::parse(&text, "it").unwrap()
+    let cluster = "nodes = 2, n = 2, r = 1, w = 2, quorum = 'strict', anti-entropy = 'off'";
+    let scripts = Vec::from_iter(clients.iter().map(|steps| steps.join(", ")));
+    crate::false_holds::scenario(cluster, &scripts.join("; "), rest)
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! model.
 
 use dynamo_engine as engine;
+use crate::named;
 use dynamo_models::check::{Options, Verdict, check};
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::{Property, Scenario};
@@ -160,10 +161,6 @@ fn a_livelock_refutes_only_the_strong_property_in_memory_and_on_disk() {
     assert_eq!(in_memory.refuted, [(Property::Converges, vec![(1, 1), (0, 2)])]);
     let on_disk = search::of(&graph, &asked, Limits::default(), &mut |_| true).on_disk(&spill);
     assert_eq!(on_disk.expect("it ends").refuted, in_memory.refuted);
-}
-
-fn named(name: &str) -> Scenario {
-    Scenario::load(Scenario::find(crate::SCENARIOS, name).expect("it is there")).expect("it reads")
 }
 
 fn lasso_of(name: &str) -> Trace {

@@ -5,13 +5,7 @@ use dynamo_models::check::{Check, Status};
 use dynamo_models::scenario::{ClientOutcome, Property, Scenario};
 
 fn scenario(cluster: &str, scripts: &[&str], rest: &str) -> Scenario {
-    let script = |steps: &&str| format!("{{ steps = {:?} }},", Vec::from_iter(steps.split(", ")));
-    let clients = String::from_iter(scripts.iter().map(script));
-    Scenario::parse(
-        &format!("format = 1\ncluster = {{ {cluster} }}\nclient = [{clients}]\n{rest}"),
-        "it",
-    )
-    .unwrap()
+    crate::false_holds::scenario(cluster, &scripts.join("; "), rest)
 }
 
 #[test]

@@ -15,14 +15,8 @@ fn scenario(head: &str, steps: &str, tables: &str) -> Scenario {
 format = 1
 title = "A past"
 {head}
-[cluster]
-nodes = 4
-n = 3
-r = 2
-w = 2
-anti-entropy = "off"
-[[client]]
-steps = [{steps}]
+cluster = {{ nodes = 4, n = 3, r = 2, w = 2, anti-entropy = "off" }}
+client = [{{ steps = [{steps}] }}]
 {tables}
 "#
     );

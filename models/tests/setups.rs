@@ -13,23 +13,9 @@ fn with_setup(setup: &str) -> Scenario {
 format = 1
 title = "A node joins"
 setup = [{setup}]
-
-[cluster]
-nodes = 3
-n = 2
-r = 1
-w = 2
-quorum = "strict"
-anti-entropy = "off"
-partitions = 64
-
-[membership]
-founders = 2
-operators = [["join 2@0"]]
-gossips = ["0-1"]
-
-[[client]]
-steps = ["put e@0", "get e@1"]
+cluster = {{ nodes = 3, n = 2, r = 1, w = 2, quorum = "strict", anti-entropy = "off", partitions = 64 }}
+membership = {{ founders = 2, operators = [["join 2@0"]], gossips = ["0-1"] }}
+client = [{{ steps = ["put e@0", "get e@1"] }}]
 "#
     );
     Scenario::parse(&text, "a text").unwrap_or_else(|error| panic!("{error}"))

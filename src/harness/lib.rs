@@ -1,6 +1,8 @@
 //! Clusters of real processes for the tests and benchmarks of the whole system.
 
 pub mod bench;
+#[doc(hidden)]
+pub mod internal;
 
 use dynamo_node::client::{Bulk, Client, Key, Read, Secrets};
 use dynamo_node::config::NodeConfig;

@@ -8,6 +8,9 @@
 
 #![warn(missing_docs)]
 
+#[doc(hidden)]
+pub mod internal;
+
 /// Whether tests try all their cases.
 pub fn is_whole() -> bool {
     std::env::var_os("WHOLE").is_some()

@@ -1,5 +1,6 @@
 //! The tab "Ask": the editor beside the verdicts.
 
+use dynamo_harness::internal::{command, finish};
 use crate::chromium::{LAPTOP, Page};
 use crate::served::Served;
 use dynamo_web::Query;
@@ -8,9 +9,7 @@ use std::process::Command;
 
 /// The output of `dynamo check`, in one line.
 pub(crate) fn checked(file: &Path) -> String {
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_dynamo")).arg("check").arg(file).output().unwrap();
-    Vec::from_iter(String::from_utf8(output.stdout).unwrap().split_whitespace()).join(" ")
+    Vec::from_iter(finish(command("check").arg(file)).1.split_whitespace()).join(" ")
 }
 
 pub(crate) fn homework() {

@@ -1,6 +1,7 @@
 //! Tests that the Explorer of `dynamo explore` shows the verdicts of `dynamo check` without
 //! scrolling.
 
+use dynamo_harness::internal::{command};
 use crate::chromium::{DESKTOP, Page};
 use dynamo_harness::Serving;
 use serde_json::Value;
@@ -48,9 +49,7 @@ impl Explorer {
 }
 
 fn dynamo(verb: &str, scenario: &str, encoding: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    command.arg(verb).args(scenario.split(' ')).args(["--encoding", encoding, "--timeout", "1h"]);
-    command
+    command(&format!("{verb} {scenario} --encoding {encoding} --timeout 1h"))
 }
 
 pub(crate) fn cluster() {

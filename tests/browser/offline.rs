@@ -1,5 +1,6 @@
 //! Tests the offline version of the page: a single file that needs no server and no network.
 
+use dynamo_harness::internal::{command, finish};
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
 use std::collections::BTreeMap;
@@ -19,9 +20,8 @@ pub(crate) fn everything() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("dynamo.html");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-    let output = command.args(["web", "--output"]).arg(&file).current_dir(root).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let (code, _, errors) = finish(command("web --output").arg(&file).current_dir(root));
+    assert_eq!(code, Some(0), "{errors}");
     let size = fs::metadata(&file).unwrap().len();
     assert!(size < MAX_BYTES, "{size} bytes");
     let address = format!("file://{}", file.display());

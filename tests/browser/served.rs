@@ -1,5 +1,6 @@
 //! The page as `dynamo web` serves it.
 
+use dynamo_harness::internal::{command};
 use crate::chromium::{DESKTOP, Page};
 use crate::tour;
 use dynamo_harness::Serving;
@@ -15,9 +16,7 @@ pub(crate) struct Served {
 
 impl Served {
     pub(crate) fn start() -> Served {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_dynamo"));
-        command.args(["web", "--port", "0", "--no-browser"]).stdout(Stdio::piped());
-        let mut process = command.spawn().unwrap();
+        let mut process = command("web --port 0 --no-browser").stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address = line.split(' ').next().unwrap().to_owned();

@@ -6,10 +6,8 @@ use dynamo_models::analyses::promises::{Promise, counterexample, smallest};
 use dynamo_models::scenario::{Cluster, Faults, Scenario};
 use dynamo_models::search::{Limits, Threads};
 use dynamo_models::trace::Found;
+use dynamo_sample::internal::Draft;
 use dynamo_sample::{is_thorough, is_whole};
-use rand::seq::IndexedRandom as _;
-use rand::{RngExt as _, SeedableRng as _};
-use rand_xoshiro::Xoshiro256PlusPlus;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -28,30 +26,22 @@ struct DrawnCluster {
 
 impl DrawnCluster {
     fn new(seed: u64) -> DrawnCluster {
-        let random = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
-        let n = random.random_range(2..=3);
-        let (r, w) = (random.random_range(1..=n), random.random_range(1..=n));
-        let nodes = *[3, 3, 3, 4, 4, 4, 5, 5, 6, 7, 8, 9, 10, 11, 12].choose(random).unwrap();
-        let mut any = |all: &'static str| *Vec::from_iter(all.split(' ')).choose(random).unwrap();
-        let settings = format!(
-            "n={n}, r={r}, w={w}, quorum='{}', versioning='{}', read-repair='{}', anti-entropy='{}'",
-            any("strict sloppy"),
-            any("dotted dotted vector-clock last-writer-wins"),
-            any("off off async blocking"),
-            any("off off off on"),
-        );
+        let draft = &mut Draft::new(seed);
+        let n = 2 + draft.below(2);
+        let (r, w) = (1 + draft.below(n), 1 + draft.below(n));
+        draft.cluster.push(format!("n={n}, r={r}, w={w}"));
+        let nodes = draft.one_of(&[3, 3, 3, 4, 4, 4, 5, 5, 6, 7, 8, 9, 10, 11, 12]);
+        draft.setting("quorum", "strict sloppy");
+        draft.setting("versioning", "dotted dotted vector-clock last-writer-wins");
+        draft.setting("read-repair", "off off async blocking");
+        draft.setting("anti-entropy", "off off off on");
+        let faults = "drops=0 drops=0 drops=0 drops=1 crashes=1 timeouts=1 disk-losses=1 partitions=1";
+        let first = "no-lost-write durable-f read-your-writes regular monotonic-reads linearizable converges";
         DrawnCluster {
-            settings,
-            zones: any("- - - - ab abc").chars().cycle().take(nodes).collect(),
-            fault: any(
-                "drops=0 drops=0 drops=0 drops=1 crashes=1 timeouts=1 disk-losses=1 partitions=1",
-            ),
-            properties: [
-                any(
-                    "no-lost-write durable-f read-your-writes regular monotonic-reads linearizable converges",
-                ),
-                any("unique-dots no-lost-write"),
-            ],
+            settings: draft.cluster.join(", "),
+            zones: draft.word("- - - - ab abc").chars().cycle().take(nodes).collect(),
+            fault: draft.word(faults),
+            properties: [draft.word(first), draft.word("unique-dots no-lost-write")],
         }
     }
 

@@ -2,34 +2,29 @@
 
 use super::{TABLE, has_run};
 use dynamo_models::check::{Check, Report, Status};
-use dynamo_models::cluster_model::hashed::fingerprint;
 use dynamo_models::scenario::{Property, Scenario};
 use dynamo_models::search::Limits;
+use dynamo_sample::internal::Draft;
 
-/// A scenario, and the text of its choices.
+/// Draws a scenario that asks for all usual properties and for one outcome. Returns it with its text.
 fn scenario(seed: u64) -> Option<(Scenario, String)> {
-    let below = |choice: &str, bound: usize| fingerprint(&(seed, choice)) as usize % bound;
-    let nodes = 1 + below("nodes", 3);
-    let n = 1 + below("n", nodes);
-    let (r, w) = (1 + below("r", n), 1 + below("w", n));
-    let versioning = ["dotted", "dotted", "last-writer-wins"][below("versioning", 3)];
-    let mut steps = Vec::new();
-    for step in 0..1 + below("steps", 4) {
-        let op = ["put", "put", "get", "get", "delete"][below(&format!("op {step}"), 5)];
-        steps.push(format!("{op} k@{}", below(&format!("node {step}"), nodes)));
-    }
-    let faults = ["", "", "down = 1", "drops = 1"][below("faults", 4)];
-    let first = ["", "c0.1 = stored, ", "c0.1 = failed, "][below("first", 3)];
-    let last = ["= none", "= v1", "!= v1", "= failed"][below("last", 4)];
-    let text = format!(
-        "format = 1\nclient = [{{ steps = {steps:?} }}]\nfaults = {{ {faults} }}\n\
-         cluster = {{ nodes = {nodes}, n = {n}, r = {r}, w = {w}, versioning = '{versioning}', anti-entropy = 'off' }}\n"
-    );
-    let properties = Property::ALL.iter().filter(|it| it.is_usual());
-    let expect = String::from_iter(properties.map(|it| format!("expect.{it} = '?'\n")));
-    let line = format!("outcomes = {{ '{first}c0.{} {last}' = '?' }}", steps.len());
-    let parse = |it: String| Some((Scenario::parse(&format!("{expect}{it}"), "drawn").ok()?, it));
-    parse(format!("{text}{line}")).or_else(|| parse(text))
+    let draft = &mut Draft::new(seed);
+    let nodes = 1 + draft.below(3);
+    let (n, length) = (1 + draft.below(nodes), 1 + draft.below(4));
+    draft.quorums(nodes, n, false);
+    draft.setting("versioning", "dotted dotted last-writer-wins");
+    draft.setting("anti-entropy", "off");
+    let script = Vec::from_iter((0..length).map(|_| draft.word("put put get get delete")));
+    draft.add_clients(&script.join(","), |draft, verb| format!("{verb} k@{}", draft.below(nodes)));
+    let faults = draft.one_of(&["", "", "faults.down = 1", "faults.drops = 1"]);
+    draft.lines.push(faults.into());
+    let properties = Property::ALL.iter().filter(|property| property.is_usual());
+    draft.lines.extend(properties.map(|property| format!("expect.{property} = '?'")));
+    let first = draft.one_of(&["", "c0.1 = stored, ", "c0.1 = failed, "]);
+    let last = draft.one_of(&["= none", "= v1", "!= v1", "= failed"]);
+    let outcome = format!("outcomes = {{ '{first}c0.{length} {last}' = '?' }}\n");
+    let parse = |text: String| Some((Scenario::parse(&text, "drawn").ok()?, text));
+    parse(outcome + &draft.text()).or_else(|| parse(draft.text()))
 }
 
 /// The names of the verdicts without a run and without a mark.

@@ -17,18 +17,9 @@ const LOST_DISK: &str = r#"
 format = 1
 title = "A node returns without its disk"
 reaches = ["refilled"]
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 2
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@1", "get k@0"]
-[faults]
-disk-losses = 1
+cluster = { nodes = 2, n = 2, r = 1, w = 2, quorum = "strict", read-repair = "off", anti-entropy = "off" }
+client = [{ steps = ["put k@1", "get k@0"] }]
+faults = { disk-losses = 1 }
 [expect]
 read-your-writes = "holds"
 regular = "holds"
@@ -83,7 +74,7 @@ fn one_page_is_enough(model: &ClusterModel, state: &State, action: &Action) -> S
 #[test]
 fn a_lost_disk_that_hears_n_minus_w_plus_one_hides_a_write() {
     let toml = LOST_DISK
-        .edit("nodes = 2\nn = 2\nr = 1\nw = 2", "nodes = 3\nn = 3\nr = 1\nw = 3")
+        .edit("nodes = 2, n = 2, r = 1, w = 2", "nodes = 3, n = 3, r = 1, w = 3")
         .edit("put k@1", "put k@2");
     World::new(&toml).canary(one_page_is_enough);
 }
@@ -130,7 +121,7 @@ fn pages_of_lost_disks_count(model: &ClusterModel, state: &State, action: &Actio
 #[test]
 fn another_lost_disk_hides_a_write_if_nothing_is_fetched_again() {
     let toml = LOST_DISK
-        .edit("nodes = 2\nn = 2\nr = 1\nw = 2", "nodes = 3\nn = 3\nr = 1\nw = 3")
+        .edit("nodes = 2, n = 2, r = 1, w = 2", "nodes = 3, n = 3, r = 1, w = 3")
         .edit(r#""put k@1", "get k@0""#, r#""put k@0", "get k@1""#)
         .edit("disk-losses = 1", "disk-losses = 2");
     World::new(&toml).only(first_n1_then_n0).canary(pages_of_lost_disks_count);
@@ -155,19 +146,9 @@ fn a_put_of_a_session_from_before_the_disk_was_lost_is_coordinated_twice() {
 format = 1
 title = "A forwarded put arrives again after its coordinator has lost its disk"
 reaches = ["forwarded", "refilled"]
-[cluster]
-nodes = 3
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@2"]
-[faults]
-disk-losses = 1
-duplicates = 1
+cluster = { nodes = 3, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off" }
+client = [{ steps = ["put k@2"] }]
+faults = { disk-losses = 1, duplicates = 1 }
 [expect]
 no-false-concurrency = "holds"
 "#;
@@ -198,19 +179,9 @@ fn a_counter_from_before_the_buffer_was_lost_names_two_values_alike() {
 format = 1
 title = "A coordinator loses what it has buffered and goes on"
 reaches = ["buffer-lost", "fresh-epoch"]
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-durability = "buffered"
-[[client]]
-steps = ["put k@0", "put k@0", "put k@0"]
-[faults]
-crashes = 1
+cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", durability = "buffered" }
+client = [{ steps = ["put k@0", "put k@0", "put k@0"] }]
+faults = { crashes = 1 }
 [expect]
 unique-dots = "holds"
 "#;
@@ -233,17 +204,9 @@ fn an_answer_before_the_commit_promises_what_a_crash_takes_back() {
     let toml = r#"
 format = 1
 title = "A durable put on one disk"
-[cluster]
-nodes = 1
-n = 1
-r = 1
-w = 1
-quorum = "strict"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@0", "get k@0"]
-[faults]
-crashes = 1
+cluster = { nodes = 1, n = 1, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
+client = [{ steps = ["put k@0", "get k@0"] }]
+faults = { crashes = 1 }
 [expect]
 no-lost-write = "holds"
 "#;

@@ -10,17 +10,9 @@ const HINTS: &str = r#"
 format = 1
 title = "A fallback takes puts"
 reaches = ["hint-kept", "hint-delivered", "hint-released"]
-[cluster]
-nodes = 2
-n = 1
-r = 1
-w = 1
-quorum = "sloppy"
-anti-entropy = "off"
-[[client]]
-steps = ["get k@1", "put k@1", "put k@1"]
-[faults]
-timeouts = 1
+cluster = { nodes = 2, n = 1, r = 1, w = 1, quorum = "sloppy", anti-entropy = "off" }
+client = [{ steps = ["get k@1", "put k@1", "put k@1"] }]
+faults = { timeouts = 1 }
 [expect]
 no-lost-write = "holds"
 "#;
@@ -41,8 +33,8 @@ fn acknowledge_too_early(model: &ClusterModel, state: &State, action: &Action) -
 #[test]
 fn a_hint_acknowledged_before_it_is_durable_is_lost_in_a_crash() {
     let toml = HINTS
-        .edit("[[client]]", "durability = \"buffered\"\n[[client]]")
-        .edit("[expect]", "crashes = 1\n[expect]")
+        .edit("w = 1", "w = 1, durability = 'buffered'")
+        .edit("timeouts = 1", "timeouts = 1, crashes = 1")
         .edit(", \"put k@1\"]", "]");
     // Allow the put only while n1 suspects n0, so that n0 receives the value only as a hint. A
     // crash of n0 then shows whether n0 had made the hint durable before it confirmed the hint.
@@ -75,17 +67,8 @@ fn a_replica_that_overwrites_loses_its_copy_of_a_write() {
     let toml = r#"
 format = 1
 title = "Two blind puts, both on both disks"
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 2
-quorum = "strict"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@0"]
-[[client]]
-steps = ["put k@0"]
+cluster = { nodes = 2, n = 2, r = 1, w = 2, quorum = "strict", anti-entropy = "off" }
+client = [{ steps = ["put k@0"] }, { steps = ["put k@0"] }]
 [expect]
 durable-f = "holds"
 "#;

@@ -30,21 +30,9 @@ const MOVE: &str = r#"
 format = 1
 title = "A put while its key moves"
 reaches = ["layout-moves", "layout-changed", "copy-dropped", "refilled"]
-[cluster]
-nodes = 2
-n = 1
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-partitions = 64
-[membership]
-founders = 2
-operators = [["leave 0@1"]]
-gossips = ["1-0", "0-1"]
-[[client]]
-steps = ["put a@0", "get a@1"]
+cluster = { nodes = 2, n = 1, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", partitions = 64 }
+membership = { founders = 2, operators = [["leave 0@1"]], gossips = ["1-0", "0-1"] }
+client = [{ steps = ["put a@0", "get a@1"] }]
 [expect]
 no-lost-write = "holds"
 regular = "holds"
@@ -115,21 +103,9 @@ const FORGOTTEN: &str = r#"
 format = 1
 title = "A node that has not heard how its join went on returns"
 reaches = ["layout-changed", "copy-dropped", "refilled"]
-[cluster]
-nodes = 3
-n = 2
-r = 1
-w = 2
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-partitions = 64
-[membership]
-founders = 2
-operators = [["join 2@1", "down 2@1"]]
-gossips = ["1-0", "1-2"]
-[[client]]
-steps = ["put e@1", "get e@2"]
+cluster = { nodes = 3, n = 2, r = 1, w = 2, quorum = "strict", read-repair = "off", anti-entropy = "off", partitions = 64 }
+membership = { founders = 2, operators = [["join 2@1", "down 2@1"]], gossips = ["1-0", "1-2"] }
+client = [{ steps = ["put e@1", "get e@2"] }]
 [expect]
 read-your-writes = "holds"
 regular = "holds"
@@ -172,21 +148,9 @@ const RETURN: &str = r#"
 format = 1
 title = "A node that was removed returns"
 reaches = ["layout-changed"]
-[cluster]
-nodes = 3
-n = 2
-r = 2
-w = 2
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-partitions = 64
-[membership]
-founders = 3
-operators = [["leave 0@1", "down 0@1"]]
-gossips = ["0-1", "1-2"]
-[[client]]
-steps = ["put a@1"]
+cluster = { nodes = 3, n = 2, r = 2, w = 2, quorum = "strict", read-repair = "off", anti-entropy = "off", partitions = 64 }
+membership = { founders = 3, operators = [["leave 0@1", "down 0@1"]], gossips = ["0-1", "1-2"] }
+client = [{ steps = ["put a@1"] }]
 [expect]
 converges = "holds"
 "#;
@@ -251,23 +215,10 @@ const HINT: &str = r#"
 format = 1
 title = "A fallback keeps a hint while NODE leaves"
 reaches = ["hint-kept", "layout-changed"]
-[cluster]
-nodes = 2
-n = 1
-r = 1
-w = 1
-quorum = "sloppy"
-read-repair = "off"
-anti-entropy = "off"
-partitions = 64
-[membership]
-founders = 2
-operators = [["leave LEAVES"]]
-gossips = ["0-1", "1-0"]
-[[client]]
-steps = ["get a@1", "put a@1"]
-[faults]
-timeouts = 1
+cluster = { nodes = 2, n = 1, r = 1, w = 1, quorum = "sloppy", read-repair = "off", anti-entropy = "off", partitions = 64 }
+membership = { founders = 2, operators = [["leave LEAVES"]], gossips = ["0-1", "1-0"] }
+client = [{ steps = ["get a@1", "put a@1"] }]
+faults = { timeouts = 1 }
 [expect]
 no-lost-write = "holds"
 converges = "holds"
@@ -308,21 +259,9 @@ const REPLACE: &str = r#"
 format = 1
 title = "An owner that alone holds a write is replaced"
 reaches = ["layout-changed", "copy-dropped", "refilled", "other-view-refused"]
-[cluster]
-nodes = 3
-n = 2
-r = 2
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-partitions = 64
-[membership]
-founders = 2
-operators = [["replace 0 2@1"]]
-gossips = ["0-1", "1-2"]
-[[client]]
-steps = ["put a@0", "get a@1"]
+cluster = { nodes = 3, n = 2, r = 2, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", partitions = 64 }
+membership = { founders = 2, operators = [["replace 0 2@1"]], gossips = ["0-1", "1-2"] }
+client = [{ steps = ["put a@0", "get a@1"] }]
 [expect]
 no-lost-write = "holds"
 regular = "holds"

@@ -10,17 +10,8 @@ const DELETED: &str = r#"
 format = 1
 title = "A value is deleted, and the tombstone goes"
 reaches = ["reaped"]
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-reap = "on"
-[[client]]
-steps = ["put k@0", "get k@0", "delete k@0"]
+cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", reap = "on" }
+client = [{ steps = ["put k@0", "get k@0", "delete k@0"] }]
 [expect]
 no-resurrection = "holds"
 "#;
@@ -71,21 +62,9 @@ const MISSED: &str = r#"
 format = 1
 title = "An owner misses the tombstone, and another node reads its copy"
 reaches = ["reaped", "read-repair"]
-[cluster]
-nodes = 3
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "blocking"
-anti-entropy = "off"
-reap = "on"
-[[client]]
-steps = ["put k@0", "get k@0", "delete k@0", "get k@0"]
-[[client]]
-steps = ["get k@2"]
-[faults]
-drops = 1
+cluster = { nodes = 3, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "blocking", anti-entropy = "off", reap = "on" }
+client = [{ steps = ["put k@0", "get k@0", "delete k@0", "get k@0"] }, { steps = ["get k@2"] }]
+faults = { drops = 1 }
 [expect]
 no-resurrection = "holds"
 "#;
@@ -148,7 +127,7 @@ fn a_value_that_moves_between_the_rounds_does_not_return() {
     let toml = MISSED
         .edit("nodes = 3", "nodes = 4")
         .edit("get k@2", "get k@2 sloppy")
-        .edit("drops = 1", "drops = 1\ntimeouts = 1");
+        .edit("drops = 1", "drops = 1, timeouts = 1");
     World::new(&toml).only(reads_between).holds();
 }
 
@@ -170,7 +149,7 @@ fn promise_too_early(model: &ClusterModel, state: &State, action: &Action) -> St
 #[test]
 fn a_crash_takes_back_a_tombstone_that_was_promised() {
     let toml = DELETED
-        .edit("w = 1", "w = 2\ndurability = \"buffered\"")
+        .edit("w = 1", "w = 2, durability = 'buffered'")
         .edit("[\"reaped\"]", "[\"reaped\", \"buffer-lost\"]")
         .edit("[expect]", "[faults]\ncrashes = 1\n[expect]");
     let only_n1 =

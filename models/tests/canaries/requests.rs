@@ -22,17 +22,9 @@ const TWICE: &str = r#"
 format = 1
 title = "A forwarded put comes twice"
 reaches = ["forwarded", "duplicate-refused"]
-[cluster]
-nodes = 2
-n = 1
-r = 1
-w = 1
-quorum = "strict"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@1", "get k@1", "put k@1"]
-[faults]
-duplicates = 1
+cluster = { nodes = 2, n = 1, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
+client = [{ steps = ["put k@1", "get k@1", "put k@1"] }]
+faults = { duplicates = 1 }
 [expect]
 no-false-concurrency = "holds"
 bounded-siblings = "holds"

@@ -1,93 +1,71 @@
 //! Seeded random scenarios, most of them small enough for the unreduced search.
 
-use super::world;
 use dynamo_models::cluster_model::ClusterModel;
 use dynamo_models::scenario::internal::Down;
 use dynamo_models::scenario::{Fault, Property, Scenario};
-use rand::seq::IndexedRandom as _;
-use rand::{RngExt as _, SeedableRng as _};
-use rand_xoshiro::Xoshiro256PlusPlus as Rng;
-use std::collections::BTreeMap;
+use dynamo_sample::internal::Draft;
 
-fn one_of<'a>(rng: &mut Rng, choices: &[&'a str]) -> &'a str {
-    choices.choose(rng).expect("some choices")
+fn parsed(draft: &Draft) -> Scenario {
+    Scenario::parse(&draft.text(), "drawn").unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// Returns `scenario` unless the model refuses it, for example because its setup is impossible.
+fn if_possible(scenario: Scenario) -> Option<Scenario> {
+    ClusterModel::new(&scenario).is_ok().then_some(scenario)
+}
+
+/// Draws a scenario with any basic settings, and up to two faults of any kind.
 pub(super) fn scenario(seed: u64) -> Scenario {
-    let rng = &mut Rng::seed_from_u64(seed);
-    let n: u8 = rng.random_range(2..=3);
-    let nodes = n + rng.random_range(0..=1);
-    let cluster = format!(
-        "nodes={nodes} n={n} r={} w={} quorum='{}' read-repair='{}' anti-entropy='{}' handoff='{}' versioning='{}'",
-        rng.random_range(1..=n),
-        rng.random_range(1..=n),
-        one_of(rng, &["sloppy", "sloppy", "strict"]),
-        one_of(rng, &["async", "async", "off", "blocking"]),
-        one_of(rng, if n == 2 { &["on", "on", "off"] } else { &["on", "off", "off"] }),
-        one_of(rng, &["on", "on", "on", "off"]),
-        one_of(rng, &["dotted", "dotted", "dotted", "last-writer-wins", "vector-clock"]),
+    let draft = &mut Draft::new(seed);
+    let n = 2 + draft.below(2);
+    let nodes = n + draft.below(2);
+    draft.quorums(nodes, n, false);
+    draft.setting("quorum", "sloppy sloppy strict");
+    draft.setting("read-repair", "async async off blocking");
+    draft.setting("anti-entropy", if n == 2 { "on on off" } else { "on off off" });
+    draft.setting("handoff", "on on on off");
+    draft.setting("versioning", "dotted dotted dotted last-writer-wins vector-clock");
+    let scripts = draft.word(
+        "put:k put:k,get:k put:k|get:k put:k|put:k put:k|get:k,get:k put:k,put:k \
+         put:k,get:k,delete:k put:k|get:k,put:k put:a,put:b",
     );
-    let scripts = [
-        "put k",
-        "put k,get k",
-        "put k|get k",
-        "put k|put k",
-        "put k|get k,get k",
-        "put k,put k",
-        "put k,get k,delete k",
-        "put k|get k,put k",
-        "put a,put b",
-    ];
-    let scripts = one_of(rng, &scripts);
-    let mut step = |step: &str| match rng.random_bool(0.3) {
-        true => step.to_string(),
-        false => format!("{step}@{}", rng.random_range(0..nodes)),
-    };
-    let script = |script: &str| Vec::from_iter(script.split(',').map(&mut step)).join(",");
-    let scripts = Vec::from_iter(scripts.split('|').map(script)).join("|");
-    let mut budgets = [0; Fault::ALL.len()];
-    for _ in 0..*[0, 1, 1, 1, 1, 2, 2].choose(rng).expect("some choices") {
-        budgets[rng.random_range(0..Fault::ALL.len())] += 1;
+    draft.add_clients(&scripts.replace(':', " "), |draft, step| {
+        if draft.chance(0.3) { step.into() } else { format!("{step}@{}", draft.below(nodes)) }
+    });
+    for _ in 0..draft.one_of(&[0, 1, 1, 1, 1, 2, 2]) {
+        let fault = draft.one_of(Fault::ALL);
+        draft.allow(fault.budget());
     }
-    let line = |(fault, times): (&Fault, u8)| format!("{} = {times}\n", fault.budget());
-    let faults = String::from_iter(Fault::ALL.iter().zip(budgets).map(line));
-    world(&cluster, &scripts, &format!("[faults]\n{faults}"))
+    parsed(draft)
 }
 
-/// A scenario with consistency levels, zones or backups.
+/// Draws a scenario with consistency levels, and with a lost zone or a restored backup.
 pub(super) fn operated(seed: u64) -> Scenario {
-    let rng = &mut Rng::seed_from_u64(seed);
-    let (nodes, n) = *[(2, 2), (3, 2), (3, 3)].choose(rng).expect("some choices");
-    let cluster = format!(
-        "nodes={nodes} n={n} r={} w={} zones=['a','b'{}] quorum='{}' read-repair='{}' anti-entropy='{}'",
-        rng.random_range(1..=n),
-        rng.random_range(1..=n),
-        if nodes == 3 { ",'a'" } else { "" },
-        one_of(rng, &["sloppy", "strict"]),
-        one_of(rng, &["async", "off", "blocking"]),
-        one_of(rng, if nodes == 2 { &["on", "off"] } else { &["off"] }),
-    );
-    let restores = "crashes = 1\nrestored-disks = 'on'";
-    let faults = match seed % 3 {
-        0 => {
-            one_of(rng, &["", "crashes = 1", "drops = 1", "timeouts = 1", "disk-losses = 1"]).into()
-        }
-        1 => one_of(rng, &["zone-cuts = 1", "zone-loss = 'a'", "zone-loss = 'b'"]).into(),
-        _ => restores.replace('1', one_of(rng, &["1", "1", "2", "1\ndrops = 1"])),
-    };
-    let scripts =
-        one_of(rng, &["put", "put,get", "put|get", "put,put", "put|get,get", "put,get,delete"]);
+    let draft = &mut Draft::new(seed);
+    let (nodes, n) = draft.one_of(&[(2, 2), (3, 2), (3, 3)]);
+    draft.quorums(nodes, n, false);
+    draft.cluster.push(format!("zones={:?}", &["a", "b", "a"][..nodes.into()]));
+    draft.setting("quorum", "sloppy strict");
+    draft.setting("read-repair", "async off blocking");
+    draft.setting("anti-entropy", if nodes == 2 { "on off" } else { "off" });
+    let faults = draft.word(match seed % 3 {
+        0 => "crashes=0 crashes=1 drops=1 timeouts=1 disk-losses=1",
+        1 => "zone-cuts=1 zone-loss='a' zone-loss='b'",
+        _ => "crashes=1 crashes=1 crashes=2 crashes=1,drops=1",
+    });
+    let restores = if seed % 3 == 2 { ", restored-disks='on'" } else { "" };
+    draft.lines.push(format!("faults = {{ {faults}{restores} }}"));
+    let scripts = draft.word("put put,get put|get put,put put|get,get put,get,delete");
     let levels = ["", "", " _=one", " _=all", " p_=1", " _=local-quorum", " _=each-quorum"];
-    let mut step = |step: &str| {
-        let level = one_of(rng, &levels).replace('_', if step == "get" { "r" } else { "w" });
-        format!("{step} k@{}{level}", rng.random_range(0..nodes))
-    };
-    let script = |script: &str| Vec::from_iter(script.split(',').map(&mut step)).join(",");
-    let scripts = Vec::from_iter(scripts.split('|').map(script)).join("|");
-    world(&cluster, &scripts, &format!("[faults]\n{faults}"))
+    draft.add_clients(scripts, |draft, verb| {
+        let level = draft.level(verb, &levels);
+        format!("{verb} k@{}{level}", draft.below(nodes))
+    });
+    parsed(draft)
 }
 
-/// Each fault that can stay open: its budget, and the steps of a setup that begin and end it.
+/// The faults that last for a while. Each has the name of its budget, and the setup steps that
+/// begin and end it. A `#` stands for the node.
 const OPEN_FAULTS: [(&str, &str, &str); 7] = [
     ("crashes", "crash #", "recover #"),
     ("crashes", "crash #", "recover #"),
@@ -98,176 +76,141 @@ const OPEN_FAULTS: [(&str, &str, &str); 7] = [
     ("full-disks", "fill #", "make-room #"),
 ];
 
-/// A scenario with a setup, lasting faults, suspicions, small batches or buffered writes. The seed
-/// chooses one of these, and chance adds others. `None` if the setup is impossible.
+/// Draws a scenario with a setup, lasting faults, suspicions, small batches or buffered writes. The
+/// seed chooses one of these, and chance adds others. Returns `None` if the setup is impossible.
 pub(super) fn story(seed: u64) -> Option<Scenario> {
-    let rng = &mut Rng::seed_from_u64(seed);
-    let [has_setup, lasts, suspects, is_small, buffers] =
-        [0, 1, 2, 3, 4].map(|it| seed % 5 == it || rng.random_bool(if it < 2 { 0.4 } else { 0.1 }));
-    let (nodes, n) =
-        *[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3)].choose(rng)?;
-    let cluster = format!(
-        "nodes={nodes}, n={n}, r={}, w={}, quorum='{}', read-repair='{}', anti-entropy='{}', versioning='{}', durability='{}'",
-        rng.random_range(1..=n),
-        rng.random_range(1..=n),
-        one_of(rng, &["sloppy", "sloppy", "strict"]),
-        one_of(rng, &["async", "async", "off", "blocking"]),
-        one_of(rng, &["on", "off"]),
-        one_of(rng, &["dotted", "dotted", "last-writer-wins"]),
-        one_of(rng, if buffers { &["buffered", "one-durable"] } else { &["durable"] }),
-    );
-    let mut budgets =
-        BTreeMap::from([("suspicions", u8::from(suspects)), ("crashes", buffers.into())]);
-    let (fault, begin, end) = *OPEN_FAULTS.choose(rng)?;
+    let draft = &mut Draft::new(seed);
+    let [has_setup, lasts, suspects, is_small, buffers] = [0, 1, 2, 3, 4]
+        .map(|feature| seed % 5 == feature || draft.chance(if feature < 2 { 0.4 } else { 0.1 }));
+    let (nodes, n) = draft.one_of(&[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3)]);
+    draft.quorums(nodes, n, false);
+    draft.setting("quorum", "sloppy sloppy strict");
+    draft.setting("read-repair", "async async off blocking");
+    draft.setting("anti-entropy", "on off");
+    draft.setting("versioning", "dotted dotted last-writer-wins");
+    draft.setting("durability", if buffers { "buffered one-durable" } else { "durable" });
+    draft.faults.extend([("suspicions", u8::from(suspects)), ("crashes", buffers.into())]);
+    let (fault, begin, end) = draft.one_of(&OPEN_FAULTS);
     if has_setup || lasts || is_small {
-        *budgets.entry(fault).or_default() += 1;
+        draft.allow(fault);
     }
-    if rng.random_bool(0.4) {
-        *budgets.entry(Fault::ALL.choose(rng)?.budget()).or_default() += 1;
+    if draft.chance(0.4) {
+        let fault = draft.one_of(Fault::ALL);
+        draft.allow(fault.budget());
     }
-    let mut text = format!("format = 1\ntitle = 'Seed {seed}'\ncluster = {{ {cluster} }}\n");
     if has_setup {
-        let late = format!("call 0 late {}", rng.random_range(0..nodes));
-        let call = one_of(rng, &["call 0", &late]);
-        let setups: [&[&str]; 6] = [
-            &[begin],
-            &[call],
-            &[call, begin],
-            &[begin, call],
-            &[begin, call, end],
-            &[call, begin, end],
-        ];
-        let node = rng.random_range(0..nodes).to_string();
-        text += &format!("setup = {:?}\n", setups.choose(rng)?).replace('#', &node);
+        let late = format!("call 0 late {}", draft.below(nodes));
+        let (call, node) = (draft.one_of(&["call 0", &late]), draft.below(nodes).to_string());
+        let setup = draft.word("B C C,B B,C B,C,E C,B,E").split(',');
+        let setup = setup.map(|step| step.replace('B', begin).replace('C', call).replace('E', end));
+        draft.lines.push(format!("setup = {:?}", Vec::from_iter(setup)).replace('#', &node));
     }
-    if is_small {
-        text += "batches = 'small'\n";
-    }
-    text += &clients(rng, nodes, if is_small { &["a", "b"] } else { &["k"] });
-    text += if lasts { "[faults]\nlasting = 'on'\n" } else { "[faults]\n" };
-    text.extend(budgets.iter().map(|(fault, times)| format!("{fault} = {times}\n")));
-    let scenario = Scenario::parse(&text, "a story").unwrap_or_else(|error| panic!("{error}"));
-    ClusterModel::new(&scenario).is_ok().then_some(scenario)
+    draft.lines.extend(is_small.then(|| "batches = 'small'".into()));
+    draft.lines.extend(lasts.then(|| "faults.lasting = 'on'".into()));
+    add_clients(draft, nodes, if is_small { "a b" } else { "k" });
+    if_possible(parsed(draft))
 }
 
-/// A scenario of any of these kinds, with one choice of nodes for `down`. `None` if that is impossible.
+/// Draws a scenario of any of the kinds above, in which one or two nodes are down from the start.
+/// Returns `None` if that is impossible.
 pub(super) fn with_down(seed: u64) -> Option<Scenario> {
-    let rng = &mut Rng::seed_from_u64(!seed);
+    let draft = &mut Draft::new(!seed);
     let mut first = match seed % 3 {
         0 => scenario(seed / 3),
         1 => operated(seed / 3),
         _ => story(seed / 3)?,
     };
-    for _ in 0..*[1, 1, 2].choose(rng)? {
+    for _ in 0..draft.one_of(&[1, 1, 2]) {
         Down::add_one(&mut first).ok()?;
     }
     let mut choices = Down::other_choices(&first);
     choices.push(first);
-    choices.choose(rng).filter(|it| ClusterModel::new(it).is_ok()).cloned()
+    if_possible(draft.one_of(&Vec::from_iter(&choices)).clone())
 }
 
-fn clients(rng: &mut Rng, nodes: u8, keys: &[&str]) -> String {
+/// Adds one or two clients, whose requests use the space-separated `keys`.
+fn add_clients(draft: &mut Draft, nodes: u8, keys: &str) {
     let all = "put put,get put|get put|put put,put put|get,get put,get,get put,get,delete put,put,get put|get,put";
-    let mut text = String::new();
-    for (client, script) in one_of(rng, &Vec::from_iter(all.split(' '))).split('|').enumerate() {
-        let mut steps = Vec::new();
-        for verb in script.split(',') {
-            let mut step = format!("{verb} {}", one_of(rng, keys));
-            if rng.random_bool(0.8) {
-                step += &format!("@{}", rng.random_range(0..nodes));
+    for (client, script) in draft.word(all).split('|').enumerate() {
+        draft.add_clients(script, |draft, verb| {
+            let mut step = format!("{verb} {}", draft.word(keys));
+            if draft.chance(0.8) {
+                step += &format!("@{}", draft.below(nodes));
             }
-            if rng.random_bool(0.2) {
-                step += &one_of(rng, &[" _=all", " p_=1"])
-                    .replace('_', if verb == "get" { "r" } else { "w" });
+            if draft.chance(0.2) {
+                step += &draft.level(verb, &[" _=all", " p_=1"]);
             }
-            steps.push(step);
+            step
+        });
+        if client > 0 && draft.chance(0.4) {
+            draft.clients[client][0] += " after c0.1";
         }
-        if client > 0 && rng.random_bool(0.4) {
-            steps[0] += " after c0.1";
-        }
-        text += &format!("[[client]]\nsteps = {steps:?}\n");
     }
-    text
 }
 
-/// A scenario for the coarse form. Most requests have a contact, so that few runs can refute a property.
+/// Draws a scenario that the coarse abstraction accepts. Most requests go to a fixed node, so that
+/// only a few runs can refute a property, and an abstraction that omits them is noticed.
 pub(super) fn ordinary(seed: u64) -> Option<Scenario> {
-    let rng = &mut Rng::seed_from_u64(seed);
+    let draft = &mut Draft::new(seed);
     let (nodes, n) =
-        *[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3), (5, 3)].choose(rng)?;
-    let mut text = format!(
-        "format = 1\ntitle = 'Seed {seed}'\nschedule = '{}'\n\
-         cluster = {{ nodes={nodes}, n={n}, r={}, w={}, quorum='{}', read-repair='{}', anti-entropy='{}', handoff='{}' }}\n",
-        one_of(rng, &["concurrent", "concurrent", "sequential"]),
-        rng.random_range(1..=n),
-        rng.random_range(1..=n + 1).min(n),
-        one_of(rng, &["sloppy", "sloppy", "strict"]),
-        one_of(rng, &["async", "off"]),
-        one_of(rng, &["on", "on", "off"]),
-        one_of(rng, &["on", "on", "on", "off"]),
-    );
-    let keys: &[&str] = if rng.random_bool(0.1) { &["a", "b"] } else { &["k"] };
-    text += &clients(rng, nodes, keys);
-    if rng.random_bool(0.3) {
-        text +=
-            &format!("[[client]]\nsteps = ['put {}@{}']\n", keys[0], rng.random_range(0..nodes));
+        draft.one_of(&[(2, 1), (2, 2), (3, 1), (3, 2), (3, 2), (3, 3), (4, 2), (4, 3), (5, 3)]);
+    let schedule = draft.word("concurrent concurrent sequential");
+    draft.lines.push(format!("schedule = '{schedule}'"));
+    draft.quorums(nodes, n, true);
+    draft.setting("quorum", "sloppy sloppy strict");
+    draft.setting("read-repair", "async off");
+    draft.setting("anti-entropy", "on on off");
+    draft.setting("handoff", "on on on off");
+    let keys = if draft.chance(0.1) { "a b" } else { "k" };
+    add_clients(draft, nodes, keys);
+    if draft.chance(0.3) {
+        draft.add_clients("put", |draft, _| format!("put {}@{}", &keys[..1], draft.below(nodes)));
     }
-    if rng.random_bool(0.6) {
-        let instead = one_of(rng, &["", " strict", " sloppy"]);
-        text = [" r=all", " w=all", " pr=1", " pw=1"]
-            .iter()
-            .fold(text, |text, level| text.replace(level, instead));
+    if draft.chance(0.6) {
+        let instead = draft.one_of(&["", " strict", " sloppy"]);
+        for level in [" r=all", " w=all", " pr=1", " pw=1"] {
+            draft.clients.iter_mut().flatten().for_each(|step| *step = step.replace(level, instead));
+        }
     }
     let usual = ["crashes", "drops", "timeouts", "disk-losses", "partitions"];
-    let faults = [&usual[..], &usual, &["suspicions", "one-way-partitions"]].concat();
-    let mut budgets = BTreeMap::<_, u8>::new();
-    for _ in 0..*[0, 1, 1, 1, 1, 2, 2].choose(rng)? {
-        *budgets.entry(one_of(rng, &faults)).or_default() += 1;
+    for _ in 0..draft.one_of(&[0, 1, 1, 1, 1, 2, 2]) {
+        let fault = draft.one_of(&[&usual[..], &usual, &["suspicions", "one-way-partitions"]].concat());
+        draft.allow(fault);
     }
-    text += "[faults]\n";
-    text.extend(budgets.iter().map(|(fault, times)| format!("{fault} = {times}\n")));
-    if rng.random_bool(0.2) {
-        text += &format!("down = [{}]\n", rng.random_range(0..nodes));
-    }
-    let mut scenario = Scenario::parse(&text, "an ordinary scenario").ok()?;
+    let down = draft.chance(0.2).then(|| format!("faults.down = [{}]", draft.below(nodes)));
+    draft.lines.extend(down);
+    let mut scenario = Scenario::parse(&draft.text(), "an ordinary scenario").ok()?;
     scenario.expect.push((Property::NoSiblings, None));
-    ClusterModel::new(&scenario).is_ok().then_some(scenario)
+    if_possible(scenario)
 }
 
-/// A layout change on three nodes, with one placement of its key.
+/// Draws a layout change on three nodes, with one placement of its key.
 pub(super) fn change(seed: u64) -> Option<Scenario> {
-    let rng = &mut Rng::seed_from_u64(seed);
-    let n: u8 = rng.random_range(1..=2);
-    let membership = one_of(
-        rng,
-        &[
-            "founders = 2, operators = [['join 2@0']]",
-            "founders = 2, operators = [['join 2@1']]",
-            "founders = 3, operators = [['leave 2@0']]",
-            "founders = 3, operators = [['leave 0@0']]",
-            "founders = 2, operators = [['replace 1 2@0']]",
-            "founders = 2, operators = [['join 2@0'], ['abort@1']]",
-            "founders = 3, operators = [['leave 2@0', 'down 1@0']]",
-            "founders = 3, operators = [['replication 2 1 2@0']]",
-            "founders = 3, operators = [['replication 1 1 1@1']]",
-            "founders = 2, operators = [['join 2 replication 3 2 2@0']]",
-        ],
-    );
-    let mut text = format!(
-        "format = 1\ntitle = 'Seed {seed}'\nmembership = {{ {membership} }}\nsearch.keys = 'pinned'\n\
-         cluster = {{ nodes=3, n={n}, r={}, w={}, quorum='{}', read-repair='{}', anti-entropy='{}', partitions=16 }}\n",
-        rng.random_range(1..=n),
-        rng.random_range(1..=n + 1).min(n),
-        one_of(rng, &["sloppy", "strict"]),
-        one_of(rng, &["async", "off"]),
-        one_of(rng, &["on", "off"]),
-    );
-    let key = one_of(rng, &["a", "b", "c", "d", "e", "f"]);
-    text += &clients(rng, 3, &[key]);
-    let faults = ["crashes", "drops", "timeouts", "partitions", "suspicions", "disk-losses"];
-    if rng.random_bool(0.6) {
-        text += &format!("[faults]\n{} = 1\n", one_of(rng, &faults));
+    let draft = &mut Draft::new(seed);
+    let n = 1 + draft.below(2);
+    let membership = draft.one_of(&[
+        "founders = 2, operators = [['join 2@0']]",
+        "founders = 2, operators = [['join 2@1']]",
+        "founders = 3, operators = [['leave 2@0']]",
+        "founders = 3, operators = [['leave 0@0']]",
+        "founders = 2, operators = [['replace 1 2@0']]",
+        "founders = 2, operators = [['join 2@0'], ['abort@1']]",
+        "founders = 3, operators = [['leave 2@0', 'down 1@0']]",
+        "founders = 3, operators = [['replication 2 1 2@0']]",
+        "founders = 3, operators = [['replication 1 1 1@1']]",
+        "founders = 2, operators = [['join 2 replication 3 2 2@0']]",
+    ]);
+    draft.lines.push(format!("membership = {{ {membership} }}\nsearch.keys = 'pinned'"));
+    draft.cluster.push("partitions=16".into());
+    draft.quorums(3, n, true);
+    draft.setting("quorum", "sloppy strict");
+    draft.setting("read-repair", "async off");
+    draft.setting("anti-entropy", "on off");
+    let key = draft.word("a b c d e f");
+    add_clients(draft, 3, key);
+    if draft.chance(0.6) {
+        let fault = draft.word("crashes drops timeouts partitions suspicions disk-losses");
+        draft.allow(fault);
     }
-    let scenario = Scenario::parse(&text, "a change").ok()?;
-    ClusterModel::new(&scenario).is_ok().then_some(scenario)
+    if_possible(Scenario::parse(&draft.text(), "a change").ok()?)
 }

@@ -13,19 +13,8 @@ use dynamo_models::trace::{Found, Trace, counterexample, model_for};
 /// an older value than its first get.
 const STALE: &str = r#"format = 1
 title = "Reads of one replica go backwards"
-[cluster]
-nodes = 2
-n = 2
-r = 1
-w = 1
-quorum = "strict"
-read-repair = "off"
-anti-entropy = "off"
-partitions = 64
-[[client]]
-steps = ["put k@0"]
-[[client]]
-steps = ["get k@0", "get k@1"]
+cluster = { nodes = 2, n = 2, r = 1, w = 1, quorum = "strict", read-repair = "off", anti-entropy = "off", partitions = 64 }
+client = [{ steps = ["put k@0"] }, { steps = ["get k@0", "get k@1"] }]
 [expect]
 monotonic-reads = "refuted"
 no-lost-write = "holds"
@@ -34,23 +23,9 @@ no-lost-write = "holds"
 /// A scenario that allows crashes, drops, duplicates and timeouts.
 const FAULTS: &str = r#"format = 1
 title = "Faults <&> \"all\""
-[cluster]
-nodes = 3
-n = 3
-r = 2
-w = 2
-quorum = "strict"
-read-repair = "async"
-anti-entropy = "off"
-[[client]]
-steps = ["put k@0", "get k@1"]
-[[client]]
-steps = ["get k@2", "delete k@0"]
-[faults]
-crashes = 1
-drops = 1
-duplicates = 1
-timeouts = 1
+cluster = { nodes = 3, n = 3, r = 2, w = 2, quorum = "strict", read-repair = "async", anti-entropy = "off" }
+client = [{ steps = ["put k@0", "get k@1"] }, { steps = ["get k@2", "delete k@0"] }]
+faults = { crashes = 1, drops = 1, duplicates = 1, timeouts = 1 }
 "#;
 
 fn scenario(text: &str) -> Scenario {

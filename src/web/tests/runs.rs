@@ -97,17 +97,9 @@ fn a_scenario_opens_with_the_shortest_run_that_breaks_a_promise() {
     let scenario = r#"
 format = 1
 title = "What the nodes held at 14:03"
-[cluster]
-nodes = 3
-n = 3
-r = 1
-w = 1
-quorum = "strict"
-anti-entropy = "off"
-[[client]]
-steps = ["put cart@0"]
-[past]
-writes = ["v1 on 0 1"]
+cluster = { nodes = 3, n = 3, r = 1, w = 1, quorum = "strict", anti-entropy = "off" }
+client = [{ steps = ["put cart@0"] }]
+past = { writes = ["v1 on 0 1"] }
 [expect]
 regular = "holds"
 "#;

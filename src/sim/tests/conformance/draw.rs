@@ -3,37 +3,20 @@
 use dynamo_latency::stream;
 use dynamo_models::scenario::{Fault, Scenario};
 use dynamo_protocol::ids::NodeId;
+use dynamo_sample::internal::Draft;
 use dynamo_sim::Event;
 use dynamo_sim::scripted::KEY;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::Rng as _;
 
 /// The properties that the simulator checks during a run.
-const PROPERTIES: [&str; 7] = [
-    "no-lost-write",
-    "unique-dots",
-    "no-false-concurrency",
-    "no-resurrection",
-    "read-your-writes",
-    "monotonic-reads",
-    "regular",
-];
+const PROPERTIES: &str = "no-lost-write unique-dots no-false-concurrency no-resurrection \
+    read-your-writes monotonic-reads regular";
 
 /// The requests of a scenario. A `|` separates two clients.
-const SCRIPTS: [&str; 12] = [
-    "put get",
-    "put | get",
-    "put get get",
-    "put put get",
-    "put | get get",
-    "put get | get",
-    "put get | put",
-    "put get put get",
-    "put get delete get",
-    "put get put-blind get",
-    "put get | put get",
-    "put | get put get",
-];
+const SCRIPTS: &str = "put,get put|get put,get,get put,put,get put|get,get put,get|get \
+    put,get|put put,get,put,get put,get,delete,get put,get,put-blind,get put,get|put,get \
+    put|get,put,get";
 
 /// The size of the ring. With the default size, nodes spend most of a run on their start.
 const PARTITIONS: u32 = 8;
@@ -67,42 +50,30 @@ impl Random {
 }
 
 pub(crate) fn scenario(seed: u64) -> Scenario {
-    let random = &mut Random::new(seed);
-    let (nodes, n) =
-        random.one_of(&[(2, 1), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3)]);
+    let draft = &mut Draft::new(seed);
+    let (nodes, n) = draft.one_of(&[(2, 1), (2, 2), (2, 2), (3, 2), (3, 2), (3, 3), (3, 3), (4, 3)]);
     // A small R makes stale reads likely, and the test needs enough runs that violate a property.
-    let r = 1 + random.below(n).saturating_sub(seed as usize % 2);
-    let mut text = format!(
-        "format = 1\ntitle = 'seed {seed}'\n[cluster]\nnodes = {nodes}\nn = {n}\nr = {r}\nw = {}\n\
-         quorum = '{}'\nread-repair = '{}'\nversioning = '{}'\nanti-entropy = '{}'\n\
-         partitions = {PARTITIONS}\n",
-        1 + random.below(n),
-        random.one_of(&["strict", "sloppy"]),
-        random.one_of(&["off", "async", "blocking"]),
-        random.one_of(&["dotted", "dotted", "dotted", "last-writer-wins"]),
-        random.one_of(&["off", "off", "off", "off", "off", "on"]),
-    );
-    for script in random.one_of(&SCRIPTS).split('|') {
-        let step = |op| match random.below(6) {
-            0 => format!("{op} {KEY}"),
-            _ => format!("{op} {KEY}@{}", random.below(nodes)),
-        };
-        let steps: Vec<String> = script.split_whitespace().map(step).collect();
-        text += &format!("[[client]]\nsteps = {steps:?}\n");
-    }
-    let mut budgets = [("crashes", 0), ("partitions", 0), ("disk-losses", 0)];
-    for _ in 0..random.one_of(&[1, 1, 1, 2]) {
-        budgets[random.below(3)].1 += 1;
+    let (r, w) = (1 + draft.below(n).saturating_sub(seed as u8 % 2), 1 + draft.below(n));
+    draft.cluster.push(format!("nodes={nodes}, n={n}, r={r}, w={w}, partitions={PARTITIONS}"));
+    draft.setting("quorum", "strict sloppy");
+    draft.setting("read-repair", "off async blocking");
+    draft.setting("versioning", "dotted dotted dotted last-writer-wins");
+    draft.setting("anti-entropy", "off off off off off on");
+    let scripts = draft.word(SCRIPTS);
+    draft.add_clients(scripts, |draft, verb| match draft.below(6) {
+        0 => format!("{verb} {KEY}"),
+        _ => format!("{verb} {KEY}@{}", draft.below(nodes)),
+    });
+    for _ in 0..draft.one_of(&[1, 1, 1, 2]) {
+        let fault = draft.word("crashes partitions disk-losses");
+        draft.allow(fault);
     }
     // If all disks are lost, the nodes guess their layout, which the model leaves to an operator.
-    budgets[2].1 = budgets[2].1.min(nodes - 1);
-    text += "[faults]\n";
-    text.extend(budgets.map(|(name, count)| format!("{name} = {count}\n")));
-    text += "[expect]\n";
-    let applies = |name: &&str| *name != "unique-dots" || text.contains("dotted");
-    let expected = PROPERTIES.into_iter().filter(applies).map(|name| format!("{name} = 'holds'\n"));
-    text += &expected.collect::<String>();
-    Scenario::parse(&text, "drawn").unwrap_or_else(|error| panic!("{error}\n{text}"))
+    draft.faults.entry("disk-losses").and_modify(|count| *count = (nodes - 1).min(*count));
+    let has_dots = draft.text().contains("dotted");
+    let properties = PROPERTIES.split_whitespace().filter(|name| has_dots || *name != "unique-dots");
+    draft.lines.extend(properties.map(|name| format!("expect.{name} = 'holds'")));
+    Scenario::parse(&draft.text(), "drawn").unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// An event that comes from outside the nodes.
