@@ -1,4 +1,4 @@
-//! The messages and timers of actors.
+//! The message and timer types that the Stateright actors use.
 
 use dynamo_protocol::door::Timer;
 use dynamo_protocol::ids::{NodeId, RequestId};

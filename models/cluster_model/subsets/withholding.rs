@@ -1,9 +1,12 @@
-//! Random walks that keep a put away from some nodes, as a candidate of the coarse form does.
+//! A model for random walks in which certain puts never reach certain nodes. It helps to find a
+//! real run for a *candidate*: a possible counterexample from the coarse over-approximation
+//! (`abstraction/coarse/`).
 //!
-//! A candidate cannot be replayed, because it guesses requests and hears gossip from the board. But it shows
-//! which nodes must never get the put. These walks omit each delivery that would bring the put to such a
-//! node, so its copy waits until a fault or a new view takes it. They only omit actions, so each walk is a
-//! real run.
+//! A candidate cannot be replayed directly, because the coarse model guesses requests and does not
+//! send gossip as real messages. But it shows which nodes must never get a put. This model omits
+//! each delivery that would store the put on such a node. The message stays in flight until a fault
+//! removes it, or until the node has another layout and drops it. Only actions are omitted, so each
+//! walk is a real run.
 
 use super::narrowed::Narrowed;
 use crate::packed::{PackedAction, PackedState};
@@ -13,13 +16,14 @@ use dynamo_scenario::Kind;
 
 pub(crate) struct Withholding<'a> {
     pub(crate) runs: &'a Narrowed<'a>,
-    /// For each node, the puts that it must not get.
+    /// For each node, the puts that it must never store.
     pub(crate) withheld: &'a [Puts],
 }
 
 impl Withholding<'_> {
-    /// The result of the delivery decides, and not its message: a copy must be able to arrive at a node
-    /// that drops it for its view.
+    /// Whether `action` is a delivery after which the receiver stores a put that is withheld from
+    /// it. This tests the state after the delivery, and not the message's content. The delivery
+    /// must stay possible if the node drops the message because it was sent under another layout.
     fn brings_withheld_put(&self, state: &PackedState, action: &PackedAction) -> bool {
         let node = usize::from(action.node);
         let withheld = self.withheld.get(node).copied().unwrap_or_default();

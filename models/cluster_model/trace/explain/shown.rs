@@ -1,4 +1,5 @@
-//! Gives the nodes in a fact the user's numbers, before the fact becomes a sentence or JSON.
+//! Replaces the model's node ids in a fact with the user's node numbers, before the fact is
+//! formatted as a sentence or as JSON.
 
 use super::facts::{Fact, Failure, Lack, Leftover};
 use super::faults::FaultFact;

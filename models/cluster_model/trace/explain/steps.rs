@@ -1,13 +1,16 @@
-//! The steps that a picture of the run marks as its cause.
+//! Selects the steps that a diagram of the run highlights as the cause of its result.
 
 use super::Explanation;
 use super::facts::Fact;
 use std::collections::BTreeSet;
 
 impl Explanation {
-    /// The steps of the faults and of an injected bug, counted from 1. A run without those has the
-    /// steps in which a write is missed or displaced, or else those of its answers. A fact about the
-    /// last state names the step after the last.
+    /// Returns the steps to highlight, counted from 1. These are the steps with a fault or with the
+    /// first effect of an injected bug. If there are none, they are the steps with an operator's
+    /// command, or in which a write is missed or replaced. If there are none of those either, they
+    /// are the steps that answer the explained requests.
+    ///
+    /// The result can contain the number after the last step, which stands for the final state.
     pub fn steps(&self) -> BTreeSet<usize> {
         let [mut faults, mut writes, mut answers] = [const { BTreeSet::new() }; 3];
         for fact in &self.facts {
