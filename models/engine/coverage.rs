@@ -33,7 +33,8 @@ impl Coverage {
         self.0[usize::from(kind)].new += 1;
     }
 
-    /// Whether a search can have counted this. The sums then cannot overflow.
+    /// Validates counts that were read from a checkpoint: no kind may have more new states than
+    /// steps, or more than 2^56 steps. Sums of valid counts cannot overflow.
     pub(crate) fn is_possible(&self) -> bool {
         self.0.iter().all(|taken| [taken.new, taken.steps, 1 << 56].is_sorted())
     }

@@ -79,7 +79,8 @@ impl Known {
         self.gave_up().is_none()
     }
 
-    /// Like [`Known::may_go_on`], but only for the time limit and an interruption.
+    /// Whether the search may continue. Like [`Known::may_go_on`], but it checks only the time
+    /// limit and whether the search was interrupted.
     pub(crate) fn has_time(&self) -> bool {
         let Some((Limits { time, stop, .. }, began)) = self.limits else { return true };
         let met = Limits { time, stop, ..Limits::default() }.met(

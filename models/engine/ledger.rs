@@ -82,7 +82,9 @@ impl Ledger {
         }
     }
 
-    /// Whether the counts and indexes of a checkpoint fit each other. Its checksum does not show that.
+    /// Validates a ledger that was read from a checkpoint: its counts and indexes must be
+    /// consistent with each other. The file's checksum detects accidental damage, but not
+    /// inconsistent content.
     pub(crate) fn is_possible(&self) -> bool {
         let (states, progress) = (self.visited.len(), &self.progress);
         let is_found =

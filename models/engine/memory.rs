@@ -1,5 +1,6 @@
-//! Finds out how much memory this process uses, and how much is available. Linux says so in `/proc` and
-//! `/sys`, with nested control groups, and macOS through `sysinfo`. Elsewhere there is no default limit.
+//! Measures how much memory this process uses, and how much is available. On Linux it reads `/proc`
+//! and `/sys`, and respects the limits of nested control groups (cgroups). On macOS it uses the
+//! `sysinfo` crate. On other systems, searches have no default memory limit.
 
 use crate::ProcessMemory;
 use std::fs::read_to_string;
@@ -52,7 +53,8 @@ fn available(root: &Path) -> Option<u64> {
     if root == Path::new("/") {
         let mut system = sysinfo::System::new();
         system.refresh_memory();
-        // macOS keeps little memory free, and compresses idle pages when a process needs more.
+        // Count at least half of the total memory as available. macOS reports little free memory,
+        // but compresses idle pages when a process needs more.
         return Some(system.available_memory().max(system.total_memory() / 2)).filter(|it| *it > 0);
     }
     let machine = kibibytes(&read_to_string(root.join("proc/meminfo")).ok()?, "MemAvailable:")?;

@@ -78,7 +78,8 @@ impl<'a, S: Space> Pass<'a, S> {
     }
 }
 
-/// A space and the properties to check: see [`Search::space`]. `P` is the type of their names.
+/// The query of [`Search::space`]: a state space, and the properties to check in it. `P` is the
+/// type that identifies a property in the result.
 pub struct SpaceQuery<'a, S, P = Property> {
     space: &'a S,
     asked: Vec<Property>,
@@ -111,14 +112,16 @@ impl<'a, S: Space> Search<'a, SpaceQuery<'a, S>> {
 }
 
 impl<'a, S: Space, P> Search<'a, SpaceQuery<'a, S, P>> {
-    /// Like [`Search::space`], but the result identifies each property by its `name`.
+    /// Like [`Search::space`], but the result identifies each property by the value that the
+    /// function `name` returns for it.
     #[doc(hidden)]
     pub fn named(space: &'a S, asked: Vec<Property>, name: fn(Property) -> P) -> Self {
         Search::of(SpaceQuery { space, asked, name })
     }
 
-    /// Treats every property as an invariant, for the strategies that keep no state graph. They
-    /// then refute a liveness property only if the space reports a state that violates it.
+    /// Treats every property as an invariant, so that the query can use a strategy that keeps no
+    /// state graph, such as depth-first search. Such a search cannot find cycles. It refutes a
+    /// liveness property only if the space itself reports that a state violates it.
     #[doc(hidden)]
     pub fn without_graph(mut self) -> Self {
         self.query.asked.iter_mut().for_each(|it| it.kind = PropertyKind::Invariant);

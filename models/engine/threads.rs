@@ -35,7 +35,8 @@ impl Threads {
     }
 }
 
-/// Runs `work` once on each thread. It is not generic, so the code that starts threads is compiled once.
+/// Runs `work` once on each of `threads` threads, including the calling one. This function is
+/// deliberately not generic, so that the code that starts threads is compiled only once.
 fn run_on(threads: usize, work: &(dyn Fn() + Sync)) {
     if threads <= 1 {
         return work();

@@ -68,7 +68,8 @@ impl Visited {
         }
     }
 
-    /// Whether each state but the first has an earlier parent.
+    /// Whether the parent links form a tree: the first state has no parent, and every other state
+    /// has a parent with a lower index. This validates a table that was read from a checkpoint.
     pub(crate) fn is_tree(&self) -> bool {
         self.parents.len() == self.fingerprints.len()
             && self.actions.iter().all(|actions| actions.len() == self.parents.len())

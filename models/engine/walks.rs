@@ -1,5 +1,6 @@
-//! Seeded random walks. They find a long counterexample sooner than a breadth-first search, but can
-//! never show that a property holds. [`Walk`] is one run, and its caller picks the actions.
+//! Searches by random walks with fixed seeds. Walks find a long counterexample sooner than a
+//! breadth-first search, but can never show that a property holds. A [`Walk`] is one run, whose
+//! actions are chosen by the caller.
 
 use crate::clock::Instant;
 use crate::hash::fingerprint;
@@ -19,9 +20,10 @@ pub struct Walk<'a, S: Space> {
     pub space: &'a S,
     pub state: S::State,
     pub actions: Vec<S::Action>,
-    /// The properties that the run has not violated.
+    /// The properties that this run has not violated so far.
     pub open: Vec<Property>,
-    /// The other properties with their counterexamples, shortest first.
+    /// The properties that this run has violated, in the order of their violation. Each comes with
+    /// the actions up to that violation.
     pub refuted: Vec<(Property, Vec<S::Action>)>,
 }
 
@@ -33,7 +35,7 @@ impl<'a, S: Space> Walk<'a, S> {
         walk
     }
 
-    /// Takes the actions that `next` picks, until it picks none.
+    /// Extends the run with the actions that `next` returns, until it returns `None`.
     pub fn follow(&mut self, mut next: impl FnMut(&Self) -> Option<S::Action>) {
         while let Some(action) = next(self) {
             self.state = self.space.step(&self.state, &action, &mut Marks::default());
@@ -42,7 +44,8 @@ impl<'a, S: Space> Walk<'a, S> {
         }
     }
 
-    /// Checks the properties about the future of the last state.
+    /// Checks the properties that need a nested search from the walk's current state, such as
+    /// whether a request can still succeed. `known` caches the results of those searches.
     pub fn look_ahead(&mut self, known: &mut Known) {
         self.refute(self.space.violated_ahead(&self.state, &self.open, known));
     }
@@ -53,7 +56,8 @@ impl<'a, S: Space> Walk<'a, S> {
     }
 }
 
-/// Picks one of `choices` by the number `random`, in proportion to its weight.
+/// Picks one of `choices`, with a probability in proportion to its weight. `random` is the random
+/// number that decides. Returns `None` if the weights sum to zero.
 #[doc(hidden)]
 pub fn weighted<T: Clone>(choices: &[T], weight: impl Fn(&T) -> u64, random: u64) -> Option<T> {
     let mut sum = 0;

@@ -1,4 +1,6 @@
-//! Steps and events with the numbers that people see (`state/numbering.rs`). They serve only for wording.
+//! Converts steps and events to the node and client numbers that the user sees (see
+//! `state/numbering.rs`). Use the results only for printing: their ids no longer match the model's
+//! states.
 
 use super::{Event, Step, Trace};
 use crate::state::Action;
@@ -11,14 +13,15 @@ impl Trace {
         self.model.numbering().node(node)
     }
 
-    /// The request that `client` sends in `step`.
+    /// Returns the request that `client` sends in `step`, with the user's numbers.
     pub(super) fn shown_request(&self, step: &Step, client: usize) -> Option<Request> {
         let before = self.before(self.place_of(step)?);
         let request = self.model.request(before, client, before.run.clients[client].done.into());
         Some(self.model.numbering().map(&request))
     }
 
-    /// The state in the result keeps the model's numbers.
+    /// Returns a copy of `step` whose action, text and events have the user's numbers. The state
+    /// `after` is not converted.
     pub(crate) fn shown_step(&self, step: &Step) -> Step {
         let numbering = self.model.numbering();
         let mut action = numbering.action(&step.action);
@@ -56,7 +59,7 @@ impl Trace {
             }
             Event::Removes { node, .. } => vec![node],
             Event::Suspects { node, peer } => vec![node, peer],
-            // These texts were worded with the user's numbers.
+            // These events are strings that were already formatted with the user's numbers.
             Event::Coordinates(_) | Event::Other(_) => Vec::new(),
         };
         for node in nodes {

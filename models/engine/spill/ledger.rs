@@ -114,7 +114,8 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Whether each of `asked` is open or refuted, and no other property is.
+    /// Whether these findings belong to a search for exactly the properties in `asked`. Each of
+    /// them must be listed as open or refuted, and no other property may be listed.
     fn are_about(&self, asked: &[Property]) -> bool {
         let known = self.open.iter().chain(self.refuted.iter().map(|(property, _)| property));
         self.asked == asked && BTreeSet::from_iter(known) == BTreeSet::from_iter(asked)
@@ -147,7 +148,9 @@ impl Ledger {
         }
     }
 
-    /// Whether the counts of a checkpoint fit each other. Its checksum does not show that.
+    /// Validates a ledger that was read from a checkpoint: its counts must be consistent with each
+    /// other and with the files in `folder`. The checksum detects accidental damage, but not
+    /// inconsistent content.
     fn is_possible(&self, folder: &Folder) -> bool {
         let fits = |counts: &Counts| {
             counts.coverage.is_possible()

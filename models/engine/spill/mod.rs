@@ -1,22 +1,23 @@
-//! The breadth-first search on disk, by a team of workers: threads of one process, or processes on
-//! many machines. It finds the same counts, verdicts and counterexamples as the search in memory,
-//! whatever the number of workers.
+//! A breadth-first search that keeps its data on disk. It is run by a team of workers: threads of
+//! one process, or processes on many machines. It finds the same counts, verdicts and
+//! counterexamples as the search in memory, whatever the number of workers.
 //!
-//! No whole state is stored or sent. A state is its *path*, the indexes of the actions that first
-//! led to it, and the states of a level are in the order of their paths (`paths.rs`). A level takes
-//! three phases:
+//! States themselves are never stored or sent. A state is represented by its *path*: the indexes of
+//! the actions that first led to it. A *level* consists of all states at one depth, sorted by their
+//! paths (`paths.rs`) and split into chunks. Each level is processed in three phases:
 //!
-//! 1. The workers share the level's chunks. Each rebuilds the states of a chunk and evaluates their
-//!    properties. It sends each successor's fingerprint to the worker that owns it, with a *ticket*
-//!    that identifies the step (`forward.rs`).
+//! 1. The workers divide the level's chunks among them. Each worker rebuilds the states of a chunk
+//!    from their paths, and evaluates their properties. It sends each successor's fingerprint to
+//!    the worker that owns that fingerprint, with a *ticket* that identifies the step
+//!    (`forward.rs`).
 //! 2. Each owner compares these fingerprints with those of all earlier levels, which it reads from
-//!    its disk (delayed duplicate detection, `owner.rs`). For each new state it sends back the
-//!    first ticket.
-//! 3. These tickets give the paths of the next level, which is cut into equal chunks again.
+//!    its disk (delayed duplicate detection, `owner.rs`). For each new state, it sends back the
+//!    ticket of the first step that leads to it.
+//! 3. These tickets give the paths of the next level, which is split into equal chunks again.
 //!
 //! For liveness, each worker searches in memory for fair cycles near its states (`lasso.rs`).
 //! Reachability repeats the same phases, level by level, until no more states are found to reach
-//! the goal (`backward.rs`). Between two levels the files form a checkpoint (`ledger.rs`).
+//! the goal (`backward.rs`). Between two levels, the files form a checkpoint (`ledger.rs`).
 
 mod backward;
 mod folder;

@@ -21,7 +21,8 @@ pub(super) struct SegmentList {
 }
 
 impl SegmentList {
-    /// Whether the segments lie within their file, or within this list.
+    /// Validates a list that was read from a checkpoint. The segments' end offsets must be in
+    /// order, and must not exceed the length of the file, or of `bytes` if there is no file.
     pub(super) fn is_possible(&self, folder: &Folder) -> bool {
         let length = match &self.file {
             Some(name) => std::fs::metadata(folder.path(name)).map_or(0, |file| file.len()),

@@ -1,4 +1,5 @@
-//! The parts of a diagram that explain a long run: its cycle, folded rows, commands, and the deciding step.
+//! Draws the parts of a diagram that help to read a long run: the frame around a cycle, collapsed
+//! rows, operators' commands, the highlight on the step that causes the violation, and the legend.
 
 use super::labels::Rank;
 use super::names::order_name;
@@ -21,7 +22,8 @@ impl Picture<'_> {
         self.label(Rank::Framed, "word wrong", (MARGIN, top - 3.0), "start", &words);
     }
 
-    /// Draws a band across all nodes.
+    /// Draws a row that stands for several steps of the setup or of gossip, as a labelled band
+    /// across all nodes.
     pub(super) fn fold(&mut self, row: &Row) {
         let (first, last) =
             (self.node(NodeId(0)), self.node(NodeId(self.trace.nodes() as u64 - 1)));
@@ -59,7 +61,8 @@ impl Picture<'_> {
     }
 }
 
-/// The last lines of a diagram with a change or an injected bug.
+/// Returns the legend below a diagram: the cluster's settings, and the stages of a layout change.
+/// It is empty unless the scenario has a layout change or an injected bug.
 pub(super) fn legend(trace: &Trace) -> Vec<String> {
     let cluster = &trace.model.scenario().cluster;
     let bugs = cluster

@@ -1,15 +1,16 @@
-//! Places the labels between the lifelines. A label that would cover another moves to the nearest
-//! free place.
+//! Positions the text labels of a sequence diagram. A label that would overlap another one is moved
+//! to the nearest free position.
 
 use super::{HEAD, MARGIN, Picture};
 
-/// A label moves on a grid of this many pixels.
+/// Labels are moved in steps of this many pixels.
 const GRID: f64 = 4.0;
 
-/// The order in which labels choose their places.
+/// The priority of a label. Labels of an earlier variant are positioned first, so they are less
+/// likely to be moved.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    /// The label has a frame that is drawn already.
+    /// The label belongs to a frame that is already drawn, so it is never moved.
     Framed,
     /// The label names an arrow or a symbol.
     Name,
@@ -23,11 +24,12 @@ pub(super) struct Label {
     at: (f64, f64),
     anchor: &'static str,
     text: String,
-    /// The arguments of [`Picture::group`].
+    /// The SVG group that the label belongs to, as the arguments `sent` and `step` of
+    /// [`Picture::group`].
     group: Option<(usize, usize)>,
 }
 
-/// The extent of a label. `y` is its baseline.
+/// The horizontal space that a label occupies. `y` is the baseline of its text.
 #[derive(Clone, Copy)]
 struct Span {
     left: f64,
@@ -36,7 +38,8 @@ struct Span {
 }
 
 impl Picture<'_> {
-    /// Asks for a label, which [`Picture::place_labels`] draws.
+    /// Queues a label for the position `at`. [`Picture::place_labels`] later draws all labels, and
+    /// moves those that would overlap.
     pub(super) fn label(
         &mut self,
         rank: Rank,
@@ -57,7 +60,8 @@ impl Picture<'_> {
         let mut labels = std::mem::take(&mut self.labels);
         labels.sort_by_key(|it| it.rank);
         let mut moves = Vec::from_iter((-30..=30).flat_map(|x| (-12..=12).map(move |y| (x, y))));
-        // A label that moves sideways stays in the row of its step.
+        // Try the nearest positions first. A vertical move costs more than a horizontal one,
+        // because it can take the label out of its step's row.
         moves.sort_by_key(|(x, y): &(i32, i32)| x * x + 6 * y * y);
         let mut taken = Vec::new();
         for Label { rank, class, at: (x, y), anchor, text, group } in labels {

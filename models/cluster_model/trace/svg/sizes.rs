@@ -1,12 +1,15 @@
 //! The spacing of a diagram in a file, in the Explorer and in the web page's player.
 
-/// The place where a diagram is shown.
+/// Where a diagram is shown. This determines its spacing, and which texts it includes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Medium {
     File,
-    /// The page has the title and the cause. The step texts are wrapped, so that they need not shrink.
+    /// The Explorer, the browser view of a model. Its page already shows the title and the cause,
+    /// so the diagram omits them. Long step texts are wrapped, so that the browser need not scale
+    /// the diagram down.
     Explorer,
-    /// The page has all texts but the labels, and a larger font.
+    /// The trace player on the web page. The page shows all texts itself, so the diagram has only
+    /// its short labels, in a larger font.
     Player,
 }
 
