@@ -4,14 +4,14 @@
 //! | file | content |
 //! |---|---|
 //! | `dynamo.ivy` | the model of a fixed layout: read this first |
-//! | `changes.ivy`, `handover.ivy` | quorums and copies while the layout changes; both include `views.ivy` |
+//! | `changes.ivy`, `handover.ivy` | quorums and copies in a layout change; both use `views.ivy` |
 //! | `agreement.ivy` | how the members agree on the next layout |
 //! | `converges.ivy` | eventual consistency; `tests/rounds/` compares the core with it |
 //! | `reaping.ivy` | the removal of tombstones |
-//! | `prove/` | turns the model into obligations, and asks z3 or cvc5 |
+//! | `prove/` | turns a model into proof obligations, and sends them to z3 or cvc5 |
 //! | `refinement/` | maps one step of a real node to actions of the model |
-//! | `invariants/` | the invariants of a single node that no model has |
-//! | `ivy/` | reads and evaluates the notation |
+//! | `invariants/` | checks invariants of a single node that the Ivy models do not cover |
+//! | `ivy/` | parses and evaluates the Ivy language |
 //!
 //! ```no_run
 //! use dynamo_proofs::{Model, Solver};
@@ -71,8 +71,9 @@ fn built_in(name: &str) -> Model {
 }
 
 impl Model {
-    /// The models that `dynamo prove` proves: of a fixed layout, changes, handover, agreement and
-    /// convergence.
+    /// Returns the five models that `dynamo prove` proves. They cover a fixed layout, quorums
+    /// during layout changes, the handover of copies to new owners, agreement on the next layout,
+    /// and convergence.
     pub fn all() -> Vec<&'static Model> {
         vec![Model::dynamo(), &CHANGES, &HANDOVER, &AGREEMENT, &CONVERGES]
     }

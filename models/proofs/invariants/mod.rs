@@ -1,11 +1,13 @@
-//! The invariants of a single running node, on any store. The checker and the simulator both ask them.
+//! The invariants of a single running node. They work with any implementation of the store, so both
+//! the model checker and the simulator check them.
 //!
 //! | file | invariant |
 //! |---|---|
-//! | `recovery.rs` | a node that cannot trust its disk or its layout does nothing that this forbids |
+//! | `recovery.rs` | a node that cannot trust its disk or its layout takes no unsafe action |
 //! | `work.rs` | all unfinished work of a node has a timer, or a reason to wait |
 //!
-//! They stand outside the core, because they judge it.
+//! They are kept outside the protocol core, so that they are independent of the code that they
+//! check.
 
 pub(crate) mod recovery;
 pub(crate) mod work;

@@ -1,7 +1,9 @@
-//! The invariant of a recovering node: each step keeps to the last column of the table in
-//! `src/protocol/node/base/recovery.rs`.
+//! Checks that a node which cannot trust its disk or its layout, for example after a restart, obeys
+//! the restrictions of its recovery state. The last column of the table in
+//! `src/protocol/node/base/recovery.rs` lists these restrictions.
 //!
-//! These rules read the records and the effects, and call none of the core's guards.
+//! The checks read the node's records and effects. They do not call the functions with which the
+//! core enforces the restrictions, so that a bug in those functions is detected.
 
 use super::work::is_awaited_hint;
 use dynamo_protocol::door::{Effect, Effects, Input, Note, Timer};
@@ -22,7 +24,8 @@ pub struct NodeStep<'a> {
 }
 
 impl NodeStep<'_> {
-    /// Says what the step does although the node's state forbids it.
+    /// Returns a description of the first restriction of the node's recovery state that this step
+    /// violates, or `None` if it violates none.
     pub fn breach(&self) -> Option<&'static str> {
         let has_reaped = self.before.settings().reap || self.had(Flag::Reaped);
         if self.before.is_verifying()
@@ -54,7 +57,9 @@ impl NodeStep<'_> {
         None
     }
 
-    /// The change can end only if the timer that `work.rs` demands for an awaited hint sends that hint.
+    /// Whether a handoff timer fires in this step, but the node does not send the hint that a
+    /// layout change is waiting for. `work.rs` checks only that this timer is set. If the timer
+    /// never sends that hint, the change cannot end.
     fn skips_awaited_hint(&self) -> bool {
         let (Input::Timer(Timer::Handoff(owner)), node) = (self.input, self.before) else {
             return false;

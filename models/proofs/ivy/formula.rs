@@ -16,12 +16,15 @@ const LEVELS: [(&str, Operator); 4] = [
 /// The maximum nesting depth of a formula. It prevents a stack overflow, because the parser and all
 /// code that reads the syntax tree are recursive.
 const MAX_DEPTH: usize = 64;
-/// The same limit for a flat formula, in which each operator nests the terms before it. Each
-/// variable of a quantifier counts as an operator.
+/// The maximum number of operators in a formula. This also prevents a stack overflow: a chain such
+/// as `a & b & c` has no parentheses, but each operator makes the syntax tree one level deeper.
+/// Each variable of a quantifier counts as an operator.
 const MAX_OPERATORS: usize = 2_000;
-/// The same limit for [`Formula::height`].
+/// The maximum [`Formula::height`], the depth of the syntax tree with all definitions expanded. It
+/// prevents a stack overflow in code that follows definitions recursively.
 const MAX_HEIGHT: usize = 2 * MAX_OPERATORS;
-/// The limit for [`Formula::size`], which each definition in a chain can double.
+/// The maximum [`Formula::size`], the number of terms with all definitions expanded. The size can
+/// grow exponentially if each definition uses the previous one twice.
 const MAX_SIZE: usize = 100_000;
 
 /// Parses one statement and tracks its variables. A variable name has the same sort (type)
@@ -230,7 +233,8 @@ fn quantified(quantifier: Quantifier, variables: &[usize], body: Expr) -> Expr {
     variables.iter().rev().fold(body, bind)
 }
 
-/// The height and the size of `expr`, with all definitions expanded.
+/// Returns the height of the syntax tree of `expr` and its number of terms, with all definitions
+/// expanded.
 fn extent(model: &Model, expr: &Expr) -> (usize, usize) {
     let (parts, definition) = match expr {
         Expr::Bool(_) | Expr::Variable(_) => return (1, 1),

@@ -1,7 +1,8 @@
 //! The syntax tree of models in Ivy 1.7, a language for verifying protocols. It supports only the
 //! features that our models use: sorts (types), relations, functions, axioms, invariants and
-//! actions. An action has labelled guards, and then either assignments or one `ensure`, which makes
-//! it a theorem. Several `after init` run in their order.
+//! actions. An action has labelled guards, followed by either assignments or one `ensure` clause.
+//! An action with `ensure` is a theorem. If a model has several `after init` blocks, they run in
+//! the order in which they are written.
 //!
 //! The solver and the refinement check both work on this syntax tree.
 
@@ -29,7 +30,8 @@ const MAX_VARIABLES: usize = 12;
 /// A parsed model.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
-    /// Starts the names of obligations, so that those of the built-in models differ.
+    /// A prefix for the names of this model's proof obligations, such as `changes.`. It keeps the
+    /// names unique across the built-in models.
     pub(crate) prefix: String,
     pub(crate) sorts: Vec<String>,
     pub(crate) symbols: Vec<Symbol>,
@@ -99,7 +101,7 @@ pub(crate) struct Formula {
     pub(crate) body: Expr,
     /// The height of the syntax tree, with all definitions expanded.
     height: usize,
-    /// The number of terms in that tree.
+    /// The number of terms in the syntax tree, with all definitions expanded.
     size: usize,
 }
 
@@ -141,7 +143,8 @@ impl Model {
     }
 
     pub(crate) fn symbol(&self, name: &str) -> Option<SymbolId> {
-        // The refinement check asks for each fact, and most names differ in their first letter.
+        // Compare the first byte before the whole name, for speed. The refinement check calls this
+        // function for every fact, and most names already differ in their first letter.
         let first = name.as_bytes().first();
         self.symbols
             .iter()

@@ -10,7 +10,8 @@ impl Model {
         Model::parse_with(text, &|name| crate::source(name).map(String::from))
     }
 
-    /// Like [`Model::parse`], but `find` returns the text for each `include NAME`.
+    /// Like [`Model::parse`], but calls `find(NAME)` to get the source text for each `include
+    /// NAME`.
     pub fn parse_with(
         text: &str,
         find: &dyn Fn(&str) -> Option<String>,
@@ -18,7 +19,8 @@ impl Model {
         Model::default().extended(text, find, &mut Vec::new())
     }
 
-    /// Adds the declarations of `text`. As in Ivy, a file is included at most once.
+    /// Parses `text` and adds its declarations to this model. `included` lists the files that were
+    /// already included. As in Ivy, including a file again has no effect.
     fn extended(
         self,
         text: &str,
@@ -80,7 +82,8 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// As in Ivy, several `after init` run in their order.
+    /// Parses an `after init` block and appends it to the model's initial action. As in Ivy,
+    /// several such blocks run in the order in which they are written.
     fn init(&mut self) -> Parsed<()> {
         self.tokens.expect("init")?;
         let block = self.body(Action { name: "init".into(), ..Action::default() })?;
@@ -89,7 +92,9 @@ impl<'a> Parser<'a> {
         } else if block.guards.is_empty() {
             self.model.init.assignments.extend(block.assignments);
         } else {
-            // An action evaluates all its guards before its first assignment.
+            // All blocks are merged into one action, which evaluates its guards before any
+            // assignment. A guard in a later block would not see the assignments of the earlier
+            // blocks.
             return Err(self.tokens.error("only the first `after init` can have guards".into()));
         }
         Ok(())
@@ -153,7 +158,8 @@ impl<'a> Parser<'a> {
             self.tokens.expect(";")?;
         }
         if self.tokens.take("ensure") {
-            // As a theorem, `init` would not have to establish the invariants.
+            // Reject `ensure` in `init`. It would turn `init` into a theorem, and the proof would
+            // then not check that the initial state satisfies the invariants.
             if action.name == "init" {
                 return Err(self.tokens.error("`init` cannot have an `ensure`".into()));
             }

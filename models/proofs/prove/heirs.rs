@@ -1,10 +1,11 @@
-//! Proves the two axioms about heirs in `changes.ivy`, for any N, R and W. They rest on counting,
-//! which the model's logic cannot express.
+//! Proves the two axioms about *heirs* in `changes.ivy`, for any N, R and W. An heir of a write
+//! quorum is an owner in a later layout that must have the write: it was in the quorum, or it has
+//! had to fetch the key since. The proofs need counting, which the model's logic cannot express.
 //!
-//! Each axiom is about an earlier and a later layout, and says that a certain node exists. Whether a
-//! node is such a witness depends only on which of six sets contain it. So each region of their Venn
-//! diagram gets an integer, its number of nodes. The solver shows that the regions of witnesses
-//! cannot all be empty.
+//! Each axiom is about an earlier and a later layout, and says that a node with certain properties
+//! exists. Whether a node has these properties depends only on which of six sets contain it. So
+//! each region of the sets' Venn diagram gets an integer variable, its number of nodes. The solver
+//! shows that the regions whose nodes have the properties cannot all be empty.
 
 use super::Obligation;
 use crate::CHANGES;
@@ -12,14 +13,17 @@ use crate::ivy::{Arguments, Claim, Element, Model, SortId, Structure, SymbolId};
 
 const SETS: [&str; 6] = ["old_owner", "new_owner", "writer", "stays", "reader", "one_of"];
 
-/// The meaning of the quorums and of `stays`. The name of a set stands for its size.
+/// SMT-LIB constraints on the sizes of the sets. They define the quorums, and `stays`: a node can
+/// stay an owner only if N and W do not change. Here the name of a set stands for its size.
 const SIZES: &str =
     "(assert (and (<= 1 writer) (<= 1 reader) (<= 1 w new_owner) (= one_of (- w 1))))
 (assert (=> (> stays 0) (and (= old_owner new_owner) (= writer w))))
 (define-fun overlap () Bool (> (+ reader w) new_owner))
 ";
 
-/// Whether `axiom` is one of the two. An edited axiom may have another form, and stays an assumption.
+/// Whether `axiom` is one of the two axioms about heirs that this module proves, exactly as written
+/// in `changes.ivy`. An edited axiom is not accepted, because this proof method may not apply to
+/// it. It remains an unproved assumption.
 pub(super) fn is_lemma(model: &Model, axiom: &Claim) -> bool {
     let is_it = |it: &Claim| it.name == axiom.name && CHANGES.expanded(it) == model.expanded(axiom);
     axiom.name.starts_with("heir_") && CHANGES.axioms.iter().any(is_it)
@@ -47,10 +51,12 @@ pub(super) fn obligation<'a>(model: &'a Model, axiom: &'a Claim) -> Obligation<'
     Obligation { model, action: &model.init, invariant: Some(axiom), assertions }
 }
 
-/// A structure with one node, which is in the given sets. Layout 0 is the earlier one.
+/// One region of the Venn diagram, represented as an interpretation of the model that has a single
+/// node. The node is in exactly the sets in `sets`. Layout 0 is the earlier layout, and layout 1 is
+/// the later one.
 struct Region<'a> {
     model: &'a Model,
-    /// One bit for each of [`SETS`].
+    /// The sets that contain the node, with one bit for each entry of [`SETS`].
     sets: u32,
     overlap: bool,
 }

@@ -1,6 +1,7 @@
-//! Tests that each theorem needs the mechanism that its sentence is about.
+//! Mutation tests for the proofs. Each test removes one mechanism of the protocol from the model,
+//! and checks that the theorems that depend on this mechanism become false.
 //!
-//! A failed proof alone shows little, because one broken invariant fails all theorems. So the
+//! A failed proof alone shows little, because one broken invariant makes all theorems fail. So the
 //! solver must also find a run from the initial state that violates the theorem itself.
 
 use super::solver::{Answer, Solver};
@@ -9,68 +10,71 @@ use crate::ivy::{Action, Model};
 use std::collections::BTreeSet;
 
 struct Deletion {
-    /// A text of `dynamo.ivy`, and its replacement.
+    /// The mutation: a piece of text in `dynamo.ivy`, and its replacement.
     edit: [&'static str; 2],
-    /// The actions that follow the first write. The solver chooses their parameters.
+    /// The names of the actions that lead to the violation, separated by spaces. They run after one
+    /// initial write. The solver chooses their parameters.
     run: &'static str,
-    /// The theorems that are false after that run.
+    /// The theorems that this run violates in the mutated model.
     theorems: &'static [&'static str],
 }
 
 const DELETIONS: &[Deletion] = &[
-    // No copy ever holds a value. The version vectors stay correct.
+    // Mutation: a write stores no value, although it updates the version vector correctly.
     Deletion {
         edit: ["sibling(base, D) & ~sees(context, D) | D = d", "false"],
         run: "acknowledge observe begin_get serve decide",
         theorems: &["no_lost_write", "no_lost_strict_write", "regular", "never_further"],
     },
-    // A put does not wait for its quorum.
+    // Mutation: a put is acknowledged without waiting for its quorum.
     Deletion {
         edit: ["asked(p, F, H) & voted(p, F)", "true"],
         run: "acknowledge lose_disk",
         theorems: &["no_lost_write"],
     },
-    // A fallback deletes a hint without a handoff.
+    // Mutation: a fallback deletes a hint without having handed it off.
     Deletion {
         edit: ["require [confirmed] handed_off(h, c);", ""],
         run: "acknowledge release",
         theorems: &["no_lost_write"],
     },
-    // A refill fetches nothing.
+    // Mutation: a node that lost its disk ends its refill without fetching the other owners'
+    // copies.
     Deletion {
         edit: ["M ~= n -> fetched(n, M)", "M ~= n -> true"],
         run: "choose send merge vote acknowledge lose_disk refilled lose_disk",
         theorems: &["no_lost_strict_write"],
     },
-    // The bound omits a node that is still down, and so has not asked for a refill.
+    // Mutation: the assumed limit on lost disks does not count a node that is still down, and so
+    // has not yet asked for a refill.
     Deletion {
         edit: ["refilling(N) -> among", "refilling(N) & requested(N, refill(N)) -> among"],
         run: "acknowledge lose_disk",
         theorems: &["no_lost_strict_write"],
     },
-    // A get does not wait for its quorum.
+    // Mutation: a get is answered without waiting for its quorum.
     Deletion {
         edit: ["exists C. served(g, N, C) & includes(c, C)", "true"],
         run: "acknowledge begin_get decide",
         theorems: &["regular"],
     },
-    // A write keeps the siblings that its client has read.
+    // Mutation: a write keeps the siblings that its client has read, instead of replacing them.
     Deletion { edit: [" & ~sees(context, D)", ""], run: "write", theorems: &["exact_siblings"] },
-    // A node reuses its actor after it has lost its counter.
+    // Mutation: a node reuses its actor id after it has lost its write counter.
     Deletion {
         edit: ["assume [fresh_actor] ~used(actor_of(d));", ""],
         run: "lose_disk new_actor",
         theorems: &["unique_dots"],
     },
-    // A received copy overwrites the replica.
+    // Mutation: a received copy overwrites the replica, instead of being merged into it.
     Deletion {
         edit: ["merges(stored(n, h), received, c)", "c = received"],
         run: "observe merge",
         theorems: &["never_further"],
     },
-    // A merge ignores the version vector of the other copy.
+    // Mutation: a merge ignores the version vector of the other copy.
     Deletion { edit: ["sees(A, D) | sees(B, D)", "sees(A, D)"], run: "", theorems: &["nearer"] },
-    // A merge keeps the siblings that the other copy has dropped.
+    // Mutation: a merge keeps the siblings that the other copy has already replaced.
     Deletion {
         edit: [" & (sibling(B, D) | ~sees(B, D))", ""],
         run: "merge write merge",
@@ -78,7 +82,8 @@ const DELETIONS: &[Deletion] = &[
     },
 ];
 
-/// Returns the action `name`, with the number of the step in the names of its variables.
+/// Returns a copy of the action `name` with `step` appended to the names of its variables. The
+/// names then stay unique if a run contains the same action twice.
 fn numbered(model: &Model, step: usize, name: &str) -> Action {
     let mut action = model.actions.iter().find(|it| it.name == name).unwrap().clone();
     let guards = action.guards.iter_mut().map(|guard| &mut guard.claim.formula);
@@ -119,45 +124,47 @@ fn installed_z3_refutes_each_theorem_without_its_mechanism() {
     }
 }
 
-/// A text of `converges.ivy`, its replacement, and a run that then violates the theorem at its end.
+/// Mutations of `converges.ivy`. Each entry has a piece of text, its replacement, and a run of the
+/// mutated model. The last name in the run is the theorem that the run violates.
 const DIVERGENCES: &[[&str; 3]] = &[
-    // There is no anti-entropy.
+    // Mutation: there is no anti-entropy.
     ["neighbours(N, M) & lower(N, M) | ", "", "put merge watch idle_means_equal"],
-    // Anti-entropy skips one peer.
+    // Mutation: anti-entropy skips one peer.
     [
         "relation initiates(N:node, M:node) =",
         "individual skipped : node relation initiates(N:node, M:node) = M ~= skipped &",
         "put merge merge watch idle_exchange idle_means_equal",
     ],
-    // An exchange sends writes, but fetches none.
+    // Mutation: an anti-entropy exchange sends writes to the peer, but fetches none from it.
     [
         "-> agree(n, m) |",
         "-> (forall W. has(n, W) -> has(m, W)) |",
         "put merge watch idle_exchange idle_means_equal",
     ],
-    // The timer of anti-entropy is not set again.
+    // Mutation: the anti-entropy timer is not set again after it fires.
     ["& initiates(n, m);", "& fetching(n, m);", "put merge watch fire_exchange idle_means_equal"],
-    // There is no handoff.
+    // Mutation: hints are never handed off.
     [
         "has_hints(f, h) -> blocked(f, h)",
         "true",
         "put keep_hint watch idle_handoff idle_means_equal",
     ],
-    // A restart forgets the hints (museum bug D3).
+    // Mutation: a node forgets at a restart that it holds hints (the injectable bug D3, see
+    // `docs/policy.md`).
     [
         ":= has_hints(n, H)",
         ":= false",
         "put keep_hint restart end_sweep end_wait watch idle_means_equal",
     ],
-    // Two refills wait for each other.
+    // Mutation: two nodes that are both refilling wait for each other, which is a deadlock.
     [
         "fetching(n, m) -> blocked(n, m)",
         "fetching(n, m) -> n ~= m & fetching(m, n)",
         "lose_disk lose_disk watch idle_exchange idle_exchange idle_means_equal",
     ],
-    // One lost disk restarts a refill twice.
+    // Mutation: a refill restarts more than once because of the same lost disk of a peer.
     ["~heard(n, i)", "true", "lose_disk fetch_again watch fetch_again less_work"],
-    // A received copy overwrites the replica.
+    // Mutation: a received copy overwrites the replica, instead of being merged into it.
     ["has(n, w) := true", "has(n, W) := W = w", "put put merge watch merge less_work"],
 ];
 

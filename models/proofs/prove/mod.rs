@@ -102,7 +102,8 @@ impl Proof {
         self.failures.is_empty()
     }
 
-    /// Adds the proof of another model by the same solver. A shared assumption is listed once.
+    /// Combines this proof with the proof of another model by the same solver. An assumption that
+    /// both models make is listed only once.
     #[must_use]
     pub fn and(mut self, mut other: Proof) -> Proof {
         let is_same = |a: &Statement, b: &Statement| a.name == b.name && a.sentence == b.sentence;
@@ -189,8 +190,9 @@ impl Model {
         })
     }
 
-    /// Returns the first assumptions that the solver cannot satisfy together with the axioms. It
-    /// tries `init`, each theorem and each action with an `assume`. A contradiction proves anything.
+    /// Checks that the model's assumptions are consistent, because a contradiction would prove any
+    /// theorem. It tests `init`, each theorem, and each action with an `assume` clause. Returns a
+    /// failure for the first one whose guards the solver cannot satisfy together with the axioms.
     fn contradiction(
         &self,
         ask: impl Fn(String) -> Result<Answer, SolverError>,

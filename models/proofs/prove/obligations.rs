@@ -80,16 +80,18 @@ impl Model {
         Script::enabled(self, action).text
     }
 
-    /// Returns a script that is satisfiable unless the axioms and the guards of `action` contradict
-    /// each other. It omits the invariants: a theorem may say that they exclude its premises.
+    /// Returns a solver input that is satisfiable unless the axioms and the guards of `action`
+    /// contradict each other. It omits the invariants, because a valid theorem may state that the
+    /// situation in its guards never occurs. Such guards contradict the invariants on purpose.
     pub(super) fn consistency(&self, action: &Action) -> String {
         let mut script = Script::axioms(self);
         script.enter(action, &[]);
         script.text + "(check-sat)\n"
     }
 
-    /// Returns a script that is satisfiable if `init` and then `actions` can run, and violate each
-    /// `ensure` among them. It assumes no invariant. All parameters must have different names.
+    /// Returns a solver input that is satisfiable if some run executes `init` and then `actions`,
+    /// and violates every `ensure` clause among them. No invariant is assumed. The parameters of
+    /// all these actions must have distinct names.
     #[cfg(test)]
     pub(super) fn violation(&self, actions: &[Action]) -> String {
         let mut script = Script::axioms(self);
@@ -155,9 +157,10 @@ impl<'a> Script<'a> {
         invariants.iter().chain(guards).for_each(|claim| self.assert(claim));
     }
 
-    /// Asserts each conjunct of a claim by itself. A solver instantiates a quantifier when it has
-    /// seen terms for all its variables, and a conjunct often has fewer variables than the claim.
-    /// With whole claims, z3's time depends much on its version.
+    /// Splits a claim into its conjuncts (the parts joined by `&`), and asserts each one
+    /// separately. This helps the solver: it instantiates a quantifier only when it has seen terms
+    /// for all its variables, and a conjunct often has fewer variables than the whole claim.
+    /// Without the split, z3's running time varies greatly between its versions.
     fn assert(&mut self, Claim { name, formula, .. }: &Claim) {
         self.line(format!("; {name}"));
         for conjunct in conjuncts(&formula.body) {

@@ -10,10 +10,12 @@ use std::time::Duration;
 const GRACE: Duration = Duration::from_secs(1);
 /// The time that a solver gets to print its version.
 const VERSION_LIMIT: Duration = Duration::from_secs(5);
-/// The interval between checks whether a solver that has closed its output has exited.
+/// The interval for polling whether a solver has exited, after it has closed its output.
 const EXIT_POLL: Duration = Duration::from_millis(1);
-/// z3 solves most queries at once, but some take minutes with an unlucky seed. So it starts again
-/// with another seed after this time, at most [`MAX_RESTARTS`] times and in a fifth of the limit.
+/// The time after which z3 is restarted with another random seed. z3 solves most queries at once,
+/// but some take minutes with an unlucky seed. There are at most [`MAX_RESTARTS`] such short
+/// attempts, and together they use at most a fifth of the time limit. The last attempt gets the
+/// remaining time.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
 const MAX_RESTARTS: u32 = 6;
 
@@ -118,7 +120,8 @@ impl Solver {
         command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(|why| SolverError::Missing(self.name(), why))?;
         let finished = communicate(&mut child, input.into(), limit);
-        // Both calls do nothing if the solver has exited.
+        // Kill the solver if it is still running, and wait for its exit. Both calls are harmless if
+        // it has already exited.
         child.kill().and_then(|()| child.wait()).ok();
         finished.map_err(|why| SolverError::Failed(self.name(), why.to_string()))
     }

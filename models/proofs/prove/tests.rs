@@ -14,7 +14,8 @@ pub(super) fn is_satisfiable(script: &str) -> bool {
     matches!(Solver::Z3.ask(script, LIMIT).unwrap(), Answer::Satisfiable(_))
 }
 
-/// Like [`is_satisfiable`]. z3 can take minutes to find a state of `changes.ivy`, so cvc5 tries first.
+/// Like [`is_satisfiable`], but tries cvc5 before z3, because z3 can take minutes to find a
+/// satisfying state for `changes.ivy`.
 fn has_example(script: &str) -> bool {
     match Solver::Cvc5.ask(script, LIMIT / 10).unwrap() {
         Answer::Unknown => is_satisfiable(script),
@@ -66,7 +67,8 @@ fn needs_every_guard_and_axiom(whole: &Model) {
             weakened.push((format!("{}.{dropped}", action.name), model, Some(place)));
         }
     }
-    // Two models include `views.ivy`. It is enough that `changes.ivy` needs its axioms.
+    // Both `changes.ivy` and `handover.ivy` include `views.ivy`. Skip its axioms for
+    // `handover.ivy`: it is enough to show that `changes.ivy` needs them.
     let is_second = whole.prefix == crate::HANDOVER.prefix;
     let shared = if is_second { crate::built_in("views").axioms.len() } else { 0 };
     for axiom in shared..whole.axioms.len() {
@@ -103,7 +105,9 @@ fn installed_solvers_show_a_counterexample_in_the_words_of_the_model() {
     }
 }
 
-/// A stronger assertion could prove a false theorem, and a weaker one could refute a true one.
+/// Splitting a claim into conjuncts must not change its meaning. If the parts were stronger than
+/// the claim, the solver could prove a false theorem. If they were weaker, it could refute a true
+/// one.
 #[test]
 #[ignore = "needs z3"]
 fn installed_z3_finds_a_claim_equivalent_to_its_conjuncts() {
@@ -242,8 +246,9 @@ fn installed_z3_refutes_wrong_axioms_about_heirs() {
     }
 }
 
-/// The solver finds a run from the initial state: a put is acknowledged in the first layout, and a
-/// change then moves the key to a node that lacks it.
+/// Checks that the theorems about layout changes are not vacuous: their preconditions can hold in
+/// the middle of a change. The solver must find a run from the initial state in which a put is
+/// acknowledged in the first layout, and a change then moves the key to a node that lacks it.
 #[test]
 #[ignore = "needs z3"]
 fn installed_z3_reaches_the_premises_in_the_middle_of_a_change() {

@@ -1,9 +1,11 @@
-//! Compares the memberships of a step with `agreement.ivy`.
+//! Checks that `agreement.ivy` allows the way in which one step of a real node changes the node's
+//! membership.
 //!
-//! The model describes one version. A plan is the hash of its layout, so the withdrawal is the hash
-//! of the present layout. A membership of a later version is in the stage `ended`, and its own change
-//! belongs to a new instance of the model. After a disk loss the path begins with the new disk, as
-//! after `lose_disk`.
+//! One instance of that model describes the agreement on the successor of one layout version. A
+//! *plan* is a proposed next layout, and is identified by its hash. A withdrawal (an abort) is the
+//! plan with the hash of the current layout. A membership with a later version counts as the stage
+//! `ended` of this instance, and any change in it belongs to a new instance. After a disk loss, the
+//! check starts from the membership on the new disk, like the model after its action `lose_disk`.
 
 use super::line::ME;
 use super::{says_done, start_alike};
@@ -28,7 +30,9 @@ const PROPOSED: Element = 1;
 const ENDED: Element = 4;
 const WITHDRAWAL: Element = 0;
 
-/// The universe of one instance of the model. It has one majority: the nodes that are awaited.
+/// The nodes and plans that exist in one instance of the model, that is, for one layout version.
+/// The model's sort `majority` has a single element here: `awaited`, the nodes that are not
+/// declared down.
 pub(in crate::refinement) struct Version {
     nodes: Sort<NodeId>,
     members: BTreeSet<NodeId>,
@@ -61,7 +65,8 @@ pub(in crate::refinement) fn follow(step: &Step<'_>, path: &[Layouts]) -> Follow
     Ok(())
 }
 
-/// Follows the node from one membership to another. The nodes `said` have confirmed the first.
+/// Takes the model's actions that lead the node from the membership `before` to the membership
+/// `after`. `said` contains the nodes that have reported that they finished the stage of `before`.
 fn change(step: &Step<'_>, before: &Layouts, after: &Layouts, said: &BTreeSet<NodeId>) -> Followed {
     let (old, new) = (&*before.membership, &*after.membership);
     let theirs = step.news().filter(|it| start_alike(it, new));
@@ -108,7 +113,8 @@ fn instance(step: &Step<'_>, Layouts { membership, down, .. }: &Layouts) -> Stat
     State::new(&AGREEMENT, version)
 }
 
-/// Takes the action that leads to a plan and a stage. `is_heard` says that a peer announced them.
+/// Takes the model's actions that bring the node to `plan` and `stage`, and fails if the model does
+/// not allow them. `is_heard` is true if a peer has announced this plan and stage in the step.
 fn reach(
     step: &Step<'_>,
     state: &mut State<Version>,
@@ -136,7 +142,7 @@ fn reach(
 }
 
 impl Version {
-    /// The plan and the stage of a membership of this version.
+    /// Returns the model's plan and stage for a `membership` that has this instance's version.
     fn position(&mut self, membership: &Membership) -> [Element; 2] {
         let Some(change) = membership.change() else { return [WITHDRAWAL, IDLE] };
         let plan = match membership.is_withdrawal() {
@@ -146,7 +152,8 @@ impl Version {
         [plan, PROPOSED + change.stage as Element]
     }
 
-    /// The same for a membership of a later version.
+    /// Returns the model's plan and stage for a `membership` that has a later version. Its current
+    /// layout is the plan that won, and the stage is `ended`.
     fn outcome(&mut self, membership: &Membership) -> [Element; 2] {
         [self.plans.of(LayoutHash::of_layout(membership.current())), ENDED]
     }

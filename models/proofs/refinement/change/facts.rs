@@ -1,7 +1,9 @@
-//! Translates a step into facts of `changes.ivy` and `handover.ivy`, for one key. Like
-//! `../facts.rs`, this translation is trusted.
+//! Translates one step of a real node into facts of `changes.ivy` and `handover.ivy`, for one key.
+//! As in `../facts.rs`, the translation is trusted: the refinement check is only as correct as this
+//! code.
 //!
-//! A message of a view that the node is not in gives no fact, because no guard could use it.
+//! A message that was sent in another view (layout and stage) than the node's own is not
+//! translated, because no guard of the models could use it.
 
 use super::line::{Line, ME, View};
 use super::{says_done, start_alike};
@@ -24,7 +26,7 @@ use dynamo_protocol::store::{Missing, Record, RecordKey};
 use dynamo_protocol::versions::{Dot, Object};
 use std::collections::BTreeSet;
 
-/// The models that a fact belongs to.
+/// Says whether a fact belongs to `changes.ivy`, to `handover.ivy`, or to both.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Models {
     Changes,
@@ -32,7 +34,9 @@ pub(super) enum Models {
     Both,
 }
 
-/// The writes for which a fact is true.
+/// The writes for which a fact is true. The models describe a single write, so the check runs once
+/// for each write, with only the facts that apply to it. `In` and `NotIn` select the writes that a
+/// given copy has seen, or has not seen.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Writes {
     All,
@@ -53,7 +57,7 @@ pub(super) struct Facts<'a> {
     horizons: &'a Horizons,
     homes: BTreeSet<NodeId>,
     pub(super) line: Line,
-    /// The copies and dots of the step.
+    /// The copies and the dots (write identifiers) that occur in the step.
     pub(super) versions: Universe,
     facts: Vec<Conditional>,
 }
@@ -79,7 +83,8 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// The node's state before the step, and its input.
+    /// Returns the facts that are given at the start of the step: the node's state before the step,
+    /// and the step's input.
     pub(super) fn given(&mut self) -> Vec<Conditional> {
         let (step, path, first) = (self.step, self.path, self.line.views.0[0]);
         self.line.disks.of(step.incarnation(Side::Before).unwrap_or_default());
@@ -111,7 +116,8 @@ impl<'a> Facts<'a> {
         std::mem::take(&mut self.facts)
     }
 
-    /// The node's state after the step, and its output.
+    /// Returns the *claims*: the facts that the model's actions must make true. They describe the
+    /// node's state after the step, and the step's output.
     pub(super) fn claims(&mut self) -> Result<Vec<Conditional>, String> {
         let (step, path, views) = (self.step, self.path, self.line.views.0.clone());
         self.state(Side::After, path.len() - 1);
@@ -145,7 +151,8 @@ impl<'a> Facts<'a> {
         self.facts.push((models, writes, Fact::new(name, arguments)));
     }
 
-    /// Adds the disk and the memory. `place` is that side's place in the path.
+    /// Adds the facts about the node's disk and memory, either before or after the step, as `side`
+    /// says. `place` is the index in `path` of the node's membership at that time.
     fn state(&mut self, side: Side, place: usize) {
         let (step, layouts, view) = (self.step, &self.path[place], self.line.views.0[place]);
         self.facts.reserve(USUAL_FACTS);
@@ -195,7 +202,8 @@ impl<'a> Facts<'a> {
         let (mut has_all, mut has_old) = (true, true);
         if let Some(Record::Refill(refill)) = self.step.record(side, &RecordKey::Refill) {
             has_old = refill.missing == Missing::Gained;
-            // The pages need not have a key that the node keeps or gives up, so they claim no fetch.
+            // A refill that fetches only newly gained keys may get pages that omit all other keys.
+            // In such a refill, claim `fetched` only if the node gains this key.
             let gains = self.line.is_owner(view.to, ME) && !self.line.stays(view.from, view.to, ME);
             for other in 1..self.line.nodes.size() {
                 if self.line.owns(view, ME) && self.line.owns(view, other) {
@@ -272,7 +280,9 @@ impl<'a> Facts<'a> {
                 let is_it = |copy: &Element| {
                     self.versions.object(*copy).is_some_and(|it| Hash::of_object(key, it) == *hash)
                 };
-                // The confirmation of an unknown copy claims every write, and so is refused.
+                // If this node confirms the handoff of a copy that does not occur in the step,
+                // claim that it confirmed every write. The model cannot justify that claim, so the
+                // check rejects the step.
                 let known = (0..self.versions.copies.size()).find(is_it).map(In);
                 if let Some(writes) = known.or((sender == ME).then_some(All)) {
                     self.add(Handover, writes, "handed_off", &[sender, view.id]);
@@ -286,8 +296,11 @@ impl<'a> Facts<'a> {
         }
     }
 
-    /// A vote names neither its write nor its owner. The voter takes them from the request, and the
-    /// coordinator from its open put. [`Facts::check_put`] makes sure that these agree.
+    /// Adds the fact `voted` for a `Replicated` message, with which a replica acknowledges a put.
+    /// That message names neither the write nor the owner that the replica stands for. If this node
+    /// is the replica, both are taken from the request that it received. If it is the coordinator,
+    /// they are taken from its pending put. [`Facts::check_put`] ensures that these two sources
+    /// agree.
     fn replicated(&mut self, id: RequestId, voter: NodeId, view: View) {
         match self.step.received() {
             _ if voter != self.step.node.id() => {
@@ -326,7 +339,8 @@ impl<'a> Facts<'a> {
     }
 
     fn voted(&mut self, writes: Writes, node: NodeId, home: Option<NodeId>, view: View) {
-        // A next owner votes for itself, even if it also stands in for an old one.
+        // A node that owns the key in the next layout votes as that owner, even if it also acts as
+        // a fallback for an old owner.
         let voter = self.line.nodes.of(node);
         let home = home.filter(|_| !self.line.is_owner(view.to, voter));
         let owner = self.line.nodes.of(home.unwrap_or(node));
@@ -365,7 +379,8 @@ impl<'a> Facts<'a> {
         Ok(())
     }
 
-    /// Whether the request must wait for at least `size` owners in each layout.
+    /// Whether the request `id` uses a strict quorum: it must wait for at least R or W real owners
+    /// in each layout. `size` selects R or W.
     fn is_strict(&self, id: RequestId, size: fn(Replication) -> u8) -> bool {
         let quorum = self.step.quorum_of(id);
         let is_weak = |it: Replication| {

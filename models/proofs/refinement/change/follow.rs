@@ -1,8 +1,13 @@
-//! Chooses the actions of `changes.ivy` and `handover.ivy` that explain one step.
+//! Finds a sequence of actions of `changes.ivy` and `handover.ivy` that matches one step of a real
+//! node.
 //!
-//! The node walks along the path, and tries in each membership to make the claims true. As in
-//! `../follow.rs`, a bad choice can only reject a correct step. The real node may forget a fact that
-//! no guard needs to be false, such as a vote. It may never lose a copy or a hint without an action.
+//! The model's node goes through the memberships that the real node has during the step (the
+//! *path*). In each membership, it takes actions to make the *claims* true: the facts about the
+//! real node's new state and output. As in `../follow.rs`, the model's guards check every action.
+//! So a wrong choice of actions can reject a correct step, but cannot accept a wrong one.
+//!
+//! The real node may forget a fact such as a vote, because no guard requires that fact to be false.
+//! But it may lose a copy or a hint only through an action of the model.
 
 use super::facts::{Conditional, Facts, Models, Writes};
 use super::line::{CHANGES, HANDOVER, Line, ME, View};
@@ -18,8 +23,8 @@ use dynamo_protocol::node::{Layouts, OpenRequest};
 use dynamo_protocol::ring::Replication;
 use std::collections::BTreeSet;
 
-/// Checks that both models allow what `step` does to each write of `key`. The error has the name of
-/// the model, and the reason.
+/// Checks that both models allow what `step` does to each write of `key`. An error contains the
+/// name of the model that rejects the step, and the reason.
 pub(in crate::refinement) fn follow(
     step: &Step<'_>,
     path: &[Layouts],
@@ -48,7 +53,8 @@ pub(in crate::refinement) fn follow(
     claims.sort_by_key(|claim| order(&claim.2));
     let of_puts =
         claims.iter().filter_map(|it| if let Writes::Only(dot) = it.1 { Some(dot) } else { None });
-    // `None` stands for all writes that the step does not show.
+    // Check each write (dot) that occurs in the step. The extra entry `None` represents all other
+    // writes.
     let dots =
         BTreeSet::from_iter(versions.dots.0.iter().copied().chain(of_puts).map(Some).chain([None]));
     for (model, name, tables) in
@@ -88,7 +94,9 @@ pub(in crate::refinement) fn follow(
     Ok(())
 }
 
-/// A get or a horizon reads a copy before the step merges into it, and a node removes copies last.
+/// Returns the sort key that decides in which order claims are made true. Reads come first, because
+/// a get or a refill's horizon sees the copy before the step merges data into it. New copies and
+/// hints come next. Removals come after the other claims, and only the flag `unfetched` is later.
 fn order(claim: &Fact) -> u8 {
     match (claim.name, claim.value) {
         ("missed" | "decided" | "horizon", _) => 0,
@@ -134,7 +142,7 @@ struct Follower<'a> {
     path: &'a [Layouts],
     model: Models,
     state: State<Line>,
-    /// The view that the model's node has reached.
+    /// The view (layout and stage) that the model's node is in after the actions taken so far.
     view: View,
 }
 
@@ -149,7 +157,8 @@ impl Follower<'_> {
             self.state.take("accept", &[ME])?;
         }
         let must_doubt = self.model == Models::Handover && self.step.must_doubt(self.path);
-        // The node doubts before it acts in the membership with this index.
+        // The index of the membership in `path` before which the model takes the action `doubt`, if
+        // it must. That action records that the new owners may not have fetched this node's copies.
         let first_in_doubt =
             must_doubt.then(|| usize::from(self.step.doubts_only_next_change(&self.path[0])));
         let mut refusals = vec![None; claims.len()];
@@ -176,7 +185,8 @@ impl Follower<'_> {
         })
     }
 
-    /// Takes an action that has other parameters in each of the two models.
+    /// Takes `action`, whose parameters differ between the two models. It uses the arguments
+    /// `in_changes` for `changes.ivy`, and `in_handover` for `handover.ivy`.
     fn take(&mut self, action: &str, in_changes: &[Element], in_handover: &[Element]) -> Followed {
         self.state
             .take(action, if self.model == Models::Changes { in_changes } else { in_handover })
@@ -193,7 +203,9 @@ impl Follower<'_> {
         }
         self.view = view;
         match self.state.take("adopt", &[ME, view.id]) {
-            // If the real node does not doubt, the guard of `end_doubt` decides.
+            // `adopt` can require the flag `unfetched`, so set it with `doubt` and retry. If the
+            // real node has not set that flag, the model must later clear it with `end_doubt`,
+            // whose guard then decides whether the step is allowed.
             Err(_) if self.model == Models::Handover => {
                 self.state.take("doubt", &[ME])?;
                 self.state.take("adopt", &[ME, view.id])
@@ -249,7 +261,9 @@ impl Follower<'_> {
             ("acknowledged", _) => self.acknowledge(),
             ("missed", _) if b == ME => self.serve(a, c),
             ("decided", _) => {
-                // A get that ends in its first step has read this node's copy, whatever its level.
+                // If a get starts and ends in this step, and this node is an owner, then the get
+                // has read this node's copy. The action `serve` must then succeed, whatever the
+                // get's consistency level.
                 let line = &self.state.universe;
                 let is_local = line.is_owner(view.read(), ME)
                     && self.step.open(Side::Before, *line.gets.get(a)).is_none();
@@ -266,7 +280,9 @@ impl Follower<'_> {
         self.take("fetch", &[ME, owner, ANY, self.view.id], &[ME, owner, self.view.id])
     }
 
-    /// Makes the node's copy count in `layout`.
+    /// Takes the actions that make the fact `ready` true, which means that the node's copy counts
+    /// for gets in `layout`. The node either already owned the key (`inherit`), or finishes its
+    /// refill (`refilled`).
     fn prepare(&mut self, layout: Element) -> Followed {
         if self.state.holds("ready", &[ME, layout])
             || !self.state.universe.is_owner(layout, ME)
@@ -275,7 +291,8 @@ impl Follower<'_> {
         {
             return Ok(());
         }
-        // The end of a refill removes its record, so no claim shows the last page.
+        // The step that ends a refill removes the refill's record, so no claim says that the last
+        // page was fetched. Try the action `fetch` for the sender of the received message.
         if let Some((sender, _)) = self.step.received() {
             let sender = self.state.universe.nodes.of(sender);
             self.fetch(sender).ok();
@@ -290,7 +307,8 @@ impl Follower<'_> {
 
     fn acknowledge(&mut self) -> Followed {
         let View { id, from, to, .. } = self.view;
-        // A put that ends in its first step leaves no record of the coordinator's own vote.
+        // If a put starts and ends in this step, the node's memory never records the coordinator's
+        // own vote. So try to add that vote here.
         for owner in self.state.universe.layouts.get(to).owners.clone() {
             self.take("vote", &[ME, id], &[ME, owner]).ok();
         }
@@ -299,7 +317,8 @@ impl Follower<'_> {
         self.take("acknowledge", &[ME, old, new], &[ME, ANY])
     }
 
-    /// Chooses `size` owners of `layout`, and prefers those whose `answer` is true.
+    /// Builds a quorum of R or W owners of `layout`, as `size` selects. It prefers the owners that
+    /// have replied, that is, those for which the fact `answer(owner)` is true.
     fn quorum(
         &mut self,
         layout: Element,

@@ -1,8 +1,11 @@
-//! The universe of `changes.ivy` and `handover.ivy` for one step and one key: the part of the
-//! sequence of views that the step shows.
+//! The finite sets of nodes, layouts, views and quorums over which `changes.ivy` and `handover.ivy`
+//! are evaluated, for one step and one key. A *view* is a layout together with the stage of its
+//! change. The models assume one global sequence of views, and a `Line` holds the part of it that
+//! occurs in the step.
 //!
-//! A step that skips views does not show those in between. So `next` and `stays` are false unless the
-//! step shows them, which only makes guards stricter. The winner of a split is such a later view.
+//! If a step skips views, the views in between are unknown. So the relations `next` and `stays` are
+//! false unless the step shows that they are true, which can only make guards stricter. If the
+//! cluster has split into rival layouts, the winning layout is treated as such a later view.
 
 use super::start_alike;
 use crate::ivy::Element;
@@ -34,18 +37,19 @@ pub(super) struct Layout {
     ring: Arc<Ring>,
     pub(super) owners: Vec<Element>,
     pub(super) replication: Replication,
-    /// The layout before this one, if the step shows it.
+    /// The index of the layout that directly precedes this one, if that layout occurs in the step.
     follows: Option<Element>,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct View {
-    /// The place in [`Line::views`] at which this view first occurs.
+    /// The index in [`Line::views`] at which this view first occurs. Equal views have the same id.
     pub(super) id: Element,
     pub(super) from: Element,
     pub(super) to: Element,
     pub(super) real: dynamo_protocol::membership::View,
-    /// Orders views with rival present layouts. It is zero if the step shows no such rivals.
+    /// The hash of the view's current layout. It orders views that have the same version but rival
+    /// layouts. It is zero if all memberships in the step have the same version and current layout.
     side: LayoutHash,
 }
 
@@ -53,11 +57,11 @@ pub(super) struct View {
 pub(in crate::refinement) struct Line {
     pub(super) nodes: Sort<NodeId>,
     pub(super) layouts: Sort<Layout>,
-    /// The view of each membership of the path.
+    /// The view of each membership that the node has during the step, in order.
     pub(super) views: Sort<View>,
     pub(super) gets: Sort<RequestId>,
     pub(super) disks: Sort<Incarnation>,
-    /// Read and write quorums, each with its layout.
+    /// The read and write quorums, each as its layout and its nodes.
     pub(super) quorums: Sort<(Element, Vec<Element>)>,
 }
 
@@ -110,7 +114,8 @@ impl Line {
             line.views.0.push(view);
             previous = Some((now, view));
         }
-        // Only the end of a stage concerns the members that do not own the key.
+        // Members that do not own the key matter only when a stage ends, because that needs every
+        // member. So add them only if the step enters a new view.
         if line.has_new_view() {
             for member in path.iter().flat_map(|it| it.membership.members()) {
                 line.nodes.of(member.id);

@@ -1,10 +1,14 @@
-//! Compares a step with the three models of layout changes.
+//! Checks that the three Ivy models of layout changes allow one step of a real node.
 //!
-//! A step takes its node along a *path* of up to three memberships: the one before the step, the one
-//! that the input brings, and the next stage. `agreement.rs` follows that path once. `changes.ivy`
-//! and `handover.ivy` describe one write, so they are followed for each key and each dot of the step:
-//! `line.rs` has their universe, `facts.rs` the translation, and `follow.rs` chooses the actions.
-//! `premises.rs` checks what these models assume about one node.
+//! During one step, a node goes through a *path* of up to three memberships: the one before the
+//! step, the one that results from the input, and the one in the next stage of the change.
+//! `agreement.rs` checks this path once against `agreement.ivy`.
+//!
+//! `changes.ivy` and `handover.ivy` describe a single write, so they are checked once for each key
+//! and each write (dot) in the step. `line.rs` lists the nodes, layouts and views that occur in the
+//! step. `facts.rs` translates the step into facts of the models, and `follow.rs` chooses the
+//! models' actions. `premises.rs` checks the assumptions that these models make about a single
+//! node.
 
 pub(super) mod agreement;
 mod facts;
@@ -19,8 +23,9 @@ use dynamo_protocol::message::{AnyLayout, Message};
 use dynamo_protocol::node::Layouts;
 
 impl Step<'_> {
-    /// Returns the memberships that the node has in this step, in order. The last one is always the
-    /// state after the step. The one in the middle is a guess, which the guards then check.
+    /// Returns the memberships that the node has during this step, in order. The first is `before`,
+    /// and the last is always `after`. A membership in between cannot be observed, so it is
+    /// reconstructed from the input. The models' guards then check that reconstruction.
     pub(super) fn path(&self, before: Layouts, after: Layouts) -> Vec<Layouts> {
         let (first, last) = (&*before.membership, &*after.membership);
         let brought = match self.input {
@@ -38,7 +43,7 @@ impl Step<'_> {
         [before].into_iter().chain(middle).chain([after]).collect()
     }
 
-    /// The membership that a peer announces in this step.
+    /// Returns the membership that the node receives from a peer in this step, if any.
     fn news(&self) -> Option<&Membership> {
         match self.received()? {
             (_, Message::AnyLayout(AnyLayout::News(theirs))) => Some(theirs),
@@ -47,7 +52,8 @@ impl Step<'_> {
     }
 }
 
-/// Whether both have one version and one present layout. At version 0, only addresses can differ.
+/// Whether `a` and `b` have the same version and the same current layout. At version 0, the layouts
+/// are not compared, because they can differ only in the nodes' addresses.
 fn start_alike(a: &Membership, b: &Membership) -> bool {
     a.version() == b.version() && (a.version() == 0 || a.current() == b.current())
 }
