@@ -21,12 +21,15 @@ impl Client {
         let Some(routing) = self.routing.as_ref().filter(|_| !is_local) else {
             return self.suspects_last(self.given_nodes());
         };
-        // The user may have chosen the given nodes because they are near.
+        // By default, try first those owners that the user gave to the client: the user may have
+        // chosen them because they are near. A partition-aware client keeps the order of the
+        // preference list.
         let given = self.given_nodes();
         let preferred = if self.is_partition_aware { &[][..] } else { &given };
         let nodes = routing.order_from(preferred, (key, is_put), &given, system::now());
         let mut nodes = self.suspects_last(nodes)?;
-        // A member that this client cannot reach gets only pings.
+        // Skip a suspected member that the user did not name and that is not known to answer. It
+        // may be unreachable from this network, so it gets only pings until it answers one.
         let is_known = |node| self.nodes.contains(&node) || self.heard.contains_key(&node);
         nodes.retain(|node| is_known(*node) || !self.suspects.lock().is_silent(*node));
         Ok(nodes)
@@ -49,13 +52,15 @@ impl Client {
         Ok(nodes)
     }
 
-    /// Asks for the layout if it is time. Waits for the answer only if the client needs a new one.
+    /// Requests the layout from a node if a refresh is due. Waits for the answer only if the client
+    /// has never asked before, or knows that its layout is out of date.
     fn poll_layout(&mut self) -> Result<()> {
         let Some(routing) = &mut self.routing else { return Ok(()) };
         let (is_outdated, now) = (routing.is_outdated(), system::now());
         let draw = |count: usize| system::random() as usize % count.max(1);
         let Some(drawn) = routing.next_poll(&self.nodes, now, draw) else { return Ok(()) };
-        // Only a given node is sure to be of this cluster, and within reach.
+        // Request the first layout from a node that the user gave. Only such a node is sure to
+        // belong to the right cluster and to be reachable.
         let first = if routing.view().is_none() { self.preferred } else { drawn };
         let others = self.heard.keys().copied().chain(self.given_nodes());
         let nodes = distinct(&Vec::from_iter([first].into_iter().chain(others)));
@@ -67,7 +72,8 @@ impl Client {
         nodes.first().map_or(Ok(()), |node| self.caller.queue(*node, &examine))
     }
 
-    /// Sends `examine` to one of `nodes` after the other, while they leave their pings unanswered.
+    /// Sends the layout request `examine` to the first of `nodes`, and waits for the layout. If
+    /// that node does not answer pings, asks the next one. Gives up after `PING_TIMEOUT` in total.
     fn await_layout(&mut self, nodes: Candidates, examine: &Frame) -> Result<()> {
         let (before, deadline) = (self.refreshes(), system::now() + PING_TIMEOUT);
         for node in nodes {
@@ -83,7 +89,8 @@ impl Client {
         Ok(())
     }
 
-    /// Takes the members and the layout from the `status` of `node`, if it is of this cluster.
+    /// Updates the client's list of members and its layout from the `status` that `node` has sent.
+    /// Ignores the status if the node belongs to another cluster.
     pub(super) fn learn_layout(&mut self, node: SocketAddr, status: &Status) {
         if !self.learn_members(node, status) {
             return;
@@ -94,11 +101,14 @@ impl Client {
     }
 }
 
-/// Returns whether `asked` is the address that the node with this `status` has in its cluster. If it is
-/// not, a tunnel or an address translation is in between. The addresses of the layout then belong to
-/// another network, and here they may lead to another cluster that was founded from the same files.
+/// Returns whether `asked`, the address at which the client reached a node, is the address that the
+/// node reports as its own in `status`.
+///
+/// If the two differ, there is a tunnel or a NAT between client and node. The addresses in the
+/// layout then belong to another network. In the client's network they may lead to another cluster
+/// that was founded from the same configuration files.
 fn is_own_address(asked: SocketAddr, status: &Status) -> bool {
-    // The address comes from the node's file, because the layout lacks a former member, and has the old
-    // address of a moved one.
+    // Use `members.me`, which comes from the node's configuration file, and not the layout. The
+    // layout does not list a former member, and still has the old address of a member that moved.
     status.members.as_ref().is_some_and(|members| members.me.address.parse() == Ok(asked))
 }

@@ -1,4 +1,5 @@
-//! Keeps a client with the cluster that it first meets, or that its user names. It follows another one only as `book/` allows.
+//! Binds a client to one cluster: the first that answers, or the one that the user names. The
+//! client switches to another cluster only if the old one is gone; `book/mod.rs` has the rule.
 
 use super::book::{self, Book, Identity};
 use super::{Client, POLL_EVERY};
@@ -11,7 +12,8 @@ use std::io::Result;
 use std::net::SocketAddr;
 use std::time::Instant;
 
-/// The members that the client knows. While one of them answers, its cluster is not gone.
+/// The known members of the client's cluster, and when the client last asked for them. The client
+/// does not switch to another cluster while one of these members still answers for the old one.
 #[derive(Debug, Default)]
 pub(super) struct Members {
     addresses: Vec<SocketAddr>,
@@ -19,8 +21,8 @@ pub(super) struct Members {
 }
 
 impl Client {
-    /// Accepts only the cluster with this `name` in `[cluster]`, or with this id. Nodes of other
-    /// clusters count as dead.
+    /// Makes the client accept only one cluster. `name` is either the cluster's id, or the name in
+    /// the `[cluster]` section of its configuration. Nodes of other clusters count as dead.
     #[must_use]
     pub fn with_cluster(mut self, name: &str) -> Client {
         self.wanted = Some(name.into());
@@ -28,7 +30,9 @@ impl Client {
         self
     }
 
-    /// Returns whether the client may send requests. A named cluster must answer first.
+    /// Returns whether the client may send requests. If the user has named a cluster and the client
+    /// has not found it yet, first asks the given nodes, and returns false unless that cluster
+    /// answers.
     pub(super) fn finds_cluster(&mut self) -> bool {
         if self.wanted.is_none() || self.caller.cluster().is_some() {
             return true;
@@ -44,7 +48,9 @@ impl Client {
         book.cluster().is_some()
     }
 
-    /// Asks `node` for the members if it is time. The answer is read during a request.
+    /// Queues a request to `node` for the list of members, at most once in `POLL_EVERY`. The answer
+    /// is read while the client waits for a get or put. Only a server-driven client needs this,
+    /// because other clients learn the members together with the layout.
     pub(super) fn poll_members(&mut self, node: SocketAddr) -> Result<()> {
         let Some(members) = self.members.as_mut().filter(|_| self.routing.is_none()) else {
             return Ok(());
@@ -57,7 +63,8 @@ impl Client {
             .queue(node, &Frame::Examine { nonce: system::random(), digests: Digests::Layout })
     }
 
-    /// Takes the members from a node's `status`. Returns false if the node is of another cluster.
+    /// Stores the members that `node` lists in its `status`, and binds the client to that cluster.
+    /// Returns false, and changes nothing, if the client is already bound to another cluster.
     pub(super) fn learn_members(&mut self, node: SocketAddr, status: &Status) -> bool {
         let Some(identity) = Identity::of(node, status) else { return true };
         if self.caller.cluster().is_some_and(|ours| ours != identity.cluster.id) {
@@ -70,7 +77,9 @@ impl Client {
         true
     }
 
-    /// Call it when no node has answered. Returns whether the client now serves a new cluster.
+    /// Switches the client to a new cluster if all given nodes now belong to it and no known member
+    /// answers for the old one. Returns whether it switched. Call this after a request that no node
+    /// has answered.
     pub(super) fn follows_new_cluster(&mut self) -> bool {
         let (Some(members), Some(old)) = (&mut self.members, self.caller.cluster()) else {
             return false;

@@ -1,8 +1,9 @@
 //! Implements gets. A get has no side effects, so the client may ask a second node while it still
 //! waits for the first (a hedged request).
 //!
-//! A fallback has only the hints of recent puts. So a quorum of fallbacks alone finds nothing for an
-//! old key. The client then asks again, and demands the copy of one owner.
+//! A fallback stores only the hints of recent puts. A quorum that consists only of fallbacks
+//! therefore finds nothing for a key that was written earlier. In that case the client repeats the
+//! get, and requires that at least one owner of the key answers.
 
 use super::outgoing::Outgoing;
 use super::watch::{Event, Watch};
@@ -15,15 +16,16 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// If a get has no answer after this time plus twice the client's patience, the client also asks
-/// the next node. It does so even if the first node answers pings, because that node may be unable
-/// to reach its peers.
+/// If a get has no answer after this time plus twice the time at which answers count as late
+/// (`RoundTrip::patience`), the client also asks the next node. It does so even if the first node
+/// answers pings, because that node may be unable to reach its peers.
 const ALONE_FOR: Duration = Duration::from_millis(100);
 
-/// The wait for one node alone is at most the timeout divided by this number.
+/// The client waits at most `timeout / ALONE_FOR_ONE_IN` for one node before it also asks the next.
 const ALONE_FOR_ONE_IN: u32 = 4;
 
-/// The number of coordinators that the client asks for an owner's copy.
+/// The maximum number of coordinators that the client tries when it repeats a get because only
+/// fallbacks have answered.
 const MAX_SECOND_OPINIONS: usize = 3;
 
 /// A batch of concurrent gets.
@@ -54,9 +56,9 @@ impl Gets<'_> {
 }
 
 impl Client {
-    /// Reads a key (paper §4.1). Asks the nodes in turn, until one returns a result. A dead node
-    /// delays the get by about 30 ms. If only fallbacks have answered, asks again for an owner; see
-    /// [`Read::is_in_doubt`].
+    /// Reads a key (paper §4.1). Asks one node after another, until one returns a result. A dead
+    /// node delays the get by about 30 ms. If only fallbacks have answered, repeats the get and
+    /// requires an answer from an owner of the key; see [`Read::is_in_doubt`].
     ///
     /// # Errors
     /// `Refused` if no node serves the request; `Io` if the socket fails.
@@ -104,13 +106,15 @@ impl Client {
         Ok(answers)
     }
 
-    /// Repeats the gets that only fallbacks have answered, with `pr=1`. Keeps an answer if that fails.
+    /// Repeats the gets that only fallbacks have answered, and now requires that at least one owner
+    /// answers (level `pr=1`). If a repeated get fails, its first answer stays in `answers`.
     fn ask_for_owners(&mut self, keys: &[Key], answers: &mut [Option<Answer>]) -> io::Result<()> {
         let doubted = keys.iter().zip(answers).filter(|(_, answer)| lacks_owner(answer));
         let (keys, answers): (Vec<Key>, Vec<_>) =
             doubted.map(|(key, answer)| (key.clone(), answer)).unzip();
         let Some(first) = keys.first() else { return Ok(()) };
-        // Without this, each get would wait for the dead owners as coordinators too.
+        // Do not use suspected nodes as coordinators. The owners are probably down, and each
+        // repeated get would otherwise wait for them again.
         let mut nodes = self.candidates(first, false)?;
         nodes.retain(|node| !self.suspects.lock().is_silent(*node));
         nodes.truncate(MAX_SECOND_OPINIONS);
@@ -124,7 +128,9 @@ impl Client {
         Ok(())
     }
 
-    /// Asks one of `nodes` after the other, until each key has a result.
+    /// Sends gets for `keys` to one of `nodes` after another, until each key has a result or no
+    /// node is left. Returns the latest answer for each key, or `None` if no node has answered for
+    /// it.
     fn ask_in_turn(
         &mut self,
         nodes: Candidates,
@@ -164,8 +170,11 @@ impl Client {
         Ok(gets.answers)
     }
 
-    /// When to ask another node, if `watch` is the last of `asked` nodes. A second get would only
-    /// compete with an answer that is in transfer.
+    /// Returns the time at which the client should also ask the next node. `watch` monitors the
+    /// node that was asked last, and `asked` is the number of nodes asked so far.
+    ///
+    /// The client waits for the longest allowed time if it has not measured any latency yet, or if
+    /// a large transfer was seen: a second get would only compete with that answer for bandwidth.
     fn end_of_turn(&self, watch: &Watch, asked: usize) -> Instant {
         let longest = self.timeout / ALONE_FOR_ONE_IN;
         if self.usual.mean().is_none() || watch.has_transferred() {

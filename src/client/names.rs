@@ -1,5 +1,6 @@
-//! Host names, for clients and nodes. Parsing reads only the spelling, because the answer of a name
-//! server can change: a name that does not resolve is a node that does not answer, not bad input.
+//! Parses and resolves host names, for clients and nodes. Parsing checks only the syntax and does
+//! no DNS lookup, because DNS answers can change. A name that does not resolve is treated like a
+//! node that does not answer, not like invalid input.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
@@ -18,7 +19,7 @@ pub enum Host {
     Name(String, u16),
 }
 
-/// A host name has no address at present.
+/// The error for a host name that does not resolve to any address at the moment.
 #[derive(Debug, thiserror::Error)]
 #[error("the host name {0} does not resolve")]
 pub struct Unresolved(Host);
@@ -34,7 +35,8 @@ impl FromStr for Host {
             text.rsplit_once(':').ok_or_else(|| no_address(text, "it has no port"))?;
         let port = port.parse().map_err(|_| no_address(text, "its port is not valid"))?;
         let is_name = !name.is_empty() && !name.contains([':', '/', ' ']);
-        // The resolver also reads an IPv6 address without brackets, and with the name of an interface.
+        // Also accept an IPv6 address without brackets, possibly with an interface name as in
+        // `fe80::1%eth0`. `SocketAddr` cannot parse this form, but the system's resolver can.
         let is_ipv6 = name.split('%').next().is_some_and(|it| it.parse::<Ipv6Addr>().is_ok());
         if !is_name && !is_ipv6 {
             return Err(no_address(text, "its host is not valid"));
@@ -64,24 +66,27 @@ impl Host {
         }
     }
 
-    /// Looks up an address to listen on. Blocks while the name server is silent.
+    /// Resolves this host to the address that a server should listen on. Blocks until the name
+    /// server answers or the lookup times out.
     pub fn address(&self) -> Result<SocketAddr, Unresolved> {
         own_address(&self.all()).ok_or_else(|| Unresolved(self.clone()))
     }
 
-    /// Like [`Host::look_up`], but the result is never empty.
+    /// Like [`Host::look_up`], but returns an error instead of an empty list.
     pub fn addresses(&self) -> Result<Vec<SocketAddr>, Unresolved> {
         Some(self.look_up()).filter(|it| !it.is_empty()).ok_or_else(|| Unresolved(self.clone()))
     }
 
-    /// Looks up all addresses of a node. Some name servers answer `0.0.0.0` for a blocked name.
+    /// Resolves this host to all addresses at which a node may be reached. Drops a resolved address
+    /// of `0.0.0.0` or `::`, because some name servers give that answer for a blocked name.
     pub fn look_up(&self) -> Vec<SocketAddr> {
         let mut found = self.all();
         found.retain(|it| !it.ip().is_unspecified() || matches!(self, Host::Literal(_)));
         found
     }
 
-    /// IPv4 addresses come first, because nodes listen there by default.
+    /// Resolves this host to its distinct addresses. IPv4 addresses come first, because nodes
+    /// listen on IPv4 by default.
     fn all(&self) -> Vec<SocketAddr> {
         let mut found = match self {
             Host::Literal(address) => vec![*address],
@@ -94,36 +99,41 @@ impl Host {
     }
 }
 
-/// Chooses the address to listen on. A name may still have the address of a former machine.
+/// Chooses the address to listen on among `found`, the addresses of a host name. Within the IP
+/// version of the first one, prefers an address that belongs to this machine, because DNS may still
+/// list the address of a machine that was replaced.
 pub fn own_address(found: &[SocketAddr]) -> Option<SocketAddr> {
     let first = *found.first()?;
     let mut family = found.iter().copied().filter(|it| it.is_ipv4() == first.is_ipv4());
     family.find(|it| is_local(it.ip())).or(Some(first))
 }
 
-/// Whether this machine has the address `ip`. Some machines bind any address, but connect only from their own.
+/// Returns whether `ip` is an address of this machine. A successful bind does not prove that,
+/// because some machines allow binding to any address. So this function also connects the socket,
+/// which works only from a real local address.
 pub fn is_local(ip: IpAddr) -> bool {
     let route = UdpSocket::bind((ip, 0)).and_then(|socket| socket.connect((ip, 1)));
     route.is_ok()
 }
 
-/// Looks up each host name on a thread of its own, again and again, until this value is dropped.
+/// Resolves a list of host names in the background. Each name has its own thread, which repeats the
+/// lookup periodically until this value is dropped.
 pub struct Names {
     hosts: Vec<Host>,
     shared: Arc<Shared>,
 }
 
 struct Shared {
-    /// One for each host.
+    /// The lookup state of each host, in the order of `Names::hosts`.
     lookups: Mutex<Vec<Lookup>>,
     has_news: Condvar,
 }
 
 #[derive(Clone, Default)]
 struct Lookup {
-    /// A failed lookup keeps the old addresses.
+    /// The addresses from the latest successful lookup. A failed lookup does not clear them.
     addresses: Vec<SocketAddr>,
-    /// `None` until the first lookup has ended.
+    /// Whether the latest lookup found an address; `None` until the first lookup has finished.
     resolves: Option<bool>,
 }
 
@@ -166,12 +176,13 @@ impl Names {
         Names { hosts: hosts.into(), shared }
     }
 
-    /// Waits up to `limit` for the first lookup of every host. Returns whether all have ended.
+    /// Waits up to `limit` until the first lookup of every host has finished, successfully or not.
+    /// Returns false on timeout.
     pub fn wait(&self, limit: Duration) -> bool {
         self.wait_for_first(self.hosts.len(), limit)
     }
 
-    /// Like [`Names::wait`], for the first `count` hosts.
+    /// Like [`Names::wait`], but waits only for the first `count` hosts.
     pub fn wait_for_first(&self, count: usize, limit: Duration) -> bool {
         let is_open =
             |all: &mut Vec<Lookup>| all.iter().take(count).any(|it| it.resolves.is_none());
@@ -183,7 +194,8 @@ impl Names {
         &self.hosts
     }
 
-    /// The addresses of each host; none if it has never resolved.
+    /// Returns one list of addresses for each host. The list is empty if the host has never
+    /// resolved.
     pub fn of_each(&self) -> Vec<Vec<SocketAddr>> {
         self.shared.lookups().iter().map(|it| it.addresses.clone()).collect()
     }
@@ -192,7 +204,8 @@ impl Names {
         crate::distinct(&self.of_each().concat())
     }
 
-    /// One sentence for each name whose latest lookup has failed, or whose first has not ended.
+    /// Returns a warning for each name whose latest lookup failed, or whose first lookup is still
+    /// running.
     pub fn warnings(&self) -> Vec<String> {
         let warning = |(host, lookup): (&Host, &Lookup)| match lookup.resolves {
             Some(true) => None,

@@ -40,8 +40,9 @@ pub enum Read {
 }
 
 impl Read {
-    /// Whether the get has found nothing, but no owner of the key has answered. The key may then
-    /// have a value. A put with this read's context is safe, and becomes a sibling of that value.
+    /// Returns whether the get found nothing, but only fallbacks answered and no owner of the key.
+    /// The owners may then still have a value. A put with this read's context is safe: it does not
+    /// overwrite that value, but becomes its sibling.
     pub fn is_in_doubt(&self) -> bool {
         matches!(self, Read::NotFound { deletes, replicas, .. }
             if deletes.is_empty() && are_fallbacks(replicas))

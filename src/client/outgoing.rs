@@ -1,4 +1,4 @@
-//! The requests that a client keeps in order to repeat them.
+//! Requests that a client has sent. It keeps them so that it can resend them if no answer arrives.
 
 use crate::wire::caller::Caller;
 use crate::wire::codec::Frame;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 pub(super) enum Outgoing {
     Frame(Frame),
-    /// A put of several datagrams. All its attempts share one encoding.
+    /// A put that needs several datagrams. It is encoded once, and each resend reuses those bytes.
     LargePut(RequestId, PutBody),
 }
 
@@ -32,7 +32,7 @@ impl Outgoing {
         }
     }
 
-    /// About the size of the value that a node must replicate.
+    /// Returns the approximate size of a put's value in bytes, or 0 for other requests.
     pub(super) fn value_bytes(&self) -> usize {
         match self {
             Outgoing::Frame(Frame::Request(Request {

@@ -25,8 +25,8 @@ pub struct Put {
     pub value: Option<Value>,
     /// The context from an earlier get. The put replaces the versions that this get returned.
     pub context: Option<Context>,
-    /// Request ids that this put's id must exceed. See [`Client::continue_after`]. The put's
-    /// sequence number exceeds theirs too.
+    /// Request ids that this put's id must exceed; see [`Client::continue_after`]. The put also
+    /// gets a higher sequence number than each of these ids.
     pub after: Vec<RequestId>,
 }
 
@@ -40,9 +40,9 @@ type Open = BTreeMap<RequestId, (SocketAddr, usize)>;
 struct Share {
     node: SocketAddr,
     addressee: NodeId,
-    /// Their indexes in the batch.
+    /// The indexes of these puts in the batch.
     places: Batch<usize>,
-    /// Whether the client knows other nodes for them.
+    /// Whether the client knows other nodes that could coordinate these puts.
     has_choice: bool,
 }
 
@@ -210,7 +210,9 @@ impl Client {
                 places.iter().for_each(|place| refuse([&mut outcomes[*place]], Refusal::NoLevels));
                 left.extend(places);
             } else if let Some(share) = shares.iter_mut().find(|share| share.node == node) {
-                // A second watch of one node would get no pongs, and so never repeat its puts.
+                // Add the puts to the node's existing share, because each share gets its own
+                // `Watch`. Pongs reach only the first `Watch` of a node, and puts are resent only
+                // after a pong. So a second `Watch` would never resend its puts.
                 share.places.extend(places);
                 share.has_choice &= has_choice;
             } else {

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 /// After a node has failed to answer, the client tries it last for this period.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 
-/// The number of further members that a client tries after the owners and the given nodes.
+/// The maximum number of fallbacks that a client tries after the key's owners and the given nodes.
 const MAX_FALLBACKS: usize = 16;
 
 /// A routing table for the clients of one cluster. Clones refer to the same table.
@@ -41,7 +41,8 @@ impl Routing {
         self.table.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Uses `table` from now on. If there is none yet, makes this client's table the shared one.
+    /// Makes this client use the shared `table` from now on. If `table` is `None`, sets it to this
+    /// client's own table, so that other clients can share that.
     pub(super) fn share(&mut self, table: &mut Option<SharedTable>) {
         let table = table.get_or_insert_with(|| self.table.clone());
         if !Arc::ptr_eq(&self.table.0, &table.0) {
@@ -86,7 +87,8 @@ impl Routing {
         owners.iter().flat_map(|owner| table.addresses.of(*owner)).any(|other| other == address)
     }
 
-    /// Whether the layout was never asked for, or a node is known to have a newer one.
+    /// Returns whether the client needs a fresh layout: it has never requested one, or it knows
+    /// that a node has a newer one.
     pub(super) fn is_outdated(&self) -> bool {
         self.table().is_outdated()
     }
@@ -133,8 +135,8 @@ impl Routing {
         nodes.get(draw(nodes.len())).copied()
     }
 
-    /// Takes the layout from the `status` of the node at `asked`. Takes the members' addresses only if
-    /// `takes_addresses` is true.
+    /// Updates the routing table with the layout in `status`, the answer of the node at `asked`.
+    /// Updates the members' addresses too only if `takes_addresses` is true.
     pub(super) fn learn(
         &mut self,
         asked: SocketAddr,
@@ -146,7 +148,8 @@ impl Routing {
         self.table().learn(asked, status, takes_addresses, now);
     }
 
-    /// Forgets the layout, because the client follows another cluster.
+    /// Discards the layout and the list of silent nodes. Called when the client switches to another
+    /// cluster.
     pub(super) fn forget(&mut self) {
         *self = Routing { refreshes: self.refreshes, ..Routing::default() };
     }
@@ -155,7 +158,7 @@ impl Routing {
         self.refreshes
     }
 
-    /// The layouts that the client routes by.
+    /// Returns the version of the layout that the client routes by, if it has fetched one.
     pub(super) fn view(&self) -> Option<View> {
         self.table().view()
     }

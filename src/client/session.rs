@@ -6,7 +6,8 @@
 //!
 //! A session's id is the time at which the session began, followed by random bits. A node that has
 //! lost its session records refuses all sessions that began before the loss, by its own clock. That
-//! is not enough if clocks differ, so each put also names the node's alias (`watch.rs`).
+//! is not enough if clocks differ. So each put also names the node's alias, an id that changes
+//! whenever the node may have lost those records (see `watch.rs`).
 
 use crate::system;
 use crate::wire::{now_ms, now_us};
@@ -33,11 +34,15 @@ const MAX_DIFFERENCE_MS: u64 = 1000;
 /// applied their puts.
 const MAX_AGE_MS: u64 = 10_000;
 
-/// A session skips only to sequence numbers below this one, so that it never runs out of numbers.
+/// The limit for `Session::skip_to`. A request to jump to this sequence number or a higher one is
+/// ignored, so that a session never runs out of numbers.
 const MAX_SKIP: u64 = 1 << 53;
 
-/// Gateways use timestamps as sequence numbers. A session ends if its number is further than this in
-/// the future, so that the time of a wrong clock does not pass to the puts of other keys.
+/// How far a session's sequence number may be ahead of the clock, in microseconds.
+///
+/// Gateways use timestamps as sequence numbers. After a put has followed a timestamp from a clock
+/// that runs ahead, all later puts of the session would inherit that future time, even for other
+/// keys. So the client starts a new session when this limit is exceeded.
 const MAX_LEAD_US: u64 = 10_000;
 
 /// A client session, which is a sequence of requests numbered from 1. A session that starts later
@@ -65,7 +70,8 @@ impl Session {
         self.id
     }
 
-    /// The id of a put that must exceed the sessions and the sequence numbers of `after`.
+    /// Returns the id for the next put. Its session id is at least that of each id in `after`, and
+    /// its sequence number is higher, within the limits of `pass` and `skip_to`.
     pub(super) fn id_of_put(&mut self, after: &[RequestId]) -> RequestId {
         self.refresh();
         let needed = after.iter().map(|id| id.sequence).fold(now_us(), u64::max);
@@ -103,8 +109,9 @@ impl Session {
         self.now_ms().abs_diff(clock_ms) <= MAX_DIFFERENCE_MS + SPREAD_MS
     }
 
-    /// Starts a new session based on a node's clock, unless this one fits that clock. A node refuses a
-    /// session that seems to begin too early or too late.
+    /// Compares this session's clock with a node's clock, `clock_ms`. If they differ too much,
+    /// adopts the node's clock and starts a new session. The node would otherwise refuse the
+    /// session, because its start time seems too early or too late.
     pub(super) fn compare_clocks(&mut self, clock_ms: u64) {
         if !self.fits(clock_ms) {
             self.begin_after(clock_ms);
@@ -139,7 +146,8 @@ impl Session {
         self.id = RequestId { client: beginning_at(begins), sequence: 0 };
     }
 
-    /// Starts a new session if a node has forgotten this one, with all sessions up to `last`.
+    /// Handles a node's notice that it has forgotten all sessions with ids up to `last`. If this
+    /// session is one of them, starts a new one.
     pub(super) fn outlive(&mut self, last: ClientId) {
         if self.id.client <= last {
             self.renew_after(self.id.client, last);
@@ -150,7 +158,8 @@ impl Session {
     /// `refused`. Also corrects the client's clock if needed: with a wrong clock, the node would
     /// refuse the new session too, as too old or as starting in the future.
     pub(super) fn renew_after(&mut self, refused: ClientId, after: ClientId) {
-        // The current session says nothing about the clock, because a notice may have renewed it.
+        // Compare the refused session, not the current one. A notice from the node may already have
+        // replaced the session, and the new id would wrongly suggest that the clock runs ahead.
         let was_in_the_future = refused > after;
         if was_in_the_future || self.now_ms() <= session_started_ms(after) {
             self.begin_after(session_started_ms(after));

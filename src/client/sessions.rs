@@ -11,11 +11,13 @@ use std::net::SocketAddr;
 
 #[derive(Debug)]
 pub(super) struct Sessions {
-    /// Each group has one session for each put that can be in flight. No group is empty.
+    /// The groups of sessions, one group for each distinct clock. A group has one session for each
+    /// put that can be in flight at the same time. No group is empty.
     groups: Vec<Vec<Session>>,
-    /// The index of the group of each node that has told its clock.
+    /// For each node that has reported its clock, the index of its group in `groups`.
     group_of: BTreeMap<SocketAddr, usize>,
-    /// The last session that each node has forgotten, until the node's group has taken note of it.
+    /// For each node that has reported forgotten sessions, the highest forgotten session id. The
+    /// entry is removed once the affected sessions of the node's group have been replaced.
     forgotten: BTreeMap<SocketAddr, ClientId>,
 }
 
@@ -25,7 +27,8 @@ impl Sessions {
         Sessions { groups: vec![vec![first]], group_of, forgotten }
     }
 
-    /// Returns the session of all gets. They can share it, because nodes check only the sessions of puts.
+    /// Returns the session that all gets use. One session is enough, because nodes check the
+    /// session only for puts.
     pub(super) fn of_gets(&mut self) -> &mut Session {
         &mut self.groups[0][0]
     }
@@ -44,7 +47,8 @@ impl Sessions {
         self.group_of.contains_key(&node)
     }
 
-    /// Moves `node` to a group that fits its clock, `clock_ms`. A put in flight keeps its id.
+    /// Assigns `node` to a group whose clock agrees with the node's clock, `clock_ms`. This may
+    /// start new sessions, but does not change the id of a put that is already in flight.
     pub(super) fn compare_clocks(&mut self, node: SocketAddr, clock_ms: u64) {
         self.group_of.remove(&node);
         let fitting = self.groups.iter().position(|group| group[0].fits(clock_ms));
@@ -66,8 +70,9 @@ impl Sessions {
         self.groups.len() - 1
     }
 
-    /// Records that `node` has forgotten all sessions up to `last`. Their renewal waits for the next put,
-    /// because the pong that follows this notice may move the node to another group.
+    /// Records that `node` has forgotten all sessions up to `last`. The affected sessions are
+    /// replaced only at the next put. The pong that follows this notice carries the node's clock,
+    /// and may still move the node to another group.
     pub(super) fn note_forgotten(&mut self, node: SocketAddr, last: ClientId) {
         self.forgotten.insert(node, last);
     }
@@ -80,7 +85,8 @@ impl Sessions {
         });
     }
 
-    /// Makes the ids of later single requests exceed `id`, as far as the clocks allow.
+    /// Makes later requests get ids above `id`, unless the time in `id` is too far in the future.
+    /// Affects only the first session of each group, which serves the requests that are sent alone.
     pub(super) fn continue_after(&mut self, id: RequestId) {
         for group in &mut self.groups {
             group[0].pass(id.client);

@@ -1,12 +1,14 @@
-//! [`Store`] on real nodes.
+//! Implements the [`Store`] trait with a client of a real cluster, so that application code that
+//! was model-checked also runs against real nodes.
 
 use super::{Client, Context, Failed, Key, PutError, Read, Store, Value};
 use dynamo_protocol::message::Replicas;
 use dynamo_protocol::versions::Written;
 use std::collections::BTreeMap;
 
-/// A [`Client`] as a [`Store`]. It keeps a context for each key that it has read, so make a new one for
-/// each task, as the checker does for each client.
+/// An adapter that lets a [`Client`] serve as a [`Store`]. It remembers the context of each key
+/// that it has read, and uses it for later writes of that key. Create a new adapter for each
+/// independent task, just as the model checker keeps separate contexts for each client.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct ClientStore<'a> {
@@ -16,7 +18,7 @@ pub struct ClientStore<'a> {
 }
 
 impl Client {
-    /// This client as a [`Store`] that has read nothing yet.
+    /// Wraps this client in a [`Store`] that has no contexts yet.
     pub fn store(&mut self) -> ClientStore<'_> {
         ClientStore { client: self, contexts: BTreeMap::new(), last_failure: None }
     }
@@ -45,7 +47,8 @@ impl ClientStore<'_> {
 }
 
 impl Store for ClientStore<'_> {
-    /// Also fails if only fallbacks have answered, and have found nothing ([`Read::is_in_doubt`]).
+    /// Reads a key. Besides the usual failures, this also fails if only fallbacks have answered and
+    /// they have found nothing ([`Read::is_in_doubt`]), because the key may still have a value.
     fn get(&mut self, key: &str) -> Result<Vec<String>, Failed> {
         let read = self.client.get(&Key::from(key));
         let (siblings, context) = match read {
@@ -61,7 +64,8 @@ impl Store for ClientStore<'_> {
             Ok(Read::TimedOut) => return Err(self.fail(Failed::NotApplied, "no node answered")),
             Err(error) => return Err(self.fail(Failed::NotApplied, error)),
         };
-        // With this context, the next put would replace a value that the application has not seen.
+        // Fail before storing the context if a value is not text. With this context, the next put
+        // would overwrite a value that the application has never seen.
         let values = texts(siblings).ok_or_else(|| self.fail(Failed::NotText, Failed::NotText))?;
         self.contexts.insert(key.into(), context);
         Ok(values)
@@ -79,8 +83,9 @@ impl Store for ClientStore<'_> {
     }
 }
 
-/// The sorted values, or `None` if one is not UTF-8. A put that has made two versions counts once, as in
-/// the model.
+/// Returns the values of `siblings` as sorted strings, or `None` if one is not UTF-8. If one put
+/// was applied twice and so created two versions, its value appears only once, as in the model
+/// checker.
 fn texts(mut siblings: Vec<Written>) -> Option<Vec<String>> {
     siblings.sort();
     siblings.dedup();

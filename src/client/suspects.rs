@@ -1,5 +1,6 @@
-//! The list of suspects: nodes that recently failed to answer a ping, or have reported a stall. All
-//! clients of a process share the list, so that only the first client has to wait for a dead node.
+//! The list of suspects: nodes that recently failed to answer a ping, or that have reported a stall
+//! (their process paused recently and may pause again). All clients of a process share the list, so
+//! that only the first client has to wait for a dead node.
 //!
 //! Suspicion only changes the order in which a client tries nodes. So suspecting a healthy node
 //! does not make a request fail.
@@ -19,7 +20,8 @@ const FIRST_PROBE: Duration = Duration::from_millis(5);
 /// A suspect is forgotten if no client has pinged it for this long.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
 
-/// A node that has reported a stall is avoided for this time. The answers to pings prolong it.
+/// How long clients try a node last after it has reported a stall. The period starts again whenever
+/// the node repeats that report, for example with its answer to a ping.
 const AVOID_FOR: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
@@ -27,7 +29,7 @@ struct Suspect {
     since: Instant,
     pinged: Instant,
     is_silent: bool,
-    /// Until when the node counts as stalling.
+    /// The time until which clients avoid the node because it has reported a stall.
     stalls: Instant,
 }
 

@@ -7,7 +7,8 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Instant;
 
-/// A simulated machine. Each of its clients counts as a process of its own.
+/// A simulated machine, which supplies time, random numbers and the network to clients. Its clients
+/// share no list of suspects: each behaves like a separate process.
 pub trait SimulatedSystem {
     /// The simulated time.
     fn now(&self) -> Instant;
@@ -35,7 +36,8 @@ thread_local! {
     static SIMULATED: RefCell<Option<Rc<RefCell<dyn SimulatedSystem>>>> = const { RefCell::new(None) };
 }
 
-/// Returns its thread to the real system when it is dropped. Drop the simulated clients first.
+/// A guard that switches its thread back to the real clock and network when it is dropped. Drop the
+/// simulated clients before the guard.
 #[must_use]
 pub struct SimulationGuard(());
 
@@ -51,7 +53,7 @@ pub fn simulate(system: Rc<RefCell<dyn SimulatedSystem>>) -> SimulationGuard {
     SimulationGuard(())
 }
 
-/// Calls the simulated system. Returns `None` if this thread uses the real one.
+/// Runs `call` on this thread's simulated system. Returns `None` if the thread is not simulated.
 pub(crate) fn simulated<T>(call: impl FnOnce(&mut dyn SimulatedSystem) -> T) -> Option<T> {
     SIMULATED.with_borrow(|system| Some(call(&mut *system.as_ref()?.borrow_mut())))
 }

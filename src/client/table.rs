@@ -3,7 +3,8 @@
 //! As in the paper, the client asks a random node for the layout every [`POLL_EVERY`]. It usually
 //! learns of a change sooner, because every answer says which layout the node uses.
 //!
-//! The layout only orders the nodes. Their addresses come from the address book of the polled node.
+//! The layout determines only the order in which to ask the nodes. Their addresses come from the
+//! address book of the node that sent the layout.
 
 use crate::book::Addresses;
 use crate::wire::status::Status;
@@ -47,7 +48,8 @@ pub(super) struct Known {
 }
 
 impl Known {
-    /// The clients of a process share the rings, which are large and take long to build.
+    /// Builds the rings for `membership`, or reuses the ones that were built last in this process
+    /// if the membership is the same. Rings are large and slow to build, so clients share them.
     fn new(membership: Arc<Membership>) -> Arc<Known> {
         static LATEST: Mutex<Weak<Known>> = Mutex::new(Weak::new());
         let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -69,7 +71,8 @@ impl Known {
     }
 }
 
-/// The clients of a process share equal address books, which then stay in the processor's cache.
+/// Wraps `addresses` in an `Arc`, and reuses the latest one of this process if it is equal. Many
+/// clients then read the same memory, which stays in the CPU cache.
 fn shared(addresses: Addresses) -> Arc<Addresses> {
     static LATEST: LazyLock<Mutex<Arc<Addresses>>> = LazyLock::new(Mutex::default);
     let mut latest = LATEST.lock().unwrap_or_else(PoisonError::into_inner);
@@ -98,7 +101,8 @@ impl Table {
         self.due.is_none_or(|due| now >= due)
     }
 
-    /// Records that a request for the layout leaves now.
+    /// Records that a request for the layout is sent now, and schedules a retry in case it gets no
+    /// answer.
     pub(super) fn polls(&mut self, now: Instant) {
         self.due = Some(now + RETRY_AFTER);
     }
@@ -119,8 +123,8 @@ impl Table {
         }
     }
 
-    /// Takes the layout from the `status` of the node at `asked`, unless it is older than the known one.
-    /// Takes the members' addresses only if `takes_addresses` is true.
+    /// Stores the layout in `status`, the answer of the node at `asked`, unless it is older than
+    /// the known layout. Stores the members' addresses too only if `takes_addresses` is true.
     pub(super) fn learn(
         &mut self,
         asked: SocketAddr,

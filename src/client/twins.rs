@@ -1,6 +1,8 @@
-//! Recognises a *twin*: another cluster that was founded from the same files, at the same private addresses.
+//! Detects a *twin*: a second cluster that was founded from the same configuration files, and so
+//! uses the same private addresses in another network.
 //!
-//! Twins have the same cluster id and the same node ids, but their nodes have different aliases.
+//! Twins have the same cluster id and the same node ids. Only the aliases of their nodes differ. An
+//! alias is a node's id combined with a number that is specific to that node's data.
 
 use crate::book::Addresses;
 use crate::wire::caller::{Caller, PING_TIMEOUT};
@@ -9,8 +11,11 @@ use dynamo_protocol::membership::Membership;
 use dynamo_shell::internal::{PingFor, is_same_node};
 use std::net::SocketAddr;
 
-/// Fails if the node at `given` is a member whose own address leads to another node from here. A caller
-/// that needs all members would then read and write a twin.
+/// Returns an error if the members' addresses lead to a twin of the cluster at `given`.
+///
+/// This can happen if `given` is a tunnel into another network. To detect it, pings the same member
+/// at `given` and at its address in `addresses`, and compares the two aliases. Without this check,
+/// a command that contacts all members would read and write the wrong cluster.
 pub(super) fn refuse_twin(
     caller: &mut Caller,
     given: SocketAddr,
@@ -49,7 +54,8 @@ mod tests {
     use std::sync::Arc;
     use std::time::{Duration, Instant};
 
-    /// Starts a stand-in for node 1, which answers one ping with an alias of this `lifetime`.
+    /// Starts a fake node with id 1 that answers one ping, and returns its address. `lifetime`
+    /// becomes the upper half of the alias in the answer, so different values simulate twins.
     fn node(lifetime: u64) -> SocketAddr {
         let mut node = Caller::bind(([127, 0, 0, 1], 0).into()).unwrap();
         let address = node.address().unwrap();
@@ -92,7 +98,8 @@ mod tests {
     #[test]
     fn a_second_address_of_a_node_is_accepted_and_its_twin_is_refused() {
         assert!(!is_refused(node(7), node(7)));
-        // On a busy machine, a stand-in may answer too late.
+        // Try several times: on a busy machine a fake node may answer too late, and the twin then
+        // goes unnoticed.
         assert!((0..20).any(|_| is_refused(node(7), node(8))));
     }
 }

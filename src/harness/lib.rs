@@ -22,7 +22,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// The command `dynamo`, which Cargo builds one folder above the running test or benchmark.
+/// Returns the path of the `dynamo` executable. If Cargo does not pass it in the environment, it is
+/// one folder above the running test or benchmark.
 fn program() -> PathBuf {
     let built = || Some(std::env::current_exe().ok()?.parent()?.with_file_name("dynamo"));
     let program = std::env::var_os("CARGO_BIN_EXE_dynamo").map(PathBuf::from).or_else(built);
@@ -312,13 +313,16 @@ impl Cluster {
     }
 }
 
-/// The ports of test nodes. The system and `Plan::on_free_ports` choose higher ones.
+/// The ports for test nodes. The operating system and `Plan::on_free_ports` choose higher ports, so
+/// they do not collide with these.
 const PORTS: Range<u16> = 10_000..15_000;
 
-/// A free address on loopback. The ports are given out in turn, so that no test takes that of a node which is down.
+/// Returns a loopback address with a free UDP port. Ports are handed out round-robin, so that a
+/// test does not take the port of a node that another test has stopped and will restart.
 pub fn free_address() -> SocketAddr {
     static GIVEN: AtomicUsize = AtomicUsize::new(0);
-    // Programs with neighbouring ids begin far apart.
+    // Derive the first port from the process id. The multiplication spreads test processes with
+    // consecutive ids over the range, so that they rarely compete for a port.
     let first = std::process::id() as usize % PORTS.len() * 1_907;
     for _ in PORTS {
         let place = (first + GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS.len();

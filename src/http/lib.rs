@@ -78,12 +78,13 @@ impl Request {
         found.map(|(_, value)| &value[..])
     }
 
-    /// Returns a 403 response if the request may come from another web site. `Host` must name
-    /// `127.0.0.1`, `[::1]` or `localhost`. So must `Origin` if present, with the port of `Host`.
+    /// Returns a 403 response if the request may come from another web site. The `Host` header must
+    /// name `127.0.0.1`, `[::1]` or `localhost`. If there is an `Origin` header, it must also name
+    /// one of these, with the same port as `Host`.
     ///
     /// A page from another site can make a browser send requests to this server, even under that
-    /// site's own host name (DNS rebinding). The server's own port is ignored, because the browser
-    /// sees another one through a forwarded port (`ssh -L`).
+    /// site's own host name (DNS rebinding). The server's own port, `_port`, is not checked,
+    /// because with port forwarding (`ssh -L`) the browser uses a different port.
     pub fn refuse_other_sites(&self, _port: u16) -> Option<Response> {
         let local_port = |host: &str| {
             let names = ["127.0.0.1", "[::1]", "localhost"];

@@ -127,7 +127,7 @@ impl Tape {
         byte
     }
 
-    /// Reads the next byte if it is `tag`.
+    /// Consumes the next byte if it equals `tag`, and returns whether it did.
     fn skips(&mut self, tag: u8) -> bool {
         let is_next = self.turn.get(self.at) == Some(&tag);
         self.at += usize::from(is_next);

@@ -82,7 +82,8 @@ impl Files {
         }
         self.flush()?;
         let mut file = File::create_new(self.path(self.header.segment))?;
-        // The lock tells an audit that this file still grows. Without it, the audit only says less.
+        // The file lock tells `dynamo audit` that a running node still appends to this file. A
+        // failure to lock is ignored, because it only makes the audit's report less informative.
         let _ = file.try_lock();
         file.write_all(&bytes)?;
         (self.file, self.written) = (Some(file), bytes.len() as u64);

@@ -53,10 +53,13 @@ pub(crate) const NEXT: u8 = 4;
 pub(crate) const ROOM: u8 = 5;
 /// The tag of a `Store::is_full` that returned true.
 pub(crate) const FULL: u8 = 6;
-/// The tag of a `Store::skim`. An optional name follows. Versions up to 0.1.2 read the record instead.
+/// The tag of a `Store::skim`, a scan that needs only the name of the next record. That name
+/// follows, as an `Option`. Versions up to 0.1.2 did not use this tag and read the whole record.
 pub(crate) const NAME: u8 = 7;
 
-/// The decisions that the headers of earlier versions lack, each with their choice.
+/// The design decisions (switches of the protocol) that are missing from the journal headers of
+/// older versions. Each pair has the decision's name and the choice that those versions
+/// implemented.
 const LATER_DECISIONS: [(&str, &str); 8] = [
     ("ended-cleanup", "repeated"),
     ("new-disk-counter", "next"),

@@ -2,7 +2,8 @@
 //!
 //! The clocks of the nodes need not agree. A step that receives a message is placed after the step
 //! that sent that message. Of the steps that are ready, the one with the earliest local timestamp
-//! comes first. The exception is gossip that the shell may have sent: only its timestamp places it.
+//! comes first. There is one exception: the shell (the layer around the protocol core) sends some
+//! gossip that is in no journal. A step that receives such gossip is ordered only by its timestamp.
 
 use crate::format::encode;
 use crate::internal::Unrecorded;
@@ -134,8 +135,9 @@ impl<R: Iterator<Item = Event>> Iterator for Joined<R> {
     }
 }
 
-/// The shell sends this gossip to the founders without a step of the core, so the sender's journal
-/// may not have it. Waiting for it would let the other nodes run ahead by seconds.
+/// Returns whether `message` is the kind of gossip that the shell (the layer around the protocol
+/// core) sends to the founding members by itself. The sender's journal may then have no step that
+/// sent it. If the join waited for such a step, the other nodes would run ahead by seconds.
 fn may_be_from_the_shell(message: &Message) -> bool {
     matches!(message, Message::AnyLayout(AnyLayout::Gossip { done: false, asks: false, .. }))
 }
@@ -211,7 +213,8 @@ mod tests {
             order(vec![(0, zero), (1, vec![Event::Step(hears)])])
         };
         assert_eq!(order_with(false, false), [0, 1, 0]);
-        // Only the core sends these, so the receiver waits for the sending step.
+        // Only the protocol core sends gossip with `done` or `asks` set. So the join looks for the
+        // sending step, and places the receiving step after it.
         assert_eq!(order_with(true, false), [0, 0, 1]);
         assert_eq!(order_with(false, true), [0, 0, 1]);
     }

@@ -6,9 +6,10 @@
 //! The sender of a datagram says whether it may join a batch ([`Batching`]), and [`SWITCH`] turns
 //! outgoing batches off.
 //!
-//! A sealed datagram exceeds the MTU of 1,280 bytes that many tunnels have. Linux forbids routers to
-//! fragment it, but fragments it itself once it has learnt the MTU of the path. The socket keeps that
-//! default, whereas QUIC libraries turn all fragmentation off.
+//! An encrypted ("sealed") datagram exceeds the MTU of 1,280 bytes that many tunnels have. By
+//! default, Linux forbids routers to fragment a datagram, but fragments it itself once it has
+//! learnt the MTU of the path. This socket keeps that default so that such tunnels work. QUIC
+//! libraries, in contrast, turn all fragmentation off.
 
 use super::codec::MAX_DATAGRAM_BYTES;
 use super::seal::MAX_SEALED_BYTES;
@@ -29,34 +30,40 @@ use std::ops::Range;
 use std::os::fd::AsRawFd as _;
 use std::time::Duration;
 
-/// If this environment variable has the value `off`, `0`, `false` or `no`, each datagram leaves alone.
+/// The environment variable that disables outgoing batches. If its value is `off`, `0`, `false` or
+/// `no`, each datagram is sent with its own system call.
 const SWITCH: &str = "DYNAMO_BATCHES";
 
-/// The most datagrams of one outgoing batch. Linux takes 64, and 65,507 bytes.
+/// The maximum number of datagrams in one outgoing batch. Linux accepts at most 64 datagrams and
+/// 65,507 bytes in one call.
 const MAX_DATAGRAMS: usize = 48;
 
 const _: () = assert!(MAX_DATAGRAMS * MAX_SEALED_BYTES <= 65_507);
 
-/// The kernel joins at most this many bytes.
+/// The size of the receive buffer. The kernel joins at most this many bytes into one batch.
 const INBOX_BYTES: usize = 1 << 16;
 
-/// The least time for [`BatchSocket::receive_within`]. The kernel rounds a read's timeout up to a tick.
+/// The shortest wait for which [`BatchSocket::receive_within`] may be used. Shorter waits would be
+/// too imprecise, because the kernel rounds the timeout of a read up to its timer tick.
 pub(super) const MIN_WAIT: Duration = Duration::from_millis(10);
 
-/// A [`Socket`] with a batch in each direction. Do not read from `plain`: it could block, and cut batches off.
+/// A [`Socket`] that sends and receives datagrams in batches. Do not read from `plain` directly:
+/// such a read could block, and would truncate a batch that the kernel has joined.
 #[derive(Debug)]
 pub struct BatchSocket {
     pub plain: Socket,
-    /// `None` while the socket reads single datagrams, which is cheaper for small requests.
+    /// The buffer for received batches. It is `None` while the socket still reads one datagram at a
+    /// time, which is cheaper for small requests.
     inbox: Option<Inbox>,
-    /// The number of datagrams of full length that it has read so.
+    /// The number of maximum-length datagrams that were read one at a time. They indicate large
+    /// frames, so the socket switches to batched reads when this count reaches `MAX_DATAGRAMS`.
     pieces: usize,
     outbox: Outbox,
     max_datagrams: usize,
     read_timeout: Duration,
 }
 
-/// The datagrams that the last call has read. They have one sender.
+/// The batch of datagrams that the latest system call has read. They all come from the same sender.
 #[derive(Debug)]
 struct Inbox {
     bytes: Vec<u8>,
@@ -68,7 +75,7 @@ struct Inbox {
     local: Option<IpAddr>,
 }
 
-/// Datagrams with the same addresses that wait to be sent.
+/// The outgoing batch: datagrams with the same source and destination that wait to be sent.
 #[derive(Debug)]
 struct Outbox {
     bytes: Vec<u8>,
@@ -96,12 +103,14 @@ impl BatchSocket {
         })
     }
 
-    /// Reads in batches from now on. The socket does so by itself once large frames arrive.
+    /// Switches the socket to batched reads. The socket also switches automatically once it has
+    /// received many maximum-length datagrams.
     pub fn receive_batches(&mut self) {
         self.inbox.get_or_insert_with(|| Inbox::of(&self.plain.udp));
     }
 
-    /// Makes the kernel report the address for [`BatchSocket::called_address`].
+    /// Makes the kernel report the local address at which each datagram arrives. Call this before
+    /// using [`BatchSocket::called_address`].
     pub fn report_called_addresses(&mut self) -> Result<()> {
         self.receive_batches();
         let udp = &self.plain.udp;
@@ -117,23 +126,26 @@ impl BatchSocket {
         self.inbox.as_ref()?.local
     }
 
-    /// Whether datagrams wait that `poll` does not report.
+    /// Returns whether the inbox still holds unread datagrams. `poll` does not report these,
+    /// because they have already left the kernel.
     pub(crate) fn has_unread(&self) -> bool {
         self.inbox.as_ref().is_some_and(|inbox| !inbox.unread.is_empty())
     }
 
-    /// Puts the next datagram into the buffer of `plain`.
+    /// Reads the next datagram into `plain.buffer`, without blocking.
     pub fn receive(&mut self) -> Result<Received> {
         self.read(RecvFlags::DONTWAIT)
     }
 
-    /// Like [`BatchSocket::receive`], but waits for most of `time`. This saves the call of `poll`.
+    /// Like [`BatchSocket::receive`], but blocks for about three quarters of `time` if no datagram
+    /// is there. A blocking read saves a separate `poll` system call.
     pub(super) fn receive_within(&mut self, time: Duration) -> Result<Received> {
         let wanted = time * 3 / 4;
         if self.read_timeout.abs_diff(wanted) > time / 8 {
             let socket = SockRef::from(&self.plain.udp);
             socket.set_read_timeout(Some(wanted))?;
-            // All other calls pass `MSG_DONTWAIT`.
+            // Switch the socket to blocking mode on first use. All other reads and writes stay
+            // non-blocking, because they pass `MSG_DONTWAIT`.
             if self.read_timeout.is_zero() {
                 socket.set_nonblocking(false)?;
             }
@@ -252,7 +264,7 @@ impl Inbox {
 }
 
 impl Outbox {
-    /// Sends the whole batch, or one of its datagrams.
+    /// Sends `bytes`, which is either the whole batch or one of its datagrams, in one system call.
     fn send(&self, udp: &UdpSocket, bytes: &[u8]) -> Result<usize> {
         let Some(source) = self.source else { return self.send_with(udp, bytes, None) };
         let sent = match source {
@@ -290,7 +302,8 @@ impl Outbox {
     }
 }
 
-/// Returns whether the kernel cuts batches. An old kernel would send a batch as one long datagram.
+/// Returns whether the kernel can split one buffer into datagrams (`UDP_SEGMENT`). An old kernel
+/// would send the whole batch as one long datagram.
 #[cfg(target_os = "linux")]
 fn cuts_batches(udp: &UdpSocket) -> bool {
     nix::sys::socket::getsockopt(udp, sockopt::UdpGsoSegment).is_ok()
@@ -389,7 +402,8 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn a_refused_batch_leaves_datagram_by_datagram() {
-        // No kernel takes this many datagrams in one call.
+        // No kernel accepts 200 datagrams in one call, so the batch is refused and the socket must
+        // send the datagrams one by one.
         let sender = BatchSocket { max_datagrams: 200, ..bind("127.0.0.1:0") };
         assert!(!carry(sender, &mut bind("127.0.0.1:0"), None, &[20; 200]).1);
     }

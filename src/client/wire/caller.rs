@@ -22,10 +22,12 @@ use std::time::{Duration, Instant};
 /// How long to wait for the answer to a ping.
 pub const PING_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// After a deadline, this many datagrams without a frame are still read: a frame may wait behind a probe.
+/// The maximum number of datagrams that `receive` still reads after its deadline if they yield no
+/// frame. The awaited answer may be in the socket behind other datagrams, such as probes.
 const MAX_READ_LATE: usize = 16;
 
-/// Only a [`Client`](crate::Client) takes the notices, so the oldest ones are dropped.
+/// The maximum number of stored notices; the oldest are dropped. The limit is needed because only a
+/// [`Client`](crate::Client) consumes notices, and other users of a `Caller` never do.
 const MAX_NOTICES: usize = 32;
 
 #[derive(Debug)]
@@ -33,16 +35,19 @@ pub struct Caller {
     endpoint: Endpoint,
     /// The sockets with their local addresses. Empty only in a simulation.
     sockets: Vec<(IpAddr, BatchSocket)>,
-    /// The address of the socket in a simulation.
+    /// The address of the simulated socket; `None` outside a simulation.
     simulated: Option<SocketAddr>,
     /// Whether to open another socket when no existing socket can reach a node.
     can_open: bool,
-    /// Whether all queued frames were just sent. No answer is there yet, so `receive` waits before it reads.
+    /// Whether the queued frames have just been sent. No answer can have arrived yet, so `receive`
+    /// waits first and saves a read that would find nothing.
     has_just_sent: bool,
     started: Instant,
     /// Received frames that were not returned yet. One datagram can carry several.
     frames: VecDeque<(SocketAddr, Frame)>,
-    /// The latest notices, with their senders. [`Caller::receive`] does not return them.
+    /// The latest notices with their senders, newest first. A notice is information that a node
+    /// sends unasked, such as its new alias. [`Caller::receive`] stores them here instead of
+    /// returning them.
     pub(crate) notices: VecDeque<(SocketAddr, Notice)>,
 }
 
@@ -129,7 +134,8 @@ impl Caller {
         self.ping_for(PingFor::Id, node, timeout)
     }
 
-    /// Like [`Caller::ping`], but the pong has the id or the alias, as `wanted`.
+    /// Like [`Caller::ping`], but `wanted` selects whether the node answers with its permanent id
+    /// or with its alias (the id under which it currently accepts puts).
     pub(crate) fn ping_for(
         &mut self,
         wanted: PingFor,
@@ -215,12 +221,14 @@ impl Caller {
         queued(internal::queue_put(&mut self.endpoint, node, id, body, now))
     }
 
-    /// Lets only `node` coordinate the puts that are queued for `address` from now on.
+    /// Addresses all puts that are queued for `address` from now on to the alias `node`. A node
+    /// with another alias does not apply them.
     pub(crate) fn address_puts(&mut self, address: SocketAddr, node: NodeId) {
         self.endpoint.address_puts(address, node);
     }
 
-    /// Calls only `cluster` from now on. `None` means the first that answers.
+    /// Binds this caller to `cluster`, so that it talks only to that cluster's nodes. With `None`,
+    /// it binds to the first cluster that answers.
     pub(crate) fn keep_to(&mut self, cluster: Option<LayoutHash>) {
         internal::bind(&mut self.endpoint, cluster);
     }
@@ -293,7 +301,8 @@ impl Caller {
                     continue;
                 }
             } else if wait.is_some() {
-                // A pause of this process may have ended the wait, and the answer may be there by now.
+                // The blocking read returned nothing. Read once more before checking the deadline:
+                // this process may have been paused, and the answer may have arrived meanwhile.
                 continue;
             }
             self.flush();
@@ -306,14 +315,15 @@ impl Caller {
         }
     }
 
-    /// How long a read may block. `None` if the caller must watch more than one socket, or a timer.
+    /// Returns how long a read may block. Returns `None` if `poll` is needed instead: there are
+    /// several sockets, the endpoint has a timer running, or `deadline` is too close.
     fn time_to_block(&self, deadline: Instant) -> Option<Duration> {
         let left = deadline.saturating_duration_since(system::now());
         let is_idle = self.sockets.len() == 1 && self.endpoint.next_deadline().is_none();
         (is_idle && left >= MIN_WAIT).then_some(left)
     }
 
-    /// Blocks until a socket has a datagram, the endpoint has work, or `deadline`.
+    /// Blocks until a socket has a datagram, a timer of the endpoint is due, or `deadline` passes.
     fn sleep(&self, deadline: Instant) -> Result<()> {
         let work = self.endpoint.next_deadline().map_or(deadline, |next| self.started + next);
         if let Some(socket) = self.simulated {
@@ -331,7 +341,8 @@ impl Caller {
         }
     }
 
-    /// Reads from the first socket that has a datagram, and keeps the frames that it completes.
+    /// Reads one datagram from the first socket that has one, and adds the frames that it completes
+    /// to `frames` or `notices`. If `wait` is set, the read may block for up to that time.
     fn read(&mut self, wait: Option<Duration>) -> Result<Received> {
         let Caller { endpoint, sockets, simulated, started, frames, notices, .. } = self;
         let mut unpack = |from, datagram: &[u8]| {

@@ -19,8 +19,9 @@ const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 pub struct Socket {
     pub udp: UdpSocket,
     is_v6: bool,
-    /// Whether the caller writes link-local addresses without a scope id. Senders are then reported
-    /// in that form too, or the caller would not recognise them.
+    /// Whether the user of this socket has sent to a link-local IPv6 address without a scope id.
+    /// The socket then also reports senders without a scope id, so that the two addresses compare
+    /// equal.
     omits_scope: AtomicBool,
     /// The datagram that was received last.
     pub buffer: [u8; MAX_SEALED_BYTES + 1],
@@ -75,7 +76,9 @@ impl Socket {
         }
     }
 
-    /// The address `from` in the form that callers use. `[fe80::1%2]` keeps its scope id.
+    /// Converts the sender address `from` into the form that callers use: an IPv4-mapped address
+    /// becomes plain IPv4. A link-local address such as `[fe80::1%2]` keeps its scope id, unless
+    /// `omits_scope` is set.
     fn sender(&self, from: SocketAddr) -> SocketAddr {
         match from {
             SocketAddr::V6(from) if from.scope_id() != 0 && !self.omits_scope.load(Relaxed) => {

@@ -143,7 +143,8 @@ pub(super) fn sentence(
     format!("In line {line}, client {client} reads {} from {key}: {what}.", list(values))
 }
 
-/// Names a key so that it cannot be taken for a value. A history without keys has `the store`.
+/// Formats a key for a message as `key NAME`, so that the reader does not mistake it for a value. A
+/// history without keys uses the placeholder name `the store`, which gets no prefix.
 pub(super) fn key_words(key: &Name) -> String {
     if &*key.0 == "the store" { key.to_string() } else { format!("key {key}") }
 }

@@ -58,7 +58,8 @@ pub(super) struct Session {
     pub(super) own: Vec<Number>,
     /// The writes that the session's latest read returned.
     pub(super) seen: Vec<Number>,
-    /// The latest writes, at most `OWN_WRITES`, that the session has seen deleted.
+    /// The most recent writes that this session has seen to be deleted, at most `OWN_WRITES` of
+    /// them.
     pub(super) vanished: Vec<Number>,
     /// The contexts that the client's latest reads returned, each with the writes that the read
     /// saw. They are kept when the session ends, because the client may still use them.

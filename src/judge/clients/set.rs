@@ -27,7 +27,8 @@ pub(super) struct Set {
 struct Element {
     adds: Writes,
     removes: Writes,
-    /// The lines of the call and the answer of the latest failed add.
+    /// The latest failed add of this element, as the line numbers of its call and its answer in the
+    /// history.
     failed: Option<(u64, u64)>,
 }
 
