@@ -1,4 +1,4 @@
-//! For Dynamo's other crates. Nothing here is offered to users.
+//! Items for the other crates of this project. They are not part of the public API.
 
 use crate::small::{Ghost, Puts};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -13,18 +13,24 @@ pub enum Failure {
     Unanswered,
 }
 
-/// The part of a [`Ghost`] that only some scenarios need.
+/// The optional part of a [`Ghost`], the true history of a run. It holds facts that only some
+/// scenarios need, and is allocated on first use so that other states stay small.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Notes {
-    /// The failed operations, if an outcome names a kind of failure.
+    /// The kind of failure of each failed operation. Recorded only if the scenario asks about an
+    /// outcome that names a kind of failure.
     pub failures: BTreeMap<usize, Failure>,
-    /// The puts whose clients were told that they have no effect.
+    /// The puts that were refused, so that their clients were told that they have no effect.
     pub refused: Puts,
-    /// The gets that returned a value which no client has sent, if the search is for an outcome.
+    /// The gets that returned a value which no client has written. Recorded only while searching
+    /// for a run with a given outcome.
     pub invented: BTreeSet<usize>,
-    /// The value of each put of a shopping cart. It depends on what the client had read.
+    /// The value that each put of a shopping cart wrote. It must be recorded, because it depends on
+    /// what the client had read before.
     pub carts: BTreeMap<usize, Value>,
-    /// For each change so far, the version of the layout on which it was planned, if a step waits for one.
+    /// For each layout change so far, the layout version that the contacted node had when the
+    /// operator planned the change. Recorded only if a step of the scenario waits for a change to
+    /// finish.
     pub planned_on: Vec<u64>,
 }
 

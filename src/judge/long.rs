@@ -169,8 +169,9 @@ impl History {
     }
 
     /// Whether the read result `returned` contains, for each write in `writes`, that write or one
-    /// that overwrote it. A removed tombstone excuses a missing write, but never an older value in
-    /// its place.
+    /// that overwrote it. A write may be missing if it was deleted and the tombstone has been
+    /// garbage-collected. Even then, the result must not contain an older value that the missing
+    /// write had overwritten.
     pub fn covers(&self, key: u32, returned: &[Write], writes: &[Write]) -> bool {
         let reaped = &self.keys[key as usize].reaped;
         let has_older = || {

@@ -196,8 +196,9 @@ impl Ghost {
         puts.without(self.covered_by(held.with(self.reaped)))
     }
 
-    /// Whether a get's result, `returned`, has each of `puts` or a put that overwrote it. A removed
-    /// tombstone excuses a missing put, but never an older value in its place.
+    /// Whether a get's result, `returned`, contains each of `puts` or a put that overwrote it. A
+    /// put may be missing if it was deleted and the tombstone has been garbage-collected. Even
+    /// then, the result must not contain an older value that the missing put had overwritten.
     #[inline]
     pub fn covers(&self, returned: Puts, puts: Puts) -> bool {
         let missing = puts.without(self.covered_by(returned));

@@ -7,24 +7,27 @@ use super::rows::{Row, rows};
 use anyhow::{Result, ensure};
 use std::collections::BTreeSet;
 
-/// This many rows at the start of a table decide what kind of table it is.
+/// The number of rows at the start of a table that are examined to decide what kind of table it is.
 const FIRST_ROWS: usize = 1000;
 
 const RANKS: &str = "percentile percentiles quantile quantiles pctl ile cdf";
 const STATISTICS: &str = "mean avg average median med min minimum max maximum stdev stddev";
 const BUCKETS: &str = "bucket buckets bin le upper";
 
-/// A heading that has only these words says how many measurements a row stands for.
+/// Words that mark a column of counts, separated by spaces. Such a column says how many
+/// measurements each row represents, as in a histogram.
 const COUNTS: &str = "count counts cnt n frequency freq occurrences observations hits weight samples \
                       requests operations ops probability share fraction percent percentage pct";
-/// Words that may accompany those of [`COUNTS`].
+/// Additional words that may appear in the heading of a column of counts, beside those of
+/// [`COUNTS`], as in "total number of requests".
 const FILLERS: &str = "num number of total cumulative cum bucket sample request op operation";
 
 const REMEDY: &str = "give one measured delay per row, or weigh the values as in \
                       { mixture = [{ weight = 99, of = { constant = 1 } }, ...] }";
 
-/// Checks that each row is one measurement. `is_named` says that the user chose the column. Error
-/// messages are worded to be appended to the file name.
+/// Returns an error if the table holds aggregated data instead of one measurement per row.
+/// `is_named` is true if the user chose the column by name. Error messages are worded to be
+/// appended to the file name.
 pub(super) fn refuse(text: &str, layout: &Layout<'_>, is_named: bool) -> Result<()> {
     let Some(name) = layout.heading.get(layout.column) else { return Ok(()) };
     let is_data =
@@ -91,7 +94,8 @@ fn is_statistic(text: &str) -> bool {
 /// Whether most rows are labelled with a statistic, such as `Max` or `99%`.
 fn lists_statistics<'a>(rows: &[Row<'a>]) -> bool {
     let label = |row: &Row<'a>| {
-        // In a wide table, a percentage after the first cell may be a load or another measurement.
+        // Treat a percentage as a percentile label only in the first cell, or in a table of two
+        // columns. Elsewhere it may be a measurement, such as the CPU load.
         let is_share =
             |place, cell: &str| cell.ends_with('%') && (place == 0 || row.cells.len() == 2);
         let mut cells = row.cells.iter().copied().enumerate();
@@ -101,7 +105,8 @@ fn lists_statistics<'a>(rows: &[Row<'a>]) -> bool {
     2 * labels.len() > rows.len() && BTreeSet::from_iter(labels).len() > 1
 }
 
-/// Whether a column gives the rows different weights. A column that numbers the rows does not.
+/// Returns whether a column holds counts that give the rows different weights, as in a histogram. A
+/// constant column does not, and neither does a column `n` that only numbers the rows.
 fn is_count(heading: &str, values: &[f64]) -> bool {
     let is_only_count = words(heading).iter().all(|it| is_in(it, COUNTS) || is_in(it, FILLERS));
     let steps_by = |step| values.windows(2).all(|two| two[1] - two[0] == step);

@@ -53,7 +53,8 @@ pub struct Measured {
     file: PathBuf,
     #[serde(skip)]
     values: Arc<[f64]>,
-    /// What was read: the number of samples, their column and their unit.
+    /// A description of the loaded data for the user: the number of samples, their column and their
+    /// unit.
     #[serde(skip)]
     about: String,
 }

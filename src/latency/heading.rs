@@ -72,8 +72,8 @@ impl<'a> Layout<'a> {
         Ok(Layout { separator, heading: heading.cells.clone(), column, unit, end })
     }
 
-    /// Whether `row` repeats the heading of the delays. Other cells may differ: YCSB names each
-    /// section there.
+    /// Returns whether `row` repeats the table's heading. Only the cell in the column of delays is
+    /// compared, because the YCSB benchmark writes the name of each section into the other cells.
     pub(super) fn is_heading(&self, row: &Row<'_>) -> bool {
         self.heading
             .get(self.column)
@@ -170,7 +170,8 @@ fn is_named(heading: &str, name: Option<&str>) -> bool {
 /// only column that has a usual name for delays.
 fn choose(heading: &[&str], name: Option<&str>) -> Result<usize> {
     let fits = |at: &usize| is_named(heading[*at], name) || (name.is_none() && heading.len() == 1);
-    // Only the title before the colon speaks of delays, as in YCSB's `READ latency raw data: op`.
+    // If two headings match, ignore one that mentions latency only in a title before a colon. For
+    // example, YCSB's `READ latency raw data: op` heads the column of operations, not of delays.
     let is_title =
         |at: usize| [": op", ": kind"].iter().any(|it| heading[at].to_lowercase().ends_with(it));
     match (0..heading.len()).filter(fits).collect::<Vec<_>>()[..] {
@@ -197,7 +198,7 @@ pub(super) fn words(heading: &str) -> Vec<String> {
     }
     let spaced = NAMES.iter().chain(&["time"]).fold(spaced, |text, name| {
         match text.contains(&format!("{name}s")) && !text.contains(&format!("{name}sec")) {
-            // A plural, not seconds.
+            // Do not split a plural such as `delays`: the `s` would be read as the unit seconds.
             true => text,
             false => text.replace(name, &format!(" {name} ")),
         }
@@ -209,7 +210,9 @@ pub(super) fn words(heading: &str) -> Vec<String> {
         .collect()
 }
 
-/// The unit in a heading such as `latency (s)`, `delay_us_read` or `latencyMicros`.
+/// Returns the unit that a heading names, as its length in milliseconds. Examples are
+/// `latency (s)`, `delay_us_read` and `latencyMicros`. Fails if the unit is ambiguous or
+/// unsupported.
 fn unit_of(heading: &str) -> Result<Option<f64>> {
     const OTHERS: [&str; 6] = ["minutes", "mins", "hours", "ticks", "cycles", "ps"];
     let words = words(&heading.replace("'s", ""));

@@ -16,8 +16,8 @@ const MAX_BYTES: u64 = 256 << 20;
 const SUMMARIES: &str = "total totals subtotal sum summe gesamt overall average avg mean median min minimum max \
                          maximum count stdev stddev p50 p75 p90 p95 p99 p99.9 p999";
 
-/// The delays in a file, in milliseconds. `FILE#COLUMN` names the column of a table. Also returns
-/// a description of what was read.
+/// Reads the delays in a file, in milliseconds. A path of the form `FILE#COLUMN` selects a column
+/// of a table. Also returns a description of what was read, for the user.
 ///
 /// # Errors
 /// The file has no delays, or it is unclear which column has them or what a number means.
@@ -67,7 +67,7 @@ fn described(text: &str, column: Option<&str>) -> Result<(Vec<f64>, String)> {
     Ok((delays, about))
 }
 
-/// Names the number of samples, their column and their unit.
+/// Describes for the user how many samples were read, from which column, and in which unit.
 fn description(samples: &[Sample<'_>], layout: &Layout<'_>) -> String {
     let place = match layout.heading.get(layout.column) {
         Some(name) => format!("the column {name:?}"),
@@ -112,7 +112,8 @@ fn delay(&Sample { line, cell, number, .. }: &Sample<'_>, marks: &Marks) -> Resu
 /// Returns the cells of the column of delays, and the names of the table's sections. Skips comments
 /// and repeated headings.
 fn samples<'a>(text: &'a str, layout: &Layout<'a>) -> Result<(Vec<Sample<'a>>, BTreeSet<&'a str>)> {
-    /// YCSB reports the time to close each client as if it were a request.
+    /// The label for the `CLEANUP` section of the YCSB benchmark. That section is skipped, because
+    /// it reports the time to close each client, not the latency of requests.
     const CLEANUP: &str = "CLEANUP (left out)";
     let name = |title: &'a str| match title.split_once(' ') {
         Some(("CLEANUP", _)) => CLEANUP,

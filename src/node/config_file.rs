@@ -1,5 +1,6 @@
-//! Reads a node's configuration file in stages: first its text, and then its host names. The answer
-//! of a name server can change, so it must not make the file bad input.
+//! Reads a node's configuration file in two stages: first parses the text, and then resolves the
+//! host names in it. The stages are separate because DNS answers can change, so a failed lookup
+//! must not be reported as an invalid file.
 
 use super::config::{NodeConfig, with_plain_ids};
 use super::host_names::{self, HostNames, UNRESOLVED};
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 /// A configuration whose host names may not be resolved yet.
 pub struct ConfigFile {
-    /// It has `0.0.0.0:0` in place of each name that is not resolved.
+    /// The parsed configuration. Each host name that is not resolved yet appears as `0.0.0.0:0`.
     pub config: NodeConfig,
     names: HostNames,
     path: PathBuf,
@@ -22,7 +23,8 @@ fn bad(file: &Path, problem: impl ToString) -> BadFile {
 }
 
 impl ConfigFile {
-    /// Asks no name server. With `remote`, acts as if the file had `allow-remote = true`.
+    /// Reads and parses the file, without any DNS lookup. With `remote`, acts as if the file had
+    /// `allow-remote = true`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub fn read(file: &Path, remote: bool) -> Result<ConfigFile, BadFile> {
         let text = dynamo_text::internal::read_lines(file, dynamo_text::MAX_BYTES)
@@ -32,7 +34,8 @@ impl ConfigFile {
         let mut config = file::parse(file, &text, fits)?;
         let mut seen = BTreeSet::new();
         for (name, host) in &names.members {
-            // A joiner may take the address of a founder that is dead or has left.
+            // Check only the founders for duplicate addresses. A joining node may reuse the address
+            // of a founder that is dead or has left.
             if config.nodes.iter().any(|it| it.name == *name) && !seen.insert(host.to_string()) {
                 return Err(bad(file, format!("two nodes have the address {host}")));
             }
@@ -50,7 +53,8 @@ impl ConfigFile {
         Ok(ConfigFile { config, names, path: file.into() })
     }
 
-    /// Resolves only `metrics`, so that a node can serve `/livez` during the other lookups.
+    /// Resolves only the address of the metrics server. The node can then already answer liveness
+    /// probes (`/livez`) while the other lookups are still running.
     pub fn resolve_metrics(&mut self) -> Result<(), Unresolved> {
         if let Some(host) = self.names.metrics.take() {
             self.config.metrics = Some(host.address()?);
@@ -58,7 +62,8 @@ impl ConfigFile {
         Ok(())
     }
 
-    /// Resolves all names. Fails only for `metrics` and `listen`.
+    /// Resolves all host names. Fails if the `metrics` or the `listen` address does not resolve. A
+    /// member whose name does not resolve is not an error.
     pub fn resolve(&mut self) -> Result<(), Unresolved> {
         self.resolve_metrics()?;
         if let Some(host) = self.names.listen.take() {
@@ -68,8 +73,9 @@ impl ConfigFile {
         Ok(())
     }
 
-    /// Looks the members up in parallel. A founder stays unresolved if another has its address: one
-    /// of their records is stale, and `hosts.rs` follows both.
+    /// Resolves the members' host names in parallel. If a founder's name resolves to an address
+    /// that another founder already has, it stays unresolved: one of the two DNS records must be
+    /// stale. `hosts.rs` keeps looking up both names while the node runs.
     fn resolve_members(&mut self) {
         let mut members = std::mem::take(&mut self.names.members);
         members.sort_by_key(|(name, _)| name != self.config.name());

@@ -53,8 +53,9 @@ impl LogFiles {
     /// Rewrites the last log file. This is needed if a sync may have failed: the kernel may then treat
     /// cached pages as written although they are not on disk.
     ///
-    /// Returns false, and changes nothing, unless two reads give the same whole file. Zeros would hide an
-    /// unreadable page from the repair, and a wrong read would replace sound bytes.
+    /// Reads the file twice, and returns false without changing anything unless both reads are
+    /// complete and equal. Rewriting an unreadable page as zeros would hide the damage from the
+    /// repair, and rewriting the result of a faulty read would destroy good data.
     pub(super) fn renew_last(&mut self) -> Result<bool> {
         let Some((&last, file)) = self.open.last_key_value() else { return Ok(true) };
         let (old, new) = (path(&self.folder, last), self.folder.join("renewed"));
@@ -88,7 +89,8 @@ pub(super) fn create_private(folder: &Path) -> Result<()> {
     let new = folder.ancestors().take_while(|it| !it.exists()).count();
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::DirBuilder::new().recursive(true).mode(PRIVATE).create(&folder)?;
-    // Until its parent is synced, a power cut can remove a new folder with all its files.
+    // Sync the parent of each new folder. Until then, a power cut could remove the new folder with
+    // all its files.
     folder.ancestors().skip(1).take(new).try_for_each(sync_folder)
 }
 
@@ -132,7 +134,8 @@ impl Files for LogFiles {
         let end = at + bytes.len() as u64;
         let file = self.file(number)?;
         file.write_all_at(bytes, at)?;
-        // After a long write, the next one would probably pass the zeros.
+        // Preallocate the file with zeros up to the next multiple of `STEP_BYTES`. Skip this after
+        // a large write: the next write is probably large too, and would go past the zeros anyway.
         if end > self.reserved && (bytes.len() as u64) < STEP_BYTES / 2 {
             let length = file.metadata()?.len().max(end);
             let reserved = length.next_multiple_of(STEP_BYTES);

@@ -1,10 +1,11 @@
 //! Saves a cluster's initial (*founding*) settings in the file `founding.toml` of each node's data
 //! folder.
 //!
-//! The file improves one error message, and keeps a repair from trusting a changed configuration.
-//! The core refuses a disk whose founding
-//! settings differ from the configuration. But it stores only their hash (`Record::Founding`), so
-//! it cannot say which setting has changed. A node can start without the file.
+//! The file has two uses. First, it improves an error message. The core refuses a disk whose
+//! founding settings differ from the configuration, but it stores only their hash
+//! (`Record::Founding`), so it cannot say which setting has changed. Second, it protects the data.
+//! If the configuration differs from this file, a repair of the store does not use the configured
+//! versioning scheme to decide which objects are damaged. A node can start without the file.
 
 use super::config::{MemberConfig, NodeConfig};
 use std::collections::BTreeMap;

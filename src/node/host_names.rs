@@ -1,4 +1,5 @@
-//! Takes the host names out of a configuration file, so that parsing it asks no name server.
+//! Replaces the host names in the text of a configuration file by a placeholder address, so that
+//! the file can be parsed without DNS lookups.
 
 use dynamo_client::internal::Host;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -14,13 +15,15 @@ pub(super) fn has_port(host: &str) -> bool {
 
 #[derive(Default)]
 pub(super) struct HostNames {
-    /// The names of the founders and the joiner that have a host name, each with it.
+    /// The members (founders and joining node) whose address is a host name, as pairs of the node's
+    /// name and that host.
     pub(super) members: Vec<(String, Host)>,
     pub(super) listen: Option<Host>,
     pub(super) metrics: Option<Host>,
 }
 
-/// Returns `text` with [`UNRESOLVED`] in place of each well-spelled host name, and those names.
+/// Replaces each syntactically valid host name in `text` by [`UNRESOLVED`]. Returns the new text
+/// and the host names that were replaced.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub(super) fn take(text: &str) -> (String, HostNames) {
     let (mut names, mut spans) = (HostNames::default(), Vec::new());

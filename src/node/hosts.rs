@@ -53,7 +53,8 @@ pub(super) struct Hosts {
     /// This node's own entry, with its real address, which may differ from the one in `config`.
     pub(super) me: JoinerConfig,
     pub(super) secrets: Option<Secrets>,
-    /// The cluster's id. It covers no address, so founders that resolved names differently share it.
+    /// The cluster's id. It does not depend on any address, so it is the same for all founders even
+    /// if they have resolved the host names differently.
     cluster: Option<LayoutHash>,
 }
 
@@ -169,8 +170,11 @@ fn repeat(
     thread::Builder::new().spawn(run).map(drop)
 }
 
-/// Chooses one of the addresses that a member's name has. It keeps the `known` address, unless the
-/// member is silent there and `answers` at another. A node's socket reaches only one family of addresses.
+/// Chooses a member's address among `found`, the addresses that its host name resolves to.
+///
+/// Keeps the `known` address if it is still listed, unless the member is silent there and answers
+/// at another one, which the callback `answers` tests. Only addresses of the same IP version are
+/// tried, because a node's socket can reach only one version.
 fn follow_member(
     known: Option<SocketAddr>,
     found: &[SocketAddr],
@@ -184,7 +188,8 @@ fn follow_member(
     found.iter().copied().filter(is_other).find(|it| answers(*it)).or(Some(usual))
 }
 
-/// Asks who is at `address`. Returns `None` if no node of `cluster` answers.
+/// Asks the node at `address` for its identity and its view of the membership. Returns `None` if
+/// nothing answers, or if the node does not belong to `cluster`.
 fn member_at(
     address: SocketAddr,
     cluster: Option<LayoutHash>,
@@ -205,7 +210,8 @@ fn founding_of(config: &NodeConfig) -> Founding {
 }
 
 /// Asks the cluster's other initial members for their initial layouts. Returns one layout for each
-/// member that answers. A stale name may lead to any other node, whose answer does not count.
+/// member that answers. Ignores an answer from an unexpected node, because a stale DNS record may
+/// lead to any other node.
 fn votes(
     config: &NodeConfig,
     addresses: &BTreeMap<String, SocketAddr>,

@@ -100,7 +100,8 @@ fn only_deletes(input: &Input) -> bool {
         | Input::Peer { message: Message::AnyLayout(AnyLayout::Forward(request)), .. } => {
             matches!(request.operation, Operation::Put { value: None, .. })
         }
-        // The object may also hold siblings that the delete has not seen.
+        // Recognise a replicated delete by its own tombstone, too. The object may still hold
+        // concurrent values that the delete did not replace.
         Input::Peer {
             message: Message::SameLayout(SameLayout::Replicate { id, object, .. }),
             ..

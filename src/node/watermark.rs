@@ -90,7 +90,8 @@ impl WatermarkFile {
         let mut options = File::options();
         let file = options.create(true).truncate(false).write(true).open(folder.join(FILE))?;
         if life.is_none() {
-            // The file may be new, and a sync of the file does not make its name durable.
+            // The file may have just been created. Sync its folder, because syncing a file does not
+            // make its directory entry durable.
             sync_folder(folder)?;
         }
         Ok(WatermarkFile { file, life })

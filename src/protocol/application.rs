@@ -1,7 +1,7 @@
 //! The interface between an application and its store (paper §4.1).
 //!
-//! Code that uses only [`Store`] runs on real nodes through the client library. The same code runs in
-//! the model checker, which tries it in every order and under faults.
+//! Code that uses only [`Store`] runs on real nodes through the client library. The same code also
+//! runs in the model checker, which explores every interleaving of its requests, with faults.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,18 +32,20 @@ pub trait Store {
     fn delete(&mut self, key: &str) -> Result<(), Failed>;
 }
 
-/// How a request to a [`Store`] has failed. It has no cause, so that an application can branch only on
-/// what the checker tries.
+/// The ways in which a request to a [`Store`] can fail. The error deliberately omits the cause. An
+/// application can thus branch only on the cases that the model checker explores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum Failed {
     /// The request has had no effect, and never will. It is safe to send it again.
     #[error("the request has failed, and was not applied")]
     NotApplied,
-    /// A get may find this write now, later or never.
+    /// The outcome of the write is unknown. It may have taken effect, may take effect later, or
+    /// never.
     #[error("the write has failed, but may be applied now or later")]
     MaybeApplied,
-    /// The key has a value that is not UTF-8. Only a writer without a `Store` can make one.
+    /// The key has a value that is not UTF-8. Such a value can only come from a writer that does
+    /// not use this `Store` interface.
     #[error("the key has a value that is not UTF-8")]
     NotText,
 }

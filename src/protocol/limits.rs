@@ -17,9 +17,10 @@ pub const MAX_OBJECT_BYTES: usize = 4 * 1024 * 1024;
 /// The maximum number of actors (writer identities) in a key's version vector. Above this limit, a
 /// put's context may name only writes that the coordinator's copy has seen.
 ///
-/// The limit guards against invented contexts, so honest use must stay far below it. A node adds one
-/// actor to a key that it writes, and another after each lost disk, each start in doubt about its
-/// disk, and each crash with buffered writes. The largest object must still fit a frame.
+/// The limit guards against forged contexts, so normal use must stay far below it. Each node adds
+/// one actor to a key that it writes. It adds another after each lost disk, each start with a disk
+/// that may have been rolled back, and each crash with buffered writes. The limit cannot be raised
+/// freely, because the largest object must still fit into one frame.
 pub const MAX_CONTEXT_ACTORS: usize = 4096;
 
 /// The maximum number of requests that a node coordinates or forwards at the same time. Further
@@ -61,14 +62,16 @@ pub const MAX_ROOTS: usize = 48;
 /// more trees differ, the next round of anti-entropy compares them.
 pub const MAX_COMPARED_RANGES: usize = 8;
 
-/// The number of tombstones in a vote on removing them, after a larger vote has failed. Nodes of
-/// earlier releases ignore larger votes.
+/// The number of tombstones in a small vote. (Nodes vote to agree that tombstones can be removed.)
+/// A node falls back to this size after a larger vote has failed, because nodes of earlier releases
+/// ignore larger votes.
 pub const REAP_BATCH: usize = 64;
 
-/// The maximum number of tombstones in one vote. A node reads them all in one step.
+/// The maximum number of tombstones in one vote on their removal. It bounds the work of one step,
+/// because a node reads all tombstones of a vote at once.
 pub const MAX_VOTE: usize = 16 * 1024;
 
-/// The maximum total size of the keys in one vote, in bytes.
+/// The maximum total size of the keys in one vote on removing tombstones, in bytes.
 pub(crate) const MAX_VOTE_BYTES: usize = 1024 * 1024;
 
 /// After a layout change, a node cleans up in steps. Each step checks at most this many objects and
@@ -100,5 +103,6 @@ pub const MAX_WATCHED: usize = 128 * 1024;
 /// Without the limit, a forged message could exhaust the counter.
 pub const MAX_DECLARATIONS: u32 = 1 << 20;
 
-/// A batch of a cleanup or of an index rebuild ends once it has read values of this many bytes.
+/// The limit on the bytes of values that a node reads in one step of a background scan: the cleanup
+/// after a layout change, or the rebuild of its indexes. The step ends once the limit is reached.
 pub(crate) const BATCH_BYTES: usize = 1024 * 1024;

@@ -69,7 +69,7 @@ struct Inbox {
     bytes: Vec<u8>,
     control: Vec<u8>,
     unread: Range<usize>,
-    /// The length of each datagram but the last.
+    /// The length of each datagram in the batch. Only the last datagram may be shorter.
     stride: usize,
     from: SocketAddr,
     local: Option<IpAddr>,
@@ -80,7 +80,7 @@ struct Inbox {
 struct Outbox {
     bytes: Vec<u8>,
     count: usize,
-    /// The length of each datagram but the last.
+    /// The length of each datagram in the batch. Only the last datagram may be shorter.
     stride: usize,
     to: SocketAddr,
     source: Option<IpAddr>,

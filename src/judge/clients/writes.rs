@@ -21,7 +21,8 @@ const LATEST: usize = 8;
 /// pending read could still return them.
 const MOST: usize = 4096;
 
-/// The checker remembers this many of a key's latest failed writes, to name them in a violation.
+/// The number of failed writes that the checker remembers for each key. If a read returns the value
+/// of one of them, the violation message can then point to that write.
 const FAILED: usize = 64;
 
 #[derive(Debug)]
@@ -60,7 +61,8 @@ pub(super) struct Writes {
     forgotten: Option<(Number, u64)>,
     /// The next cleanup of replaced writes happens when `kept` grows beyond this length.
     room: usize,
-    /// The latest failed writes, each with the lines of its call and its answer.
+    /// The latest failed writes, newest first. Each has its value, and the line numbers of its call
+    /// and its answer in the history.
     failed: VecDeque<(Name, u64, u64)>,
 }
 
@@ -258,7 +260,9 @@ impl Writes {
         }
     }
 
-    /// Like [`Writes::missed`], but a delete excuses no older value in the place of a write.
+    /// Like [`Writes::missed`], but stricter about deletes. A delete can explain why a read lacks a
+    /// write in `wanted`. It cannot explain why the read returns an older value that this write had
+    /// replaced, so that case counts as missed too.
     pub(super) fn gone_back(&self, returned: &Returned, wanted: &[Number]) -> Found<&Past> {
         let known = || returned.known.iter().copied();
         let is_undone = |write: &&Number| {
@@ -269,7 +273,9 @@ impl Writes {
         undone.and_then(|it| self.get(*it)).map_or_else(|| self.missed(returned, wanted), Found::It)
     }
 
-    /// The writes of `seen` that a later read lacks, where only a delete can explain that.
+    /// Returns the writes that a session now knows to be deleted. These are the writes in `seen`,
+    /// its previous read, that are absent from `returned` and whose absence only a delete can
+    /// explain. The result also includes the older writes that they had replaced.
     pub(super) fn vanished(&self, seen: &[Number], returned: &Returned) -> Vec<Number> {
         let values =
             || returned.known.iter().filter_map(|it| self.get(*it)).filter(|it| !it.is_delete);
@@ -282,7 +288,8 @@ impl Writes {
         )
     }
 
-    /// A value in `returned` that is certainly one of `vanished`.
+    /// Finds a deleted value that has come back: a value in the read result `returned` whose write
+    /// is in `vanished`. In a register, reports it only if no other write has the same value.
     pub(super) fn back(&self, vanished: &[Number], returned: &Returned) -> Option<&Past> {
         let is_unique = !self.is_register || returned.known.len() == 1;
         let back = returned.known.iter().find(|write| is_unique && vanished.contains(write))?;

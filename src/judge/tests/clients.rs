@@ -22,7 +22,8 @@ struct Client {
     read: Option<(Vec<Write>, usize)>,
     own: Vec<Write>,
     seen: Vec<Write>,
-    /// The writes that the session has seen, or has seen replaced, and that a later read lacked.
+    /// The writes that this session knows to be deleted: it had read them (or a write that replaced
+    /// them), and a later read no longer returned them.
     vanished: BTreeSet<Write>,
 }
 

@@ -261,7 +261,8 @@ impl<'a> Measurement<'a> {
         Ok(&self.simulated[known.unwrap_or(self.simulated.len() - 1)].1)
     }
 
-    /// Returns the simulated gets with the delay at `place` in `probes_ms`.
+    /// Simulates `setup`, and returns the results of one staleness probe: the gets that start a
+    /// fixed delay after a put. `place` is the index of that delay in `setup.load.probes_ms`.
     fn probe(&mut self, setup: &Setup, place: usize) -> Result<Probe> {
         let probe = self.simulate(setup)?.probes.get(place).copied();
         probe.with_context(|| format!("{}: too few samples to try every delay", self.figure.name))

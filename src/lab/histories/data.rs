@@ -19,7 +19,7 @@ pub(super) enum Data {
 pub(super) enum Scalar {
     String,
     Keyword,
-    /// A number, a truth value or a symbol.
+    /// A scalar that is written without quotes or colon: a number, a boolean or a symbol.
     Bare,
 }
 

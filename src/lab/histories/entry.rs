@@ -99,7 +99,8 @@ impl Entry {
             Some(other) => bail!("`final` is {other}; use true or false"),
         };
         let mut value = record.get("value").cloned();
-        // `[key old new]` means `[key [old new]]`.
+        // Normalise a compare-and-set whose value is written as `[key old new]` to
+        // `[key [old new]]`.
         if let Some(Data::List(parts)) = &mut value
             && f_name == "cas"
             && parts.len() == 3

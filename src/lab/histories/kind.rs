@@ -8,14 +8,16 @@ use anyhow::{Result, bail, ensure};
 use dynamo_judge::clients::Store;
 use std::collections::BTreeSet;
 
-/// The most values at the start that are tried for a refuted history. Each takes a whole check.
+/// The maximum number of alternative initial values to try when a history violates a property. The
+/// limit is low because each value needs a complete new check of the history.
 const MAX_FIRST_VALUES: usize = 8;
 
 pub(super) struct Kind {
     pub(super) store: Store,
     /// The value of each key at the start.
     pub(super) initial: Option<String>,
-    /// If the user has not given the value at the start, the other values that a register may have had.
+    /// Other values that a register may have had at the start. Used only if the user has not given
+    /// the initial value.
     pub(super) other_initials: Vec<String>,
     pub(super) appends: bool,
     /// Whether the store is a set, whose writes add or remove single elements.
@@ -134,8 +136,9 @@ fn first_answer(entries: &[Entry], appends: bool) -> Option<String> {
     }
 }
 
-/// Returns the first values that reads return, or that a successful compare-and-set replaces, before a plain
-/// write of their key has succeeded. Any of them may be the value at the start.
+/// Returns candidates for the initial value of a register. These are the first values that reads
+/// return, or that a successful compare-and-set replaces, before any plain write of their key has
+/// succeeded.
 fn first_values(entries: &[Entry]) -> Vec<String> {
     let (mut written, mut values) = (BTreeSet::new(), Vec::new());
     for entry in entries.iter().filter(|entry| entry.r#type == Type::Ok) {

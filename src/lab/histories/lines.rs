@@ -1,37 +1,42 @@
-//! Tells the events in Jepsen's text from its other lines. A damaged event must not pass for another
-//! line, because the verdict could depend on it.
+//! Decides which lines of Jepsen's text output are events of the history, and which can be skipped.
+//! A damaged event must cause an error and must not be skipped, because the verdict could depend on
+//! it.
 
 use std::collections::BTreeSet;
 
-/// Follows a text line by line.
+/// A classifier that reads the text line by line, and remembers what it needs about earlier lines.
 #[derive(Default)]
 pub(super) struct Lines {
-    /// Whether the text is a log, which has other messages anywhere.
+    /// Whether the text is a log file (`jepsen.log`), where other messages may appear between
+    /// events.
     is_log: bool,
     last: Last,
     processes: BTreeSet<String>,
 }
 
-/// The last message, which the next line may continue.
+/// The kind of the previous message. It matters because a message may continue on the next line.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Last {
     #[default]
     Event,
-    /// A `fail` or `info` event, which ends in free text.
+    /// A `fail` or `info` event. It ends in free text, such as an error, which may span several
+    /// lines.
     Error,
-    /// Another message of a log. Jepsen's analysis repeats events there, without the logger's prefix.
+    /// A log message that is not an event. Its continuation lines are always skipped, because
+    /// Jepsen's analysis quotes earlier events in them.
     Other,
 }
 
 impl Lines {
-    /// `None` if `text` is neither a log with events, nor begins with an event.
+    /// Creates a classifier for `text`. Returns `None` if `text` is not in Jepsen's text format: it
+    /// neither contains logged events nor begins with an event.
     pub(super) fn of(text: &str) -> Option<Lines> {
         let is_log = text.lines().any(|line| logged(line).is_some() && columns(line).is_some());
         let first = text.lines().find(|line| !is_remark(line)).and_then(columns);
         (is_log || first.is_some()).then(|| Lines { is_log, ..Lines::default() })
     }
 
-    /// Takes the next line, and says whether to skip it.
+    /// Classifies the next line, and returns true if it is not an event and should be skipped.
     pub(super) fn skips(&mut self, line: &str) -> bool {
         let is_skipped = match (logged(line), self.last) {
             (Some(message), _) => !self.is_like_event(message),
@@ -48,12 +53,13 @@ impl Lines {
         is_skipped
     }
 
-    /// Whether `line` begins another test in the same log.
+    /// Returns whether `line` starts a second Jepsen test in a log that already had events.
     pub(super) fn begins_again(&self, line: &str) -> bool {
         !self.processes.is_empty() && line.contains("jepsen.core") && line.contains("Running test")
     }
 
-    /// Whether `line` has two of the first three columns of an event.
+    /// Returns whether `line` looks like an event, possibly a damaged one. It does if about two of
+    /// its first three words fit the columns of an event: process, type and operation.
     fn is_like_event(&self, line: &str) -> bool {
         let mut words = line.split_whitespace();
         let [first, second, third] = [(); 3].map(|()| words.next().unwrap_or_default());
@@ -68,8 +74,9 @@ impl Lines {
     }
 }
 
-/// Turns a bare CR into LF if it ends a comment or precedes an event, so that nothing hides an event.
-/// Other CRs stay, because they can be part of a value.
+/// Replaces a carriage return (CR) by a line feed if it ends a comment or directly precedes an
+/// event. Otherwise the event would be hidden inside the previous line. Other CRs stay, because
+/// they can be part of a value.
 pub(super) fn with_events_on_new_lines(text: &str) -> String {
     let mut lines = String::new();
     let mut line_start = 0;
@@ -100,7 +107,8 @@ fn is_type(word: &str) -> bool {
     matches!(word, "invoke" | "ok" | "fail" | "info")
 }
 
-/// The message of a line, if the line is from a logger that writes Jepsen's events.
+/// Returns `line` without its logger prefix, if it comes from one of the loggers through which
+/// Jepsen writes events. Returns `None` for all other lines.
 fn logged(line: &str) -> Option<&str> {
     let (_, message) = ["jepsen.util", "jepsen.print"]
         .iter()
@@ -110,8 +118,8 @@ fn logged(line: &str) -> Option<&str> {
     Some(message.trim_start_matches([' ', '-', ':']))
 }
 
-/// Splits a line into process, type and operation, and the rest. The line may begin with the prefix
-/// of Jepsen's logger.
+/// Splits an event line into its first three columns (process, type and operation) and the rest.
+/// The line may begin with the prefix of Jepsen's logger. Returns `None` if it is not an event.
 pub(super) fn columns(line: &str) -> Option<([&str; 3], &str)> {
     let mut rest = logged(line).unwrap_or(line).trim();
     let words = [(); 3].map(|()| {

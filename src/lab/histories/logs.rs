@@ -1,17 +1,19 @@
 //! Merges the logs of several clients by time. The result does not depend on the order of the logs.
 //!
-//! Events with equal times are concurrent, so calls go before answers. But each client's own order
-//! must stay. If two clients each get an answer and call again at one time, no sequence puts both
-//! calls first. Such a run of events is a *tie*.
+//! Events with equal timestamps count as concurrent, so calls are sorted before answers. But the
+//! order of each client's own events must be kept. If two clients each get an answer and make their
+//! next call at the same timestamp, no order can put both calls before both answers. Such a group
+//! of events is called a *tie*.
 
 use super::entry::{Entry, Type};
 use dynamo_judge::clients::{Event, EventKind, Name, Operation};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Whether the file has several logs one after another. Either time jumps back, or it does not
-/// advance at a place where all clients change. Other small jumps are tolerated, because several
-/// threads may have written one log.
+/// Returns whether the file consists of several logs that were concatenated. There are two signs.
+/// Either the time jumps back by more than 1% of the total duration. Or the time does not advance
+/// at a point after which none of the earlier clients appears again. Other small jumps back are
+/// tolerated, because several threads may have written one log.
 pub(super) fn are_joined(entries: &[Entry]) -> bool {
     let times: Option<Vec<f64>> = entries.iter().map(|entry| entry.time).collect();
     let Some(times) = times else { return false };
@@ -26,7 +28,8 @@ pub(super) fn are_joined(entries: &[Entry]) -> bool {
         })
 }
 
-/// Sorts the entries by time, and returns the ties.
+/// Sorts the entries by time. Returns the index ranges of the ties, which are the groups of entries
+/// whose order the timestamps leave open.
 pub(super) fn merge(entries: &mut [Entry]) -> Vec<Range<usize>> {
     entries.sort_by(|one, other| one.time.partial_cmp(&other.time).expect("no time is NaN"));
     let (mut ties, mut start) = (Vec::new(), 0);
@@ -51,7 +54,8 @@ pub(super) fn merge(entries: &mut [Entry]) -> Vec<Range<usize>> {
     ties
 }
 
-/// Another possible order of `events`: the clients of each tie are reversed.
+/// Returns another possible order of `events`, in which the clients within each tie (a group of
+/// events with equal timestamps) come in reverse order.
 pub(super) fn reversed(events: &[Event], ties: &[Range<usize>]) -> Vec<Event> {
     let mut events = events.to_vec();
     for tie in ties {
@@ -60,12 +64,16 @@ pub(super) fn reversed(events: &[Event], ties: &[Range<usize>]) -> Vec<Event> {
     events
 }
 
-/// Puts each call of a tie before the answers of all other clients. Only one client of each tie
-/// keeps its own order; the others' calls start new sessions. A violation in the result is a
-/// violation in every possible order.
+/// Returns the most permissive order of `events`. A violation in this order is a violation in every
+/// possible order.
+///
+/// Within each tie (a group of events with equal timestamps), every call moves before the answers
+/// of all other clients. Only one client of each tie can keep its own order. The calls of the
+/// others start new sessions, so that they may overlap their own client's previous request.
 pub(super) fn overlapping(events: &[Event], ties: &[Range<usize>]) -> Vec<Event> {
     let (mut ranked, mut sessions) = (Vec::new(), BTreeMap::new());
-    // Prefer a writer: if its writes overlapped, later reads could return either.
+    // Choose the client that keeps its own order in each tie. Prefer one that writes: if its writes
+    // overlapped, later reads could return either value, and the check would be weaker.
     let writes = |it: &&Event| matches!(&it.what, EventKind::Call(_, call) if !matches!(call, Operation::Read { .. }));
     let writer = |tie: &Range<usize>| events[tie.clone()].iter().find(writes);
     let kept = Vec::from_iter(ties.iter().map(|tie| writer(tie).unwrap_or(&events[tie.start])));

@@ -30,7 +30,7 @@ use records::Records;
 use std::io::{BufRead, Read};
 use std::ops::Range;
 
-/// The maximum size of a history, which is checked in memory.
+/// The maximum size of a history in bytes. The whole history is held in memory during the check.
 const MAX_BYTES: u64 = 1 << 30;
 
 /// The first bytes of a gzip file.
@@ -52,7 +52,7 @@ pub struct History {
     notes: Vec<&'static str>,
     caveats: Caveats,
     format: &'static str,
-    /// The runs of `events` whose order the times do not decide.
+    /// The index ranges of `events` whose order is uncertain, because their timestamps are equal.
     ties: Vec<Range<usize>>,
     is_initial_inferred: bool,
 }
@@ -129,7 +129,7 @@ impl History {
         })
     }
 
-    /// Names the format of the file.
+    /// Returns the name of the file's format, such as "JSON" or "EDN".
     #[doc(hidden)]
     pub fn format(&self) -> &'static str {
         self.format

@@ -10,8 +10,8 @@ use clojure_reader::error::Code;
 use serde_json::{Deserializer, Value};
 use std::fmt::Display;
 
-/// The maximum nesting depth of a record, with its tags. The limit protects the stack, because the EDN parser is
-/// recursive.
+/// The maximum nesting depth of a record; EDN tags count as levels too. The limit prevents a stack
+/// overflow, because the EDN parser is recursive.
 const MAX_DEPTH: usize = 64;
 
 pub(super) struct Records {
@@ -147,7 +147,8 @@ impl Records {
         let word = |word: &str| Data::Text(word.into(), Scalar::Bare);
         let names = ["process", "type", "f"].map(String::from);
         let mut fields = Vec::from_iter(names.into_iter().zip(words.map(word)));
-        // The other events end in free text, such as an error, and no verdict needs their values.
+        // Parse the value only for a client's `invoke` and `ok` events. Other events end in free
+        // text, such as an error message, and no verdict needs their values.
         if process != "nemesis" && matches!(r#type, "invoke" | "ok") {
             let list = format!("[{}]", rest.split('\t').next().unwrap_or_default());
             match first_edn(&list).map_err(|what| at(self.line, what))? {
@@ -161,7 +162,8 @@ impl Records {
         Ok(Data::Map(fields))
     }
 
-    /// Skips and counts the lines before the next event of Jepsen's text.
+    /// Advances to the next event line of Jepsen's text format, and counts the skipped lines in
+    /// `caveats`. Fails if the log contains a second test.
     fn skip_lines(&mut self, caveats: &mut Caveats) -> Result<()> {
         while let Some(line) = self.text[self.read..].split_inclusive('\n').next() {
             if self.lines.begins_again(line) {
@@ -199,7 +201,8 @@ impl Records {
     }
 }
 
-/// Parses the first EDN collection in `text`, and finds its end. `None` if it is not closed.
+/// Parses the first EDN collection in `text`. Returns it with the offset of its end, or `None` if
+/// its closing bracket is missing.
 fn first_edn(text: &str) -> Result<Option<(Data, usize)>, String> {
     let Some((end, marks)) = extent(text)? else { return Ok(None) };
     let mut plain = text.as_bytes()[..end].to_vec();
@@ -233,7 +236,8 @@ fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
         place += token.len();
         match token.as_bytes() {
             b"{" | b"[" | b"(" | b"#{" => open.push(Open::Collection),
-            // The parser would take the next word for the tag's name, and nest deeper than is counted here.
+            // Reject a lone `#`. The EDN parser would read the next word as the name of a tag, and
+            // so nest deeper than this function counts. That would defeat `MAX_DEPTH`.
             b"#" => return Err("no EDN: a `#` has no name".into()),
             b"#_" => open.push(Open::Discard),
             [b'#', rest @ ..] if !rest.starts_with(b"#") => open.push(Open::Tag),
@@ -259,7 +263,7 @@ fn extent(text: &str) -> Result<Option<(usize, Vec<usize>)>, String> {
     if open.contains(&Open::Collection) { Ok(None) } else { Err("this is not an EDN map".into()) }
 }
 
-/// One level of nesting in EDN.
+/// An EDN construct that has begun but not ended yet. Each one is a level of nesting.
 #[derive(PartialEq)]
 enum Open {
     Collection,
@@ -273,7 +277,8 @@ fn end_value(open: &mut Vec<Open>) {
     open.pop_if(|it| *it == Open::Discard);
 }
 
-/// The first string, comment, word or sign of `text`, which must not be empty.
+/// Returns the first EDN token of `text`: a string, a comment, a word or a delimiter. `text` must
+/// not be empty.
 fn token(text: &str) -> &str {
     let until = |skipped: usize, ends: &mut dyn FnMut(char) -> bool| {
         text.char_indices().skip(skipped).find(|it| ends(it.1)).map_or(text.len(), |it| it.0)

@@ -1,14 +1,17 @@
-//! Keeps `4` and `"4"` apart. The history checker compares values as text, so a string gets its
-//! quotes back, and a keyword its colon, if the history has the same text with another type.
+//! Distinguishes values that differ only in type, such as `4` and `"4"`. The history checker
+//! compares values as text, so it would treat them as equal. If a history has the same text with
+//! several types, this module adds quotes to the strings and a colon to the keywords.
 
 use super::data::{Data, Scalar};
 use super::entry::{Entry, Function, Type};
 use anyhow::{Result, ensure};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Renames the values that differ only in their type. Returns whether there are any.
+/// Rewrites the values that differ only in their type so that their texts differ too. Returns
+/// whether there were any such values.
 pub(super) fn distinguish(entries: &mut [Entry]) -> bool {
-    // An append turns any scalar into a part of a string.
+    // Do nothing if the history has appends. An append makes any scalar part of a string, so the
+    // types no longer matter.
     if entries.iter().any(|entry| entry.f == Function::Append) {
         return false;
     }
@@ -46,7 +49,8 @@ fn visit(data: &mut Data, each: &mut impl FnMut(&mut String, Scalar)) {
     }
 }
 
-/// Fails if two keys differ only in their type: some stores take them for one key, others for two.
+/// Fails if two keys differ only in their type, such as `4` and `"4"`. Such a history is ambiguous,
+/// because some stores treat them as one key and others as two.
 pub(super) fn check_keys(entries: &[Entry]) -> Result<()> {
     let mut keys = BTreeMap::new();
     for entry in entries {

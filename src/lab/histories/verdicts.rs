@@ -1,4 +1,5 @@
-//! Checks a history. A verdict that depends on a guess of the reader becomes inconclusive.
+//! Checks a history. Reading the file may have required guesses, such as the initial value or the
+//! order of events with equal timestamps. A verdict that depends on a guess becomes inconclusive.
 
 use super::{History, logs};
 use anyhow::{Result, anyhow};
@@ -7,8 +8,8 @@ use dynamo_judge::clients::{Event, EventKind, Finding, Judge, Operation, Verdict
 const TIED: &str = "The verdict depends on the order of events with equal times. Record `time` with a finer clock.";
 
 impl History {
-    /// Checks the history. Returns the numbers of operations and keys, and the verdicts.
-    /// Call it before [`History::next_event`].
+    /// Checks the history. Returns the number of operations, the number of keys, and the verdicts.
+    /// Call this before [`History::next_event`], which consumes the events.
     #[doc(hidden)]
     pub fn check(&self) -> Result<(u64, usize, Vec<Finding>)> {
         let judge = self.judge(self.events.as_slice(), self.initial())?;
@@ -32,7 +33,9 @@ impl History {
         Ok(judge)
     }
 
-    /// Keeps a refutation only if no order of the events with equal times avoids it.
+    /// Re-checks each violated property with other orders of the events that have equal timestamps.
+    /// The verdict becomes "holds" if the reversed order satisfies the property. It stays "refuted"
+    /// if even the most permissive order violates it. Otherwise it becomes inconclusive.
     fn doubt_ties(&self, findings: &mut [Finding]) -> Result<()> {
         if self.ties.is_empty() || findings.iter().all(|it| it.verdict != Verdict::Refuted) {
             return Ok(());
@@ -53,8 +56,12 @@ impl History {
         Ok(())
     }
 
-    /// Keeps a "holds" only if it does not need the inferred initial value. The exception is the
-    /// customary 0, if no client writes 0: then it cannot come from a write to another key.
+    /// Makes a "holds" verdict inconclusive if it is true only with the initial value that was
+    /// inferred from the first reads. That value might really have leaked from a write to another
+    /// key.
+    ///
+    /// An inferred 0 is trusted if no client writes 0: it is the customary initial value, and
+    /// cannot come from any write.
     fn doubt_initial(&self, findings: &mut [Finding]) -> Result<()> {
         let Some(guess) = self.initial().filter(|_| self.is_initial_inferred) else {
             return Ok(());
@@ -78,7 +85,8 @@ impl History {
         Ok(())
     }
 
-    /// Keeps a refutation only if no other value at the start avoids it.
+    /// Makes a "refuted" verdict inconclusive if the property would hold with another plausible
+    /// initial value.
     fn try_other_initials(&self, findings: &mut [Finding]) -> Result<()> {
         for value in &self.kind.other_initials {
             if findings.iter().all(|finding| finding.verdict != Verdict::Refuted) {

@@ -168,7 +168,8 @@ impl Cluster {
     /// Moves all received peer messages and client answers into `self.outputs`. Waits for client
     /// answers until `deadline`.
     fn collect(&mut self, deadline: Instant) -> Result<()> {
-        // A port may still get late answers for the program that had it before.
+        // Collect the nodes' addresses, to ignore stray frames from other senders. A reused port
+        // may still receive late answers that were meant for the program that had it before.
         let nodes = Vec::from_iter(self.machines.iter().map(|it| it.address));
         for (to, machine) in (0..).map(NodeId).zip(&mut self.machines) {
             while let Some((sender, frame)) = machine.mailbox.receive(Instant::now())? {

@@ -38,8 +38,9 @@ impl Named {
 
 pub type Checked<'a> = (&'a Named, Report);
 
-/// Returns a warning for each reason to doubt a scenario's verdicts. A limit stopped the
-/// search, no run reached a protocol event (mechanism) that the scenario requires, or a verdict is empty.
+/// Returns a warning for each reason to doubt a scenario's verdicts. A limit may have stopped the
+/// search. No run may have reached a protocol event (mechanism) that the scenario requires. Or a
+/// verdict may say less than it seems to, for example because it holds only vacuously.
 pub(super) fn reservations(reports: &[Checked]) -> impl Iterator<Item = String> {
     reports.iter().flat_map(|(Named { name, .. }, report)| {
         let limited = report.limited_by();
@@ -57,10 +58,12 @@ pub fn names(mechanisms: impl Iterator<Item = Mechanism>) -> String {
     mechanisms.map(Mechanism::name).collect::<Vec<_>>().join(", ")
 }
 
-/// The verdict on a property in a few characters: `holds`, the length of the counterexample, `?` if
-/// inconclusive, or `-` if the property was not checked. An unexpected verdict gets a `!`.
-/// `holds/2` is a `holds` with up to two delays. `holds*` is empty, or refuted with other owners of the
-/// key, and `holds~` was not tried with all owners.
+/// Formats the verdict on a property as a short table cell: `holds`, the length of the
+/// counterexample, `?` if inconclusive, or `-` if the property was not checked.
+///
+/// Suffixes qualify the verdict. `!` marks an unexpected verdict. `holds/2` means that the search
+/// was bounded to two delays. `holds*` has a reservation: for example, it holds only vacuously, or
+/// is refuted when other nodes own the key. `holds~` was not checked for every choice of owners.
 pub fn cell(report: &Report, property: Property) -> String {
     let Some(judgement) = report.judgements.iter().find(|j| j.property == property) else {
         return "-".into();

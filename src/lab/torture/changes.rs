@@ -1,4 +1,5 @@
-//! The operator of a torture run, who keeps changing the members and the quorums.
+//! Simulates a human operator during a torture run. It keeps issuing random `dynamo admin` commands
+//! that change the cluster's members and its N, R and W.
 
 use super::plan::Options;
 use crate::processes::{Processes, examine};
@@ -12,7 +13,8 @@ use rand::seq::IndexedRandom;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// The number of nodes that run from the start without being members.
+/// The number of spare nodes. They run from the start, but are not members until a change adds
+/// them.
 pub(super) const SPARES: usize = 2;
 
 /// The shortest time between two changes.
@@ -22,7 +24,8 @@ const TIMEOUT: Duration = Duration::from_millis(200);
 
 pub(super) struct Operator {
     dice: StdRng,
-    /// N, R and W of the run, and the same with one more replica and one more acknowledgement.
+    /// The two settings that the operator alternates between: the run's original N, R and W, and
+    /// the same with N and W each increased by one.
     replications: [Replication; 2],
     began: Instant,
     next: Instant,
@@ -36,7 +39,8 @@ impl Operator {
         Operator { dice: options.dice(u64::MAX - 1), replications, began: now, next: now }
     }
 
-    /// Tries a random change at a random node, if one is due. Describes it if it was committed.
+    /// If a change is due, tries to commit a random layout change through a random node. Returns a
+    /// description of the change if it was committed.
     pub(super) fn try_change(&mut self, nodes: &Processes) -> Option<String> {
         if Instant::now() < self.next {
             return None;
@@ -54,7 +58,8 @@ impl Operator {
         Some(format!("admin {step} after {:.1?}", self.began.elapsed()))
     }
 
-    /// Draws the arguments of `dynamo admin`. That command refuses an impossible change.
+    /// Returns random arguments for `dynamo admin`. They need not describe a valid change, because
+    /// that command refuses an impossible one.
     fn draw(&mut self, layout: &Layout, addresses: &[SocketAddr]) -> Option<String> {
         let spares = (0..addresses.len()).filter(|node| !layout.has(NodeId(*node as u64)));
         let spares = Vec::from_iter(spares.map(|node| format!("n{node} {}", addresses[node])));

@@ -106,11 +106,13 @@ pub fn judge(writes: &[Write], seen: &[Seen]) -> Wrongs {
     Wrongs { lost, invented, outlived }
 }
 
-/// The versions that gets have returned during the load: each label, with the hash of its key and value.
+/// The versions that gets have returned during the load. Each is the id of the put that supposedly
+/// wrote it, and a hash of its key and value.
 pub(super) type Returned = BTreeSet<(RequestId, u64)>;
 
-/// Describes the versions in `returned` that no client has sent. A client takes such a version for
-/// the write that its label names, and a later put hides the difference from the final reads.
+/// Returns a message for each version in `returned` whose key or value differs from what the put
+/// with its id has sent. The final reads alone could miss such corruption: clients identify a
+/// version only by its id, and a later put may overwrite it before the end of the run.
 pub(super) fn altered(writes: &[Write], returned: &Returned) -> Vec<String> {
     let sent =
         Returned::from_iter(writes.iter().map(|it| (it.id, fingerprint(&(&it.key, &it.value)))));

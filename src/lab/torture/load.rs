@@ -46,13 +46,15 @@ impl Worker {
         let first = name as usize % nodes.len();
         nodes.rotate_left(first);
         let client = Client::connect(&nodes)?.with_timeout(TIMEOUT);
-        // Every third client lets the nodes forward its puts.
+        // Make every third client server-driven, so that the run also exercises puts that a node
+        // forwards to an owner.
         let client = if name.is_multiple_of(3) { client.server_driven() } else { client };
         let client = recorded(options.recorder.as_ref(), &name.to_string(), client);
         Ok(Worker { name, client, known: BTreeMap::new(), done: ClientLog::default() })
     }
 
-    /// Makes two of four clients ask for a consistency level.
+    /// Sets this client's consistency level from its number. Of every four clients, one uses
+    /// `quorum`, one uses `all`, and two keep the cluster's default.
     pub(super) fn choose_level(&mut self) {
         if let Some(count) = [Count::Quorum, Count::All].get(self.name as usize % 4) {
             self.client.set_read_level(*count);

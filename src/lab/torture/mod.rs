@@ -153,7 +153,8 @@ impl Run<'_> {
         self.stop.load(Ordering::SeqCst)
     }
 
-    /// Sleeps until the time `until`, or until the run is stopped. The operator works meanwhile.
+    /// Sleeps until the time `until`, or until the run is stopped. Meanwhile lets the simulated
+    /// operator, if the run has one, make its layout changes.
     fn sleep_until(&mut self, until: Instant) {
         while Instant::now() < until && !self.is_stopped() {
             match self.operator.as_mut().and_then(|operator| operator.try_change(&self.nodes)) {

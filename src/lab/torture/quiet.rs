@@ -32,7 +32,8 @@ pub struct Unrest {
     pub ranges: Vec<u32>,
 }
 
-/// A former member that has lost its disk has nothing to fetch.
+/// Returns whether the node is still fetching lost data. A former member that has lost its disk
+/// reports a refill too, but does not count, because it has nothing to fetch.
 fn is_refilling(status: &Status) -> bool {
     status.refilling && status.members.as_ref().is_none_or(|it| it.membership.has(it.me.id))
 }

@@ -76,7 +76,7 @@ impl DiskError {
     }
 }
 
-/// Names a record in a message.
+/// Describes a record for an error message. `name` is `None` if the record's name is unknown.
 pub(super) fn describe(name: Option<&RecordKey>) -> String {
     match name {
         Some(RecordKey::Object(key)) => format!("the object of key {key}"),

@@ -1,6 +1,6 @@
-//! Repairs a store whose log has a gap. If the disk has enough room, the readable records
-//! are copied, and the damaged store is kept for the operator. Otherwise the log is patched in
-//! place, and only the damaged bytes are kept.
+//! Repairs a store whose log has a gap, that is, a damaged part with lost commits. If the disk has
+//! enough room, the readable records are copied, and the damaged store is kept for the operator.
+//! Otherwise the log is patched in place, and only the damaged bytes are kept.
 
 use super::{DiskError, STORE, describe, failed};
 use crate::files::{LogFiles, sync_folder};
@@ -17,13 +17,15 @@ use std::path::Path;
 /// The extra disk space, in MiB, that a copy of the log needs besides the space for its records.
 const SPARE_MIB: u64 = 2;
 
-/// The file with the bytes that repairs in place have overwritten. They may be the only copy of a value.
+/// The name of the file in which an in-place repair saves the damaged bytes before it overwrites
+/// them. They are kept because they may be the only copy of a value.
 const DAMAGED_BYTES: &str = "damaged-bytes";
 
-/// A start names at most this many damaged records.
+/// The maximum number of damaged records that a starting node lists in its warnings.
 const MAX_NAMED: usize = 100;
 
-/// Logs the damaged records of a log with a gap, and returns their number, which is at least 1.
+/// Prints a warning for each damaged record in `log`, up to `MAX_NAMED`. Returns the number of
+/// damaged records, but at least 1, because the caller has found that the log has a gap.
 pub(super) fn report(folder: &Path, log: &Log<LogFiles>) -> usize {
     let names = damaged_records(log);
     for name in names.iter().take(MAX_NAMED) {
@@ -82,7 +84,8 @@ fn patch(
     let path = folder.join(DAMAGED_BYTES);
     let mut saved = File::options().append(true).create(true).mode(0o600).open(path)?;
     let length = saved.metadata()?.len();
-    // An incomplete copy would keep the disk full.
+    // If saving fails, truncate the file to its old length. The incomplete copy would otherwise
+    // keep the disk full.
     save_damaged(&log, &mut saved).inspect_err(|_| _ = saved.set_len(length))?;
     saved.sync_all()?;
     // Write the log's new generation to the watermark file before patching. No batch in the log has

@@ -1,5 +1,6 @@
-//! The node files of a local cluster. Users may edit them, so a start changes only the keys that its
-//! plan changes.
+//! Writes the configuration files of the nodes of a local cluster. Users may edit these files. So a
+//! restart rewrites only the keys in which its `Plan` (the cluster's options) differs from the
+//! last.
 
 use super::{Plan, write, write_config};
 use crate::config::NodeConfig;
@@ -8,10 +9,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use toml::{Table, Value};
 
-/// The plan that the files have. After a start that has failed, it is not the cluster's plan.
+/// The name of the file that stores the plan from which the nodes' files were last updated. After a
+/// failed start, this differs from the plan of the last successful start.
 const APPLIED: &str = ".applied.toml";
 
-/// Brings the files up to `plan`, and returns them. `living` is the plan of the last good start.
+/// Updates the nodes' configuration files to match `plan`, and returns their paths. `living` is the
+/// plan of the last successful start, or `None` for a new cluster.
 #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
 pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result<Vec<PathBuf>> {
     let applied = fs::read_to_string(folder.join(APPLIED)).unwrap_or_default();
@@ -19,7 +22,8 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
         Some(living) => toml::from_str(&applied).unwrap_or(living).configs(folder)?,
         None => Vec::new(),
     };
-    // A broken file must stop the start before any other one has changed.
+    // Compute all edits first, and write them afterwards. A file that cannot be parsed then stops
+    // the start before any existing file has been edited.
     let (mut files, mut edits) = (Vec::new(), Vec::new());
     for (index, config) in plan.configs(folder)?.iter().enumerate() {
         let file = folder.join(format!("{}.toml", config.name()));
@@ -45,7 +49,8 @@ pub(super) fn update(folder: &Path, living: Option<Plan>, plan: &Plan) -> Result
     Ok(files)
 }
 
-/// Whether the user has changed `[cluster]` in the file of `config`.
+/// Returns whether the `[cluster]` section in `file` differs from that of the generated `config`,
+/// which means that the user has edited it.
 #[inline]
 pub(super) fn has_other_settings(file: &Path, config: &NodeConfig) -> bool {
     let text = dynamo_text::internal::read_lines(file, dynamo_text::MAX_BYTES).unwrap_or_default();
@@ -65,7 +70,8 @@ fn edited(file: &Path, before: &NodeConfig, after: &NodeConfig) -> Result<String
     Ok(toml::to_string(&table)?)
 }
 
-/// Makes the changes to `table` that lead from `before` to `after`.
+/// Applies the differences between `before` and `after` to `table`. Keys that are equal in both
+/// keep their value in `table`, so the user's edits of them survive.
 #[inline]
 fn apply(table: &mut Table, before: &Table, after: &Table) {
     table.retain(|key, _| after.contains_key(key) || !before.contains_key(key));
@@ -107,7 +113,8 @@ mod tests {
         assert_eq!(restart(&plan), edited);
         let moved = restart(&Plan { port: 9000, journal: Some("j".into()), ..plan.clone() });
         assert!(moved.contains(":9001") && moved.contains("loss = 0.25"), "{moved}");
-        // That start has failed, so its flags do not last.
+        // Treat the previous start as failed, and restart with the original plan. The changes that
+        // the failed start made to the file must be undone.
         assert_eq!(restart(&plan).parse::<Table>(), edited.parse());
     }
 }

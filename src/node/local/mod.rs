@@ -180,7 +180,8 @@ impl LocalCluster {
         LocalCluster::start_with(binary, plan, folder, &[], events)
     }
 
-    /// Gives `flags` to each node that is not new.
+    /// Like `start`, but passes the extra command-line `flags` to each node, except to the new
+    /// nodes that are started with `--bootstrap`.
     #[inline] // Compiled by the caller, unoptimised: see the profiles in Cargo.toml.
     pub(crate) fn start_with(
         binary: &Path,
@@ -220,7 +221,8 @@ impl LocalCluster {
         Ok(LocalCluster { addresses, inputs, processes, running, _lock: lock })
     }
 
-    /// The number and the process id of each node that was started, and not told to stop.
+    /// Returns the index and the process id of each node that was started and has not been told to
+    /// stop.
     pub(crate) fn processes(&self) -> impl Iterator<Item = (usize, u32)> {
         self.processes
             .iter()
@@ -270,7 +272,9 @@ pub fn joiner(
     NodeConfig { node: String::new(), data, joiner: Some(joiner), ..founder.clone() }
 }
 
-/// The temporary folder is often a small file system in memory, and its data is thrown away.
+/// Returns the disk space that a node in `folder` must keep free. Inside the temporary folder a
+/// small fixed reserve replaces `usual`, because that folder is often a small in-memory file system
+/// and its data is disposable.
 fn reserve_mib(folder: &Path, usual: u64) -> u64 {
     if folder.starts_with(std::env::temp_dir()) { TEMPORARY_RESERVE_MIB } else { usual }
 }
@@ -282,8 +286,8 @@ fn check_free(address: SocketAddr) -> Result<()> {
     })
 }
 
-/// Refuses to change the ports if the cluster's membership has ever changed. After such a change,
-/// the files lack the addresses of the members that have joined.
+/// Returns an error if the cluster's membership has ever changed, because its ports then cannot be
+/// changed. The configuration files do not list the addresses of members that joined later.
 fn check_movable(config: &NodeConfig) -> Result<()> {
     let has_changed = Disk::exists(&config.data)
         && Disk::open(&config.data)?.get(&RecordKey::Membership).is_some();

@@ -1,4 +1,5 @@
-//! Tests the alias of a node, which ties a put to the node's record of puts.
+//! Tests the alias of a node: the id to which clients address their puts. It changes when the node
+//! may have lost its record of applied puts, so that a repeated put is not applied twice.
 
 use dynamo_fixtures::Disk;
 use dynamo_node::local::Plan;
@@ -24,7 +25,8 @@ const ID: NodeId = NodeId(0);
 const CLOCK_MS: u64 = 1 << 40;
 const NOW: Now = Now { at: Duration::ZERO, clock_us: 1000 * CLOCK_MS };
 
-/// The nonce of a ping of 0.1.6, which is any random number.
+/// The nonce for a ping as release 0.1.6 sends it. That release uses an arbitrary random number,
+/// whereas newer clients encode in the nonce whether they want the id or the alias.
 const RELEASED_NONCE: u64 = 7;
 
 /// Starts the only node of a cluster on an empty disk.
@@ -55,7 +57,7 @@ fn address(port: u16) -> SocketAddr {
     ([10, 0, 0, 1], port).into()
 }
 
-/// A client's endpoint, whose frames the test chooses.
+/// A bare client endpoint, through which a test sends hand-made frames to a node.
 struct Sender(Endpoint);
 
 impl Sender {
@@ -63,7 +65,8 @@ impl Sender {
         Sender(Endpoint::new(0, QUEUE_BYTES))
     }
 
-    /// Returns the node's answer to `frame`, without the notices.
+    /// Sends `frame` to the node, and returns its answer. Skips the notices that the node sends
+    /// unasked.
     fn ask(&mut self, shell: &mut Shell<Disk>, frame: &Frame) -> Frame {
         let (client, node) = (address(1), address(2));
         self.0.queue(node, frame, NOW.at);
@@ -85,7 +88,9 @@ impl Sender {
         }
     }
 
-    /// Sends a put whose session begins five seconds after the node's clock.
+    /// Sends a put addressed to `addressee`, and returns the answer. The put's session starts five
+    /// seconds ahead of the node's clock, so a node that has just lost its disk does not refuse the
+    /// session as too old.
     fn put(&mut self, shell: &mut Shell<Disk>, addressee: NodeId) -> Answer {
         let id = RequestId { client: last_session_of(CLOCK_MS + 5_000), sequence: 1 };
         let operation = Operation::Put { context: None, value: Some("v".into()) };
@@ -108,7 +113,8 @@ fn a_new_disk_answers_a_put_for_the_lost_one_with_maybe_applied() {
     assert_eq!(client.ping(&mut new, PingFor::Id.nonce(1)), ID);
 }
 
-/// A client of 0.1.6 repeats its put only if the pong has the id that the put is addressed to.
+/// A client of release 0.1.6 repeats a put only if the id in the node's pong equals the id that the
+/// put was addressed to. A node that has lost its disk answers with its alias to prevent that.
 #[test]
 fn a_released_client_takes_a_new_disk_for_another_node() {
     let (mut client, mut old, mut new) = (Sender::new(), first_start(), after_lost_disk());

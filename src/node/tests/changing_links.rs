@@ -1,5 +1,6 @@
-//! Transfers recover on a link that changes. Each seed draws two troubled periods and a calm one.
-//! Soon after the last change, short and long frames together must fill the link, with few repeats.
+//! Tests that transfers of frames recover after the quality of a link changes. Each seed generates
+//! two periods that may lose or delay datagrams, followed by one without faults. Soon after the
+//! last change, the sender must use most of the link's bandwidth again, and resend little.
 
 use dynamo_shell::wire::codec::{self, Acknowledgement, Frame, Header, Packed};
 use dynamo_shell::wire::fragments::{Fragments, Limits};
@@ -12,10 +13,10 @@ const STEP_US: u64 = 500;
 const RECOVERY_US: u64 = 4_000_000;
 const MEASURED_US: u64 = 3_000_000;
 
-/// The link's queue holds what the link sends in this time.
+/// The capacity of the link's queue, as the time in microseconds that it takes to drain.
 const QUEUE_US: u64 = 100_000;
 
-/// A late datagram takes this much longer.
+/// The extra delay, in microseconds, of a datagram that the link delivers late.
 const LATE_US: u64 = 5_000;
 
 const LIMITS: Limits = Limits {
@@ -32,7 +33,8 @@ struct Link {
     round_trip_us: u64,
     loss_percent: u64,
     late_percent: u64,
-    /// The receiver reads its socket only this often, because it commits in between.
+    /// The interval at which the receiver reads its socket. It models the time that the receiver
+    /// spends on disk commits between reads.
     commit_us: u64,
 }
 
@@ -59,16 +61,18 @@ impl Dice {
     }
 }
 
-/// The datagrams on their way, in both directions.
+/// A simulated network that holds the datagrams in flight, in both directions.
 struct Wire {
     dice: Dice,
-    /// The keys are the time of arrival and the datagram's number.
+    /// The datagrams in flight, keyed by their arrival time and then by a sequence number.
     under_way: BTreeMap<(u64, u64), Vec<u8>>,
     carried: u64,
 }
 
 impl Wire {
-    /// Carries a datagram to a socket that is read once in `read_every_us`.
+    /// Sends a datagram over `link` at the time `leaves_us`; it may be lost or delayed. Its arrival
+    /// is rounded up to a multiple of `read_every_us`, the interval at which the receiver reads its
+    /// socket.
     fn carry(&mut self, link: Link, leaves_us: u64, read_every_us: u64, datagram: Vec<u8>) {
         let late_us = if self.dice.below(100) < link.late_percent { LATE_US } else { 0 };
         let due = (leaves_us + link.round_trip_us / 2 + late_us).next_multiple_of(read_every_us);
@@ -88,9 +92,12 @@ fn frame(bytes: u64) -> Packed {
     codec::pack(&Frame::Obeyed { nonce: 0, result: Err("x".repeat(bytes as usize)) }).unwrap()
 }
 
-/// Each link holds from its time on. Short frames take a fifth of the last link, and long frames
-/// may take the rest. Returns the share of that link that was used, and the bytes sent for each
-/// byte delivered.
+/// Simulates transfers over a changing link. Each entry of `links` is a start time and the link's
+/// properties from then on. Short frames use a fifth of the final link's bandwidth, and long frames
+/// may use the rest.
+///
+/// Returns two measurements from after the recovery period: the fraction of the bandwidth that was
+/// used, and the number of bytes sent for each byte delivered.
 fn run(links: &[(u64, Link)], short_bytes: u64, dice: Dice) -> (f64, f64) {
     let peer = SocketAddr::from(([127, 0, 0, 1], 1));
     let mut sender = Transfers::new(Room { to_one: 1 << 20, in_all: 1 << 20 });

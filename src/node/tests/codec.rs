@@ -480,7 +480,8 @@ fn the_largest_messages_fit_a_frame() {
     let one =
         bytes(Message::SameLayout(SameLayout::Handoff { key: key(), object: object.clone() }));
     assert!(4 * one < MAX_PEER_FRAME_BYTES, "{one}");
-    // A page of several objects has at most `MAX_PAGE_BYTES`, so the largest page has one.
+    // A refill page with several objects is limited to `MAX_PAGE_BYTES`. One object of maximum size
+    // exceeds that, so the largest possible page consists of that single object.
     assert!(limits::MAX_PAGE_BYTES < one);
     let objects = vec![(key(), object)];
     let refill = RefillId { life: Incarnation(u64::MAX), losses: u32::MAX };

@@ -1,4 +1,4 @@
-//! Starts a node on a mutated log in real files.
+//! Tests that a node starts and repairs its store after its log file on disk was randomly damaged.
 
 use dynamo_fixtures::mutate::{LogPart, Mutator};
 use dynamo_node::config::NodeConfig;
@@ -40,7 +40,8 @@ fn start(config: &NodeConfig, is_new: bool) -> Result<Node<RecordedDisk>, String
     started.map(|(node, _)| node).map_err(|error| error.to_string())
 }
 
-/// A stopped node whose last batch has all `names`.
+/// Creates the data folder of a node, writes an object for each of `names()` in the log's last
+/// batch, and stops the node. Returns the node's configuration.
 fn filled(folder: &Path) -> NodeConfig {
     let mut config = Plan::default().configs(folder).unwrap().remove(0);
     config.reserve_mib = 0;
@@ -64,7 +65,8 @@ fn one_start_repairs_a_mutated_log_and_keeps_the_damaged_bytes() {
         match part {
             Some(part) => mutator.log(&mut bytes, part),
             None => {
-                // The checksums stay as they are, as after damage on a disk.
+                // Flip one bit in the last batch without updating the checksums, as real disk
+                // damage would.
                 let length = 1 + bytes[batch..].iter().rposition(|byte| *byte != 0).unwrap();
                 bytes[batch + mutator.below(length)] ^= 1 << mutator.below(8);
             }

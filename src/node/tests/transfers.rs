@@ -255,8 +255,9 @@ fn a_transfer_ends_after_a_minute_in_spite_of_progress() {
     assert_eq!(trickle(&[3_300 * 1180], pace).len(), 0);
 }
 
-/// Sends one frame for each round trip, over a link without loss. Returns how many round trips each
-/// frame took, and how many of its pieces were repeated.
+/// For each entry of `round_trips_ms`, sends one frame of `bytes` bytes over a lossless link with
+/// that round-trip time. Returns, for each frame, how many round trips it took and how many of its
+/// pieces were resent.
 fn send_far(bytes: usize, round_trips_ms: &[u64]) -> Vec<(u32, u64)> {
     let (mut transfers, mut fragments) = (Transfers::new(ROOM), Fragments::new(LIMITS));
     let (mut now, mut results) = (Instant::now(), Vec::new());

@@ -1,20 +1,24 @@
-//! Merges two memberships. Of two that differ, one always wins, so gossip ends every split.
+//! Merges two memberships. If they differ, the same one wins on every node, so gossip eventually
+//! makes all nodes agree.
 //!
-//! Memberships are ordered by their version, then by the hash of the present layout, then by the
-//! stage of the change, and then by the hash of its layout. *Rivals* have one version but route by
-//! different layouts. They need a second commit or an abort, and also a lost disk or a member that is
-//! declared down.
+//! Memberships are ordered by their version, then by the hash of the current layout, then by the
+//! stage of the change, and then by the hash of the change's layout. Two memberships are *rivals*
+//! if they have the same version but route requests by different layouts. Rivals arise only if an
+//! operator commits a second plan or aborts, and in addition a disk is lost or a member is declared
+//! down.
 //!
-//! If two rival changes both move data, a member can confirm first the loser and then the winner.
-//! Both could then find a majority. So the winner is *contested*, and waits for every member. The
-//! mark is that all members are declared down, which is too many: nodes of every release then skip
-//! nobody.
+//! If two rival changes both move data, a member can confirm first the loser and then the winner,
+//! so both could reach a majority. To prevent that, the winner is marked as *contested*, and must
+//! wait for every member. The mark is encoded by declaring all members down. Nodes of every
+//! release, including older ones, skip no member when too many are declared down.
 
 use super::{Change, Known, LayoutHash, Membership, Stage};
 use crate::limits;
 use crate::ring::Layout;
 
-/// The highest count of declarations that means "down".
+/// The value in `Change::declared` that marks a contested change. That map counts how often each
+/// member was declared down or up, and an odd count means "down". This is the highest odd count
+/// allowed, so it survives every merge.
 const CONTESTED: u32 = limits::MAX_DECLARATIONS - 1;
 
 const _: () = assert!(CONTESTED % 2 == 1);
@@ -22,8 +26,9 @@ const _: () = assert!(CONTESTED % 2 == 1);
 impl Change {
     /// Whether `other` replaces this change. Both start from the layout `current`.
     fn gives_way_to(&self, other: &Change, current: &Layout) -> bool {
-        // A withdrawal replaces a proposal. But it gives way to a change that already moves data,
-        // because it would wait forever for the nodes that move the data.
+        // A withdrawal (a change back to the current layout) beats a proposal. But it loses to a
+        // change that already moves data: the nodes that move data would never confirm the
+        // withdrawal, so it would wait forever.
         let rank = |change: &Change| {
             let is_preferred = (change.layout == *current) == (change.stage == Stage::Proposed);
             (change.stage, is_preferred, LayoutHash::of_layout(&change.layout))
@@ -52,13 +57,16 @@ impl Change {
 impl Membership {
     /// Returns the membership with the higher version, or combines both if the versions are equal.
     /// Ignores `other` if it is from a different cluster. The merge is commutative and idempotent.
-    /// It is associative too, except that the order can decide whether a change is contested.
+    /// It is associative too, with one exception: the order of merges can decide whether a change
+    /// is marked as contested, which makes it wait for every member.
     #[must_use]
     pub fn merge(&self, other: &Membership) -> Membership {
         self.merge_healing(other, true)
     }
 
-    /// Without `heals`, each side of a tie keeps its own layout (museum bug E20).
+    /// Implements `merge`. The correct protocol passes `heals = true`. With `false`, two rival
+    /// memberships each keep their own layout and the cluster stays split; this re-creates a known
+    /// bug for tests (museum bug E20).
     pub(crate) fn merge_healing(&self, other: &Membership, heals: bool) -> Membership {
         if self.known.cluster != other.known.cluster || other.known.version < self.known.version {
             return self.clone();
@@ -78,15 +86,21 @@ impl Membership {
         // Two nodes may have ended the last change with different members declared down.
         let absent = self.known.absent.union(&other.known.absent).copied().collect();
         let merged = Known { absent, change, ..base.known.clone() };
-        // Most merges give one of the two, whose digest is known.
+        // The result usually equals one of the two inputs. Reuse that input, to avoid computing its
+        // digest again.
         match [self, other].into_iter().find(|side| side.known == merged) {
             Some(side) => side.clone(),
             None => merged.into(),
         }
     }
 
-    /// The first change fixes the founders' addresses as its proposer had them. A founder that kept
-    /// those of its own file could take a change of its address for a withdrawal.
+    /// Returns the one of the two memberships whose current layout the merge should keep.
+    ///
+    /// This matters only at version 0, where each founder takes the addresses from its own
+    /// configuration file, so they may differ. During the first change, all nodes adopt the
+    /// addresses of the node that proposed it. Otherwise a change of a founder's address could
+    /// equal that founder's own current layout, and the founder would mistake the change for a
+    /// withdrawal.
     fn with_better_addresses<'a>(&'a self, other: &'a Membership) -> &'a Membership {
         let rank =
             |it: &Membership| Some((it.change()?.stage, LayoutHash::of_layout(it.current())));
@@ -94,8 +108,8 @@ impl Membership {
         if differ && rank(other) > rank(self) { other } else { self }
     }
 
-    /// Whether both have one version, but different present layouts or different changes that move
-    /// data. The cluster is then split.
+    /// Returns whether the two memberships show that the cluster is split. They do if they have the
+    /// same version, but different current layouts or different changes that already move data.
     #[doc(hidden)]
     pub fn is_rival_of(&self, other: &Membership) -> bool {
         let move_apart = || self.moves_to().zip(other.moves_to()).is_some_and(|(a, b)| a != b);
@@ -103,7 +117,9 @@ impl Membership {
             && (self.has_other_layout_than(other) || move_apart())
     }
 
-    /// Whether the change has replaced a rival that moved data, and so waits for every member.
+    /// Returns whether the change in progress is contested: it has won against a rival change that
+    /// was already moving data. A contested change waits for every member, even those declared
+    /// down.
     #[doc(hidden)]
     pub fn is_contested(&self) -> bool {
         let is_marked = |change: &Change| {
@@ -115,8 +131,10 @@ impl Membership {
         self.change().is_some_and(is_marked)
     }
 
-    /// Whether a version has ended with another layout in `later` than it has, or would have, in this
-    /// membership. The two sides may then have acknowledged puts on quorums that do not overlap.
+    /// Returns whether `later` contradicts this membership. Either it has another layout for the
+    /// same version, or it has reached the next version with a layout other than the one that this
+    /// membership is moving data to. The two sides may then have acknowledged puts on quorums that
+    /// do not overlap.
     pub(crate) fn is_overruled_by(&self, later: &Membership) -> bool {
         let decided = self.change().filter(|change| change.stage > Stage::Proposed);
         match later.version().checked_sub(self.version()) {
@@ -126,7 +144,9 @@ impl Membership {
         }
     }
 
-    /// At version 0 the layout comes from each node's own file, where the addresses may differ.
+    /// Returns whether the current layouts differ. Differences at version 0 do not count: that
+    /// layout comes from each node's own configuration file, and the addresses in these files may
+    /// differ.
     fn has_other_layout_than(&self, other: &Membership) -> bool {
         self.version() > 0 && self.current() != other.current()
     }

@@ -59,16 +59,20 @@ pub enum Command {
     Commit(LayoutHash),
     /// Declares a member down, so that the layout change in progress does not wait for it.
     Down(NodeId),
-    /// Declares a member up again, so that the layout change in progress waits for it. At a node
-    /// whose layout is unconfirmed, the node's own id confirms that layout instead.
+    /// Declares a member up again, so that the layout change in progress waits for it.
+    ///
+    /// The command has a second meaning for a node that has started with an empty or old disk and
+    /// still waits for a member to confirm its layout. Sent with that node's own id, it confirms
+    /// the layout.
     Up(NodeId),
     /// Withdraws (cancels) the proposed layout change.
     Abort,
 }
 
 impl Command {
-    /// Tells `node` itself that its unconfirmed layout is the right one. The enum is released and
-    /// cannot grow, so this is an `Up`.
+    /// Returns the command that tells `node` to trust its layout, although no member has confirmed
+    /// it. It must be sent to `node` itself. It is encoded as `Up`, because this enum is part of
+    /// the released API and cannot get a new variant.
     #[doc(hidden)]
     pub fn confirm(node: NodeId) -> Command {
         Command::Up(node)
@@ -140,7 +144,9 @@ pub enum CommandError {
     /// change.
     #[error("the cluster was not founded on a layout")]
     NoLayout,
-    /// The change has replaced a rival that moved data. If it skipped a member, both could end.
+    /// No member can be declared down or up, because the change in progress has won against a
+    /// competing change that was already moving data. It must wait for every member: if it skipped
+    /// one, both changes could finish.
     #[error(
         "the change is contested and waits for every member; start a dead one on an empty disk"
     )]

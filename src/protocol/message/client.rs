@@ -88,7 +88,8 @@ pub enum Answer {
     },
 }
 
-/// What an answer says about a put. The client library, the simulator and the checker share this.
+/// The outcome of a put, as derived from its `Answer`. The client library, the simulator and the
+/// model checker all use this type, so that they interpret answers in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PutResult<'a> {
     /// A quorum of replicas holds the put.
@@ -172,8 +173,9 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The refusal of a node whose layout is unconfirmed. Released clients know no such variant, so
-    /// it equals `Busy`, and only the node's status tells the two apart.
+    /// The refusal of a node that has started with an empty or old disk, and waits for a member to
+    /// confirm its layout. It equals `Busy`, because clients of earlier releases could not decode a
+    /// new variant. Only the node's status distinguishes the two cases.
     #[doc(hidden)]
     pub const UNCONFIRMED: Refusal = Refusal::Busy;
 }
