@@ -1,24 +1,28 @@
-//! Decides when an answer is late, from the measured round trips (after RFC 6298). Nodes and clients
-//! use the same estimate.
+//! Computes retransmission timeouts from measured round-trip times, similarly to RFC 6298. Nodes
+//! and clients use the same estimator.
 
 use std::time::Duration;
 
-/// An estimate of the time until an answer arrives, queues and commits included.
+/// An estimate of the time from a request to its answer, including queueing delays and disk
+/// commits.
 #[derive(Clone, Copy, Debug)]
 pub struct RoundTrip {
-    /// The patience if answers take no time. It covers the pauses of a healthy process.
+    /// A fixed margin that is added to the timeout. It covers the short pauses of a healthy
+    /// process.
     slack: Duration,
     mean: Option<Duration>,
     deviation: Duration,
 }
 
 impl RoundTrip {
-    /// An estimate without samples, whose patience is `slack`.
+    /// Creates an estimate without samples. Until the first sample, an answer is late after
+    /// `slack`.
     pub fn new(slack: Duration) -> RoundTrip {
         RoundTrip { slack, mean: None, deviation: Duration::ZERO }
     }
 
-    /// Takes a sample. A long one is cut, so that one stall or loss does not slow the next recovery.
+    /// Updates the estimate with a measured round trip. A very long sample is capped, so that one
+    /// stall or loss does not inflate the timeout and delay later retransmissions.
     pub fn measured(&mut self, sample: Duration) {
         let Some(mean) = self.mean else {
             self.mean = Some(sample.min(10 * self.slack));
@@ -29,18 +33,18 @@ impl RoundTrip {
         self.mean = Some((7 * mean + sample) / 8);
     }
 
-    /// `None` before the first sample.
+    /// Returns the smoothed round-trip time, or `None` before the first sample.
     pub fn mean(&self) -> Option<Duration> {
         self.mean
     }
 
-    /// The time after which an answer is late.
+    /// Returns the retransmission timeout: the time after which an answer counts as late.
     pub fn patience(&self) -> Duration {
         let mean = self.mean.unwrap_or_default();
         self.slack + mean + mean.max(4 * self.deviation)
     }
 
-    /// The patience after this many vain attempts. It grows by half with each.
+    /// Returns the timeout after `attempts` unanswered attempts. Each attempt multiplies it by 1.5.
     pub fn backoff(&self, attempts: u32) -> Duration {
         (0..attempts.min(16)).fold(self.patience(), |wait, _| wait * 3 / 2)
     }

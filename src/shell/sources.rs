@@ -3,7 +3,7 @@
 //!
 //! The kernel would choose the source address by the route. But a client accepts an answer only
 //! from the address that it asked, and members accept a member's messages only from an address that
-//! they know. So a node answers from the local address that the receiver has last called.
+//! they know. So a node sends from the local address at which the receiver last contacted it.
 
 use crate::Shell;
 use std::collections::BTreeMap;
@@ -12,11 +12,13 @@ use std::net::SocketAddr;
 /// The maximum number of senders in each of the two maps of `Sources::called`.
 const MAX_SENDERS: usize = 1 << 15;
 
-/// Remembers which local address, of the type `A`, each sender has called.
+/// Remembers for each sender the local address to which it last sent a datagram. `A` is the
+/// driver's type for a local address.
 #[derive(Debug)]
 pub struct Sources<A> {
-    /// For each sender, where its latest datagram arrived. The first map has the recent
-    /// senders. When it is full, it replaces the second map.
+    /// For each sender, the local address at which its latest datagram arrived. New entries go into
+    /// the first map. When that map is full, it replaces the second map, whose older entries are
+    /// dropped.
     called: [BTreeMap<SocketAddr, A>; 2],
 }
 
@@ -27,7 +29,7 @@ impl<A> Default for Sources<A> {
 }
 
 impl<A: Copy> Sources<A> {
-    /// Records that a datagram has arrived at the address `local`.
+    /// Records that a datagram from `from` has arrived at the local address `local`.
     pub fn received(&mut self, from: SocketAddr, local: A) {
         if self.called[0].len() >= MAX_SENDERS {
             self.called[1] = std::mem::take(&mut self.called[0]);
@@ -35,10 +37,12 @@ impl<A: Copy> Sources<A> {
         self.called[0].insert(without_scope(from), local);
     }
 
-    /// The source address for `to`. `None` means the node's own address.
+    /// Returns the source address for a datagram to `to`. `None` means the node's own address.
     ///
-    /// Two members may each have called the other's former address. Each then drops the other's
-    /// messages, until one of them sends from its own address again.
+    /// First forgets the entries of members whose messages the shell has dropped for a wrong source
+    /// address. Two members may each have contacted the other at an outdated address. Both then
+    /// answer from these addresses and drop each other's messages, until one sends from its own
+    /// address again.
     pub fn choose(&mut self, to: SocketAddr, shell: &mut Shell) -> Option<A> {
         for member in shell.take_misheard() {
             for map in &mut self.called {

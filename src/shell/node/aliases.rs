@@ -1,8 +1,12 @@
-//! Keeps this node's alias, and those of the members to which it forwards puts (`wire/alias.rs`).
+//! Keeps this node's alias, and the aliases of the members to which it forwards puts. An *alias* is
+//! a second id of a node. It changes whenever the node may have lost its record of the puts that it
+//! has applied. Puts are addressed to the alias, so that no put is applied twice (`wire/alias.rs`).
 //!
-//! A forwarded put waits until its coordinator has told its alias. To the core, that wait is a delay
-//! of the network. The forwarder keeps the alias until it suspects the coordinator, or hears of its
-//! restart. Only neighbours hear of a restart, so each heartbeat also asks for a kept alias again.
+//! Before this node forwards a put, it needs the alias of the put's coordinator, so the put may
+//! have to wait. To the core, that wait looks like a network delay. This node caches the alias
+//! until it suspects the coordinator, or learns that the coordinator has restarted. Only neighbours
+//! (nodes that share keys) learn of a restart, so each heartbeat also asks for a cached alias
+//! again.
 
 use super::Shell;
 use crate::wire::alias::{INTRODUCTION, PingFor, alias_of, is_same_node};
@@ -14,15 +18,16 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// After a start, each answer to a client carries the alias for this time. A client that has not
-/// heard the node for a second asks again by itself.
+/// For this long after a node has taken its alias, it adds the alias to its answers to clients. A
+/// longer time is not needed: a client that has not heard the node for a second asks for the alias
+/// again.
 const ANNOUNCE_FOR: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 pub(super) struct Aliases {
     /// A random number that differs for each process of this node.
     process: u64,
-    /// The time at which this process took its alias.
+    /// When this process last computed its alias.
     since: Duration,
     of_members: BTreeMap<NodeId, NodeId>,
 }
@@ -32,15 +37,17 @@ impl Aliases {
         Aliases { process, since: Duration::ZERO, of_members: BTreeMap::new() }
     }
 
-    /// Makes the next put for `member` ask for the alias again, because the member may have restarted.
+    /// Drops the cached alias of `member`, because the member may have restarted. The next put that
+    /// is forwarded to `member` then asks for the alias again.
     pub(super) fn forget(&mut self, member: NodeId) {
         self.of_members.remove(&member);
     }
 }
 
 impl Shell {
-    /// Derives this node's alias from its incarnation, which changes with a lost or restored disk. The
-    /// node has no alias while it checks its disk, because that check can change the incarnation.
+    /// Computes this node's alias from its incarnation, which changes when the disk is lost or
+    /// restored. The node has no alias while it checks whether its disk is an old backup, because
+    /// that check can change the incarnation.
     pub(super) fn renew_alias(&mut self) {
         self.endpoint.alias = None;
         if self.node.is_verifying() {
@@ -51,25 +58,31 @@ impl Shell {
         else {
             return;
         };
-        // With buffered writes, any crash can lose the record of puts, and the incarnation stays.
+        // With buffered writes, any crash can lose the record of applied puts, although the
+        // incarnation stays the same. In that mode, each process therefore gets a new alias.
         let is_durable = self.config.settings().durability == DurabilityMode::Durable;
         let lifetime = if is_durable { incarnation.0 } else { self.aliases.process };
         self.endpoint.alias = Some(alias_of(self.node.id(), lifetime));
         self.aliases.since = self.now.at;
     }
 
-    /// Returns the alias if the client at `address` may still have that of an earlier process.
+    /// Returns this node's alias if it should be added to an answer to the client at `address`.
+    /// That is so if the alias is new and the client sends puts, because the client may still use
+    /// the alias of an earlier process.
     pub(super) fn alias_to_announce(&self, address: SocketAddr) -> Option<NodeId> {
         let is_new = self.now.at < self.aliases.since + ANNOUNCE_FOR;
         if is_new && self.endpoint.is_addressed_from(address) { self.endpoint.alias } else { None }
     }
 
-    /// Returns the id or the alias for the pong that answers `nonce`.
+    /// Returns the name that this node puts into its pong: its alias or its id. `nonce` is the
+    /// nonce of the ping, which usually says which of the two the sender wants.
     pub(super) fn name_in_pong(&mut self, address: SocketAddr, nonce: u64) -> NodeId {
         let gets_alias = match PingFor::of(nonce) {
             Some(wanted) => wanted == PingFor::Alias,
-            // A client of 0.1.6 repeats a put only after a pong of the node that it has addressed. It
-            // takes an alias for another node, and so does not repeat a put from before the loss.
+            // The ping does not say what it wants, so it may come from a client of version 0.1.6.
+            // Such a client repeats a put only after a pong from the node that got the put. If this
+            // node may have forgotten that put, it answers with its alias. The client then thinks
+            // that a different node answers, and does not repeat the put.
             None => {
                 !self.trusts(address)
                     && self.endpoint.may_repeat_earlier_put(address)
@@ -82,8 +95,9 @@ impl Shell {
         }
     }
 
-    /// Sends `frame` for the first time, and returns its addressee. If a forwarded put lacks the alias
-    /// of `peer`, asks for the alias instead, and returns `None`.
+    /// Sends `frame` to `peer` for the first time, and returns the id or alias to which it is
+    /// addressed. A forwarded put must be addressed to the peer's alias. If that alias is unknown,
+    /// this function sends a ping that asks for it instead, and returns `None`.
     pub(super) fn send_first_copy(&mut self, peer: NodeId, frame: &Frame) -> Option<NodeId> {
         let needs_alias = frame.forwards_a_put() && !self.is_replaying();
         let addressee =
@@ -95,14 +109,16 @@ impl Shell {
         addressee
     }
 
-    /// Asks `member` for its alias again, if this node keeps one. The ping shares the datagram of a heartbeat.
+    /// Asks `member` for its alias again, if this node has cached one. The ping needs no extra
+    /// datagram, because it is sent together with a heartbeat.
     pub(super) fn refresh_alias_of(&mut self, member: NodeId) {
         if self.aliases.of_members.contains_key(&member) {
             self.send(member, &Frame::Ping { nonce: INTRODUCTION });
         }
     }
 
-    /// Handles the pong in which the node at `address` tells its `alias`.
+    /// Handles a pong in which the member at `address` reports its `alias`. Caches the alias, and
+    /// sends the forwarded puts that have waited for it.
     pub(super) fn learn_alias(&mut self, address: SocketAddr, alias: NodeId) {
         let is_sender = |member: &NodeId| {
             is_same_node(*member, alias) && self.book.of(*member).contains(&address)

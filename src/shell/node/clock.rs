@@ -1,10 +1,15 @@
-//! The time with which the core stamps writes under last-writer-wins.
+//! Computes the timestamps that the core gives to writes under last-writer-wins.
 
-/// A larger step back of the machine's clock is a correction. A leap second is not.
+/// How far timestamps may be ahead of the machine's clock, in microseconds. If the clock goes back
+/// further, the node assumes that a wrong clock was corrected. A leap second stays below this
+/// limit.
 const MAX_LEAD_US: u64 = 2_000_000;
 
-/// Returns the next stamp after `latest_us`. Stamps wait for a clock that steps back a little, and
-/// follow one that is corrected. Otherwise this node's writes would beat all later ones of other nodes.
+/// Returns the next timestamp, given the previous one (`latest_us`) and the machine's clock.
+///
+/// If the clock goes back a little, the timestamp stays at `latest_us` until the clock catches up.
+/// If the clock goes back a lot, the timestamp goes back too. Otherwise a clock that was once far
+/// ahead would make this node's writes win over later writes of other nodes.
 pub(super) fn stamp_after(latest_us: u64, clock_us: u64) -> u64 {
     if latest_us.saturating_sub(clock_us) > MAX_LEAD_US {
         clock_us

@@ -1,9 +1,11 @@
-//! A clean stop: the node tells its peers, refuses new requests, and finishes the open ones.
+//! Graceful shutdown: the node tells its peers, refuses new requests, and finishes the pending
+//! ones.
 //!
-//! A put that is forwarded to a node that has just exited ends as "maybe applied". So the node first
-//! sends each member a *farewell*, a ping with a fixed nonce. The member suspects the node, and
-//! forwards no more puts to it. It replies once the puts that it has already forwarded are answered.
-//! Earlier releases reply too, but suspect the node only once it is silent.
+//! A put that is forwarded to a node that has just exited ends as "maybe applied". To avoid this,
+//! the stopping node first sends each member a *farewell*, which is a ping with a fixed nonce. The
+//! member then suspects the stopping node, and forwards no more puts to it. The member replies to
+//! the farewell once all puts that it has already forwarded are answered. Members of earlier
+//! releases reply too, but they suspect the node only when it stops answering.
 //!
 //! The core gets only `Input::Suspect`, which the checked model allows at any time.
 
@@ -19,21 +21,23 @@ const CLOSING: Duration = Duration::from_secs(2);
 
 pub(super) const FAREWELL: u64 = u64::from_be_bytes(*b"farewell");
 
-/// A member that does not reply gets this many farewells.
+/// The maximum number of shutdown announcements (farewells) for a member that does not reply.
 const ATTEMPTS: u32 = 5;
 
-/// The wait for a reply, beyond the round trip.
+/// The node waits one round trip plus this time for replies, before it repeats its shutdown
+/// announcement (farewell).
 const PATIENCE: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Default)]
 pub(super) struct Closing {
     /// The deadline for finishing pending requests. `None` until the node is told to stop.
     ends: Option<Duration>,
-    /// The members that have not replied to this node's farewell.
+    /// The members that have not yet replied to this node's shutdown announcement (farewell).
     unaware: BTreeSet<NodeId>,
     attempts: u32,
     next_attempt: Duration,
-    /// The members that have said farewell, each with the time by which it has exited.
+    /// The members that have announced their own shutdown, each with the time by which it will have
+    /// exited.
     stopping: BTreeMap<NodeId, Duration>,
 }
 
@@ -51,7 +55,7 @@ impl Closing {
         self.unaware.remove(&member);
     }
 
-    /// The members that have said farewell, and may still run.
+    /// Returns the members that have announced their shutdown, and may not have exited yet.
     pub(super) fn stopping(&self, now: Duration) -> impl Iterator<Item = NodeId> + '_ {
         self.stopping.iter().filter(move |(_, exited)| now < **exited).map(|(member, _)| *member)
     }
@@ -103,7 +107,9 @@ impl Shell {
         }
     }
 
-    /// Returns whether the sender may exit, because it owes this node no answer to a put.
+    /// Records that the member at `address` has announced its shutdown. Returns whether to reply
+    /// now, which lets that member exit. The result is false while a put that this node has
+    /// forwarded to the member is still unanswered.
     pub(super) fn hear_farewell(&mut self, address: SocketAddr) -> bool {
         let sender = self.other_members().find(|member| self.book.of(*member).contains(&address));
         let Some(member) = sender else { return true };

@@ -64,7 +64,8 @@ impl Shell {
         if let Command::Stage(Step::Address { node, .. }) = command {
             self.named.insert(node);
         }
-        // An unconfirmed node accepts no command but `admin up` with its own name.
+        // If this node's layout is unconfirmed, the only command that passes the check above is
+        // `admin up` with the node's own name. With it, the operator confirms the layout.
         self.observed.vouched |= self.node.is_unconfirmed();
         for command in commands {
             let told = debugged(&command, self.node.membership());
@@ -75,14 +76,17 @@ impl Shell {
         Ok(())
     }
 
-    /// Whether only the next layout has `node`. A plan builds on the present layout, and cannot move it.
+    /// Whether `node` is joining in the change in progress, and this node's staged steps do not add
+    /// it. A step cannot change the address of such a node, because steps apply to the present
+    /// layout, which does not have the node yet.
     fn is_unplanned_joiner(&self, node: NodeId) -> bool {
         let Some(known) = self.node.membership() else { return false };
         let is_planned = || plan(known.current(), &self.node.staged()).is_ok_and(|it| it.has(node));
         known.has(node) && !known.current().has(node) && !is_planned()
     }
 
-    /// Looks for a joiner at `address`, so that its change can end. This is not stored.
+    /// Makes this node contact the joining `node` at `address`, so that the layout change can
+    /// finish. The address is kept only in memory.
     fn follow_joiner(&mut self, node: NodeId, address: &str) -> Result<(), String> {
         let name = named(&node.to_string(), self.node.membership());
         let is_usable = |it: &SocketAddr| it.port() != 0 && !it.ip().is_unspecified();
@@ -101,9 +105,9 @@ impl Shell {
     }
 }
 
-/// Checks that `node` can execute `command`. The core must accept the command, and a member's
-/// new address must be valid and unique. An old address may be unspecified, if the member's host name
-/// did not resolve when the cluster was founded.
+/// Checks that `node` can execute `command`. The core must accept the command, and a member's new
+/// address must be valid and unique. Unchanged addresses are not checked: one may be unspecified,
+/// if the member's host name did not resolve when the cluster was founded.
 fn check(node: &Node, command: &Command) -> Result<(), String> {
     node.check_command(command).map_err(|error| refusal(&error, node.membership()))?;
     let (step, membership) = match (command, node.membership()) {
@@ -113,7 +117,8 @@ fn check(node: &Node, command: &Command) -> Result<(), String> {
     };
     let layout = plan(membership.current(), node.staged().iter().chain(step));
     let layout = layout.map_err(|error| refusal(&error.into(), Some(membership)))?;
-    // Two members that swap their addresses share one until the second step is staged.
+    // Allow a duplicate address while an address change is being staged. When two members swap
+    // their addresses, both have the same address until the second step is staged.
     let may_share = matches!(step, Some(Step::Address { .. }));
     let old = membership.current().members();
     let is_new =
@@ -124,7 +129,8 @@ fn check(node: &Node, command: &Command) -> Result<(), String> {
         };
         let is_given = matches!(step, Some(Step::Address { node, .. }) if node == id);
         if parsed == NOWHERE && membership.current().has(*id) && !is_given {
-            // An earlier commit has staged this (`restate.rs`).
+            // Accept the placeholder for an unknown address. The operator did not give it: an
+            // earlier commit has staged it automatically (`restate.rs`).
             continue;
         }
         if parsed.port() == 0 || parsed.ip().is_unspecified() {

@@ -1,16 +1,17 @@
 //! The failure detector (paper §4.8.3). It finds unresponsive members without waiting for a client
 //! request to time out.
 //!
-//! Every answer from a member counts as a heartbeat. Other messages do not, because a member that
-//! cannot hear this node sends them too. A member that was silent for one round is pinged, and
-//! after [`MISSED_PINGS`] unanswered pings it becomes a suspect. A round is a quarter of
+//! Every answer from a member counts as a heartbeat. Other messages do not count, because a member
+//! that cannot hear this node still sends them. A member that was silent for one round is pinged,
+//! and after [`MISSED_PINGS`] unanswered pings it becomes a suspect. A round is a quarter of
 //! `request-timeout-ms`, so a dead node is suspected after 1.25 to 1.5 times that timeout. The
 //! detector counts pings instead of elapsed time, so a pause of this node does not make it suspect
 //! others.
 //!
-//! Heartbeats between all members would grow with the square of their number. So from
-//! [`MANY_PEERS`] on, the first ping is left out. Beyond [`MAX_WATCHED`], the silent members take
-//! turns instead, unless a request waits for them.
+//! The number of heartbeats grows with the square of the cluster size, so large clusters send
+//! fewer. With at least [`MANY_PEERS`] peers, the node skips the first ping to a silent member.
+//! With more than [`MAX_WATCHED`] peers, it instead starts to ping only a few silent members in
+//! each round. A member for which a request waits is then still pinged at once.
 //!
 //! Only an answer ends such a suspicion. `peers.rs` pings a suspect until it answers. Suspicions are
 //! not shared with other nodes.
@@ -25,13 +26,16 @@ use std::time::Duration;
 
 const MISSED_PINGS: u32 = 4;
 
-/// With this many other members, two pings and two pongs a second for each are too many.
+/// With at least this many peers, the node skips the first ping to a silent peer. The usual rate,
+/// two pings and two pongs per second for each peer, would cause too much traffic.
 const MANY_PEERS: usize = 24;
 
-/// With at most this many other members, a dead one is suspected within 1.5 request timeouts.
+/// The largest number of peers for which a dead peer is always suspected within 1.5 request
+/// timeouts. With more peers, the node checks only some of them in each round.
 const MAX_WATCHED: usize = 29;
 
-/// With more members, this many silent ones get their first ping in one round.
+/// With more than `MAX_WATCHED` peers, the node starts to ping at most this many silent peers in
+/// one heartbeat round.
 const FIRST_PINGS_A_ROUND: usize = 8;
 
 /// The minimum length of a heartbeat round. Without it, a very short `request-timeout-ms` would
@@ -44,14 +48,17 @@ pub(super) struct Detector {
     rounds: usize,
     /// When the current heartbeat round ends.
     pub(super) deadline: Duration,
-    /// The nonce of a ping is this random number plus the time in microseconds. The reply repeats it.
+    /// A random offset for nonces. A ping's nonce is this number plus the send time in
+    /// microseconds. The pong repeats the nonce, so the node can compute the round-trip time from
+    /// it.
     nonce: u64,
     pub(super) distances: Distances,
     /// For each member, how many full heartbeat rounds have passed since its last answer.
     silent: BTreeMap<NodeId, u32>,
     /// The members that have been logged as not answering, so that each is logged only once.
     reported: BTreeSet<NodeId>,
-    /// The members that have answered a ping, and have not been given up since.
+    /// The members that have answered a ping, and that the detector has not declared down since
+    /// then.
     pub(super) found: BTreeSet<NodeId>,
 }
 
@@ -74,7 +81,8 @@ impl Detector {
         Frame::Ping { nonce: self.nonce.wrapping_add(now.as_micros() as u64) }
     }
 
-    /// Returns the age of the ping with this nonce, or `None` if the detector has sent none.
+    /// Returns how long ago the heartbeat ping with this nonce was sent. Returns `None` if the
+    /// nonce cannot belong to a heartbeat ping.
     pub(super) fn age_of(&self, nonce: u64, now: Duration) -> Option<Duration> {
         now.checked_sub(Duration::from_micros(nonce.wrapping_sub(self.nonce)))
     }
@@ -96,15 +104,17 @@ impl Shell {
         self.detector.silent.remove(&node);
     }
 
-    /// Records another message from `node`. If `node` was given up, it may be back, so it gets a ping.
+    /// Handles a message from `node` that is not an answer, and so does not count as a heartbeat.
+    /// If the detector considers `node` down, pings it at once, because it may be back.
     pub(super) fn overheard(&mut self, node: NodeId) {
         if self.is_silent(node) {
             self.send(node, &self.detector.ping(self.now.at));
         }
     }
 
-    /// Suspects the members that do not answer or are stopping. Call this after each frame, because
-    /// any message from a member ends the core's suspicion.
+    /// Makes the core suspect the members that do not answer pings or are shutting down. Call this
+    /// after each frame, because the core stops suspecting a member when it gets any message from
+    /// that member.
     pub(super) fn renew_suspicions(&mut self) {
         let absent = self.detector.unanswering().chain(self.closing.stopping(self.now.at));
         let is_trusted = |member: &NodeId| self.node.suspects().all(|suspect| suspect != *member);

@@ -1,25 +1,30 @@
-//! The round trips to the other members, so that admission control can tell distance from load.
+//! Estimates the network round-trip time to each other member, without queueing delays. Admission
+//! control needs it to distinguish a distant replica from an overloaded one.
 //!
-//! Queues lengthen a round trip, so only the shortest one counts. A route can become longer too. So the
-//! shortest round trip of each calm period replaces the older ones. A node is *calm* if it has few
-//! requests in progress, or already throttles its clients. Under other load the estimate must not
-//! rise: a longer queue would then raise the latency target, and so allow a still longer queue.
+//! Queues lengthen a round trip, so the estimate is the shortest measured time. But a route can
+//! also become longer. So after each *calm* period, the shortest time of that period replaces the
+//! old estimate. A node is calm if it has few requests in progress, or already throttles its
+//! clients. At other times the estimate must not rise. A longer queue would otherwise raise the
+//! latency target of admission control, which would allow an even longer queue.
 
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::Answer;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A node with clients measures once in this many heartbeat rounds. An idle node pings anyway.
+/// A node that serves clients sends an extra ping once in this many heartbeat rounds, to measure
+/// the round trip. An idle node needs no extra ping, because it sends heartbeat pings.
 const MEASURE_EVERY: u64 = 4;
 
-/// The length of a calm period, in heartbeat rounds.
+/// After this many consecutive heartbeat rounds with short queues (a *calm* period), the round
+/// trips measured in these rounds replace the older estimates.
 const CALM_ROUNDS: u64 = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Distances {
     shortest: BTreeMap<NodeId, Duration>,
-    /// The shortest round trips of the present calm period.
+    /// For each member, the shortest round trip in the present calm period, in which this node's
+    /// queues have been short. At the end of the period, these values replace those in `shortest`.
     recent: BTreeMap<NodeId, Duration>,
     rounds: u64,
     calm_rounds: u64,
@@ -37,7 +42,8 @@ impl Distances {
         members.filter_map(|member| self.shortest.get(member)).copied().max().unwrap_or_default()
     }
 
-    /// The round trip to the farthest replica that `answer` has waited for. A failure names no replica.
+    /// Returns the round-trip time to the farthest replica that has contributed to `answer`.
+    /// Returns zero for a failed request, whose answer lists no replicas.
     pub(super) fn of_answer(&self, answer: &Answer) -> Duration {
         match answer {
             Answer::Stored { replicas }
@@ -49,7 +55,9 @@ impl Distances {
         }
     }
 
-    /// Begins a heartbeat round. Returns whether a measurement is due.
+    /// Begins a heartbeat round. `is_calm` says that this node's queues are short, so that its
+    /// measurements may raise the estimates. Returns whether to measure the round trips in this
+    /// round.
     pub(super) fn begin_round(&mut self, is_calm: bool) -> bool {
         self.rounds += 1;
         self.calm_rounds = if is_calm { self.calm_rounds + 1 } else { 0 };

@@ -22,19 +22,23 @@ pub(super) struct Observed {
     old_disks: u64,
     reaped: u64,
     pub(super) imported: u64,
-    /// `None` until a scan asks for a horizon.
+    /// The period for which the horizons of running scans are valid (`bulk/eras.rs`). Setting it to
+    /// `None` makes all scans include the newer records too. The next scan request starts a new
+    /// era.
     pub(super) era: Option<Era>,
     /// Whether an operator has confirmed this node's layout.
     pub(super) vouched: bool,
-    /// Whether the core has got the layout of a different cluster.
+    /// Whether the core has received a layout that belongs to a different cluster.
     pub(super) other_cluster: bool,
     has_warned_of_other_cluster: bool,
     pub(super) has_warned_of_stale_file: bool,
     /// Whether a message has claimed to be from a member but came from the wrong address.
     pub(super) wrong_address: bool,
-    /// For each member, the source and the time of its last request that was dropped for that reason.
+    /// For each member, the source address and the time of its last request that was dropped
+    /// because it came from the wrong address.
     pub(super) dropped: BTreeMap<NodeId, (SocketAddr, Duration)>,
-    /// The members with any such message since the driver last asked.
+    /// The members whose messages have come from a wrong address since the last call of
+    /// `take_misheard`.
     pub(super) misheard: BTreeSet<NodeId>,
 }
 
@@ -47,7 +51,7 @@ impl Shell {
         self.observed.old_disks > 0 && self.config.settings().reap
     }
 
-    /// How often the core has taken its disk for a backup since the start.
+    /// How many times since the start the core has concluded that its disk is an old backup.
     #[doc(hidden)]
     pub fn old_disks(&self) -> u64 {
         self.observed.old_disks
@@ -90,7 +94,8 @@ impl Shell {
                 Effect::Send { to, view, message } => {
                     if let Message::SameLayout(SameLayout::RefillAsk { .. }) = message {
                         self.delays.pulls(to, (view, message.clone()));
-                        // The timer repeats this request, so it begins anew.
+                        // The core asks `to` for a page of missing data. The exchange timer repeats
+                        // this request if no answer comes, so restart that timer now.
                         if self.timers.cancel(Timer::Exchange(to)) {
                             self.set_timer(Timer::Exchange(to), Delay::Exchange);
                         }
@@ -124,7 +129,8 @@ impl Shell {
         self.send_addressed(to, to, frame);
     }
 
-    /// Sends `frame` to the member `to`, and names it by `addressee`, which is its id or its alias.
+    /// Sends `frame` to the member `to`. `addressee` is the receiver's name in the frame's header:
+    /// either the member's id or its alias (`wire/alias.rs`).
     pub(super) fn send_addressed(&mut self, to: NodeId, addressee: NodeId, frame: &Frame) {
         let addresses = self.book.of(to);
         if addresses.is_empty() {
@@ -133,8 +139,9 @@ impl Shell {
         let mut untried = [None; 2];
         if is_gossip(frame) {
             let staged = self.book.staged(to).filter(|_| self.named.contains(&to));
-            // A member answers from the address that was last called. After a call to its former
-            // address, this node would drop its messages.
+            // Gossip also goes to the member's address in the configuration file, but only while
+            // the member does not answer pings. A member sends from the address at which it was
+            // last contacted. If that were an outdated address, this node would drop its messages.
             let former = self.book.untried(to).filter(|_| !self.detector.found.contains(&to));
             untried = [former, staged];
         }

@@ -83,7 +83,7 @@ impl Census {
         Census { digests, hints, after, objects: Objects::default() }
     }
 
-    /// Reads the next batch of records. Returns true when all are done.
+    /// Reads the next batch of records. Returns true when all records have been counted and hashed.
     fn advance(&mut self, node: &Node) -> bool {
         if let Some(after) = self.after.take() {
             let names = node.store().names_after(&after, HINTS_A_TURN);
@@ -99,13 +99,15 @@ impl Census {
     }
 }
 
-/// Sets the name that status answers report. The core knows only a hash of it.
+/// Sets the cluster name that the node reports in its status answers. The core cannot supply the
+/// name, because it knows only a hash of it.
 pub fn name_cluster(shell: &mut Shell, name: Option<String>) {
     shell.cluster_name = name;
 }
 
 impl Shell {
-    /// Returns the answer to a status request in one step, however many records that reads.
+    /// Computes the node's status in one call, however many records it must read. Status requests
+    /// from the network are instead spread over several event-loop iterations.
     pub fn status_at_once(&self, digests: Digests) -> Status {
         let mut census = Census::new(&self.node, digests);
         while !census.advance(&self.node) {}
@@ -269,7 +271,8 @@ impl Shell {
 struct Objects {
     /// The key at which hashing continues.
     next: Key,
-    /// The job may skip objects that are newer than this reader's horizon, so that it ends under load.
+    /// The reader id under which the store remembers when this job began. The job may skip objects
+    /// that were created later, so that it ends even while clients add keys.
     reader: Option<NodeId>,
     /// One hash for each range, over its objects in the order of their keys.
     hashers: BTreeMap<RangeId, blake3::Hasher>,

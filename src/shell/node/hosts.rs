@@ -1,4 +1,5 @@
-//! Takes the addresses that only the driver knows: those of host names, and that of the socket.
+//! Receives from the driver the addresses that the shell cannot find without I/O: the resolved host
+//! names of other nodes, and the address of this node's socket.
 
 use super::Shell;
 use crate::addresses::{AddressBook, Socket};
@@ -7,7 +8,8 @@ use dynamo_protocol::ids::NodeId;
 use std::net::{IpAddr, SocketAddr};
 
 impl Shell {
-    /// Gives the entries of `[hosts]` to the members with those names.
+    /// Applies the table `[hosts]` of the configuration file: each member that is named there is
+    /// contacted at the address given there.
     pub(super) fn follow_hosts(&mut self) {
         let Some(membership) = self.node.membership() else { return };
         for (node, address) in self.book.hosts_of(membership) {
@@ -34,7 +36,8 @@ impl Shell {
     }
 }
 
-/// Tells the node where its file puts the node called `name`, by a host name or under `[hosts]`.
+/// Tells the shell the address of the node called `name`, according to the configuration file. The
+/// address comes from a resolved host name, or from the table `[hosts]`.
 pub fn resolve_host(shell: &mut Shell, name: &str, address: SocketAddr) {
     let founding = shell.config.founding();
     match founding.and_then(|all| all.members().find(|it| it.name == name)) {
@@ -46,7 +49,8 @@ pub fn resolve_host(shell: &mut Shell, name: &str, address: SocketAddr) {
     }
 }
 
-/// Tells the node where its socket is bound. `is_local` says whether the machine has an IP address.
+/// Tells the shell the address to which its socket is bound. `is_local` tests whether a given IP
+/// address belongs to this machine.
 pub fn listen(shell: &mut Shell, bound: SocketAddr, is_local: fn(IpAddr) -> bool) {
     shell.book.listen(Socket { bound, is_local });
 }

@@ -1,10 +1,11 @@
-//! Starts the rounds of gossip, and follows the membership that the core learns from them.
+//! Starts the rounds of gossip, and updates the shell when the core learns a new membership.
 
 use super::{Shell, chance, hosts};
 use crate::names::named;
 use dynamo_protocol::door::{Input, Timer};
 
-/// With fewer members, random gossip ends a stage within about a second.
+/// From this cluster size on, `ask_all_awaited` speeds up layout changes. In a smaller cluster,
+/// gossip with random peers finishes a stage of a change within about a second.
 const MANY_MEMBERS: usize = 16;
 
 impl Shell {
@@ -20,8 +21,11 @@ impl Shell {
         self.advance_alone();
     }
 
-    /// The core enters at most one stage of a change for each input, and the only member of a cluster gets no
-    /// gossip. So this gives it an input that has no other effect, for each stage that it has finished.
+    /// Advances a layout change in a cluster whose only member is this node.
+    ///
+    /// The core enters at most one stage of a change for each input, and a single member receives
+    /// no gossip. So for each finished stage, this function fires a gossip timer for the node
+    /// itself. That input has no other effect.
     fn advance_alone(&mut self) {
         while let Some(known) = self.node.membership().filter(|it| it.change().is_some())
             && known.members().all(|member| member.id == self.me.id)
@@ -35,8 +39,12 @@ impl Shell {
         }
     }
 
-    /// A stage of a change ends when one node has heard all others. Random gossip alone takes n log n rounds for
-    /// that. So in every fourth round, about one node of a large cluster asks all that it still waits for.
+    /// Occasionally gossips with all members that are not yet known to have finished the present
+    /// stage of a layout change.
+    ///
+    /// A stage ends when one node knows that all others have finished it. With random gossip alone,
+    /// that takes n log n rounds for n members. The probability here is chosen so that about one
+    /// node of a large cluster does this in every fourth round.
     fn ask_all_awaited(&mut self) {
         let members = self.node.ring().nodes().len();
         if members >= MANY_MEMBERS
@@ -80,7 +88,8 @@ impl Shell {
     }
 
     pub(crate) fn withholds_hints(&self) -> bool {
-        // With reaping, a former member sends no hint anyway.
+        // If the cluster removes tombstones (`reap`), a former member never hands off its hints.
+        // Wrong addresses in its configuration file then make no difference.
         !self.config.settings().reap && self.book.withholds_hints()
     }
 

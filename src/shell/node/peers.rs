@@ -13,7 +13,8 @@ use std::net::SocketAddr;
 impl Shell {
     /// Pings a suspected node, and sets the timer for the next ping. The core sends requests to
     /// that node again only after it answers. If the core retried with client requests instead,
-    /// they would time out while the node is still down. A node that has left need not answer.
+    /// they would time out while the node is still down. If the node has left the cluster, the
+    /// suspicion ends without a ping.
     pub(super) fn ask_suspect(&mut self, node: NodeId) {
         if self.node.membership().is_some_and(|known| !known.has(node)) {
             return self.end_suspicion(node);
@@ -34,8 +35,9 @@ impl Shell {
         let was_silent = self.is_silent(node);
         self.heard(node);
         self.detector.found.insert(node);
-        // A heartbeat ends only a suspicion that silence has caused. A node that answers heartbeats
-        // may still be too slow, or its disk too full, to serve requests.
+        // The pong to a heartbeat ends a suspicion only if missed heartbeats have caused it. A node
+        // that is suspected because a request timed out may answer heartbeats, and still be too
+        // slow, or its disk too full, to serve requests.
         match heartbeat {
             Some(round_trip) => {
                 self.detector.distances.measured(node, round_trip);

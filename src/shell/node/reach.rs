@@ -1,7 +1,9 @@
-//! Finds the requests that a node cannot finish, because too few members answer it. The node fails
-//! them at once, so that their clients move on. An accepted put would end as "maybe applied".
+//! Detects client requests that cannot reach their quorum, because too few members answer this
+//! node. The node fails such a request at once, so that the client can try another node. If the
+//! node accepted such a put, the put would end as "maybe applied".
 //!
-//! Only the failure detector's verdicts count. A request's timeout may be a sign of load.
+//! A member counts as unreachable only if it has missed its heartbeats. A request that timed out is
+//! not enough, because the member may just be overloaded.
 
 use super::Shell;
 use dynamo_protocol::ids::NodeId;
@@ -9,7 +11,8 @@ use dynamo_protocol::level::Count;
 use dynamo_protocol::message::{Operation, Request};
 use dynamo_protocol::ring::Ring;
 
-/// The number of replicas that a node reaches, and the larger number that a request needs.
+/// Describes a quorum that cannot be reached: the node reaches only `got` replicas, and the request
+/// needs `need`.
 #[derive(Clone, Copy)]
 pub(super) struct Shortfall {
     pub(super) got: u8,
@@ -24,14 +27,17 @@ impl Shell {
         silent > 0 && 2 * silent > self.node.ring().nodes().len()
     }
 
-    /// Returns `None` if the request may succeed, or if the core has a better reason to refuse it.
+    /// Returns how many replicas this node reaches and how many `request` needs, if it reaches too
+    /// few. Returns `None` if the request may succeed, or if the core will refuse it for a more
+    /// specific reason.
     pub(super) fn shortfall(&self, request: &Request) -> Option<Shortfall> {
         self.detector.unanswering().next()?;
         if self.node.is_unconfirmed() || self.node.is_verifying() || !self.node.is_member() {
             return None;
         }
         let shortfall = self.shortfall_in(self.node.ring(), request)?;
-        // During a layout change, a get may need only the other ring.
+        // During a layout change there are two rings, and a get may need a quorum in only one of
+        // them. So fail the request only if it lacks a quorum in every ring.
         let rings = self.node.layouts()?.rings;
         rings.iter().all(|ring| self.shortfall_in(ring, request).is_some()).then_some(shortfall)
     }
@@ -43,7 +49,8 @@ impl Shell {
         let need = match quorum.level().and_then(|level| level.replicas) {
             None if is_put => replication.w,
             None => replication.r,
-            // The core refuses a put whose own level depends on suspects.
+            // Leave a put with an explicit consistency level to the core. The core itself refuses
+            // such a put if the level cannot be met without suspected nodes.
             Some(_) if is_put => return None,
             Some(Count::LocalQuorum | Count::EachQuorum) => return None,
             Some(count) => count.of(replication.n),
@@ -52,7 +59,8 @@ impl Shell {
         let replicas = if quorum.is_sloppy() { ring.nodes() } else { owners };
         let is_reached = |node: &&NodeId| !self.is_silent(**node);
         let got = replicas.iter().filter(is_reached).take(need.into()).count() as u8;
-        // The coordinator of a forwarded put may reach more replicas than this node does.
+        // Do not fail a put that this node can forward to a reachable replica. That replica then
+        // coordinates the put, and may reach more replicas than this node does.
         let can_forward = is_put && got > 0 && !replicas.contains(&self.me.id);
         (got < need && usize::from(need) <= owners.len() && !can_forward)
             .then_some(Shortfall { got, need })

@@ -1,7 +1,11 @@
-//! A commit at a node that is away states the address of every member that stays.
+//! Adds address corrections to a layout change that an operator commits at this node.
 //!
-//! Such a node may belong to a restored copy, whose layout has the addresses of the original. A new
-//! layout with one address of the copy would be near to it, and the copy would call all the others.
+//! A node is *away* if its layout lists neither the node itself at its real address, nor any member
+//! at the address where the node hears it (`docs/addresses.md`). Such a node may belong to a
+//! restored copy of a cluster, whose layout still has the addresses of the original cluster. A
+//! commit there therefore sets the address of every member that stays. If the new layout mixed
+//! addresses of both clusters, the copy would trust that layout, and would contact the nodes of the
+//! original.
 
 use super::Shell;
 use crate::addresses::NOWHERE;
@@ -10,7 +14,8 @@ use dynamo_protocol::ring::Layout;
 use std::collections::BTreeSet;
 
 impl Shell {
-    /// The staged steps, and those that a commit would add.
+    /// Returns the steps that the operator has staged, followed by the address corrections that a
+    /// commit would add.
     pub(super) fn planned_steps(&self) -> Vec<Step> {
         let mut steps = self.node.staged();
         steps.extend(self.restated());
@@ -31,8 +36,10 @@ impl Shell {
         }
     }
 
-    /// Corrects the addresses that an earlier process has staged for members that answer elsewhere. A
-    /// backup has the plan of its original.
+    /// Returns steps that correct outdated address changes in the staged plan. A change is outdated
+    /// if it was staged before this process started, and the member now answers from a different
+    /// address. This happens after a restore, because a backup includes the plan of the original
+    /// node.
     fn outdated(&self, present: &Layout, next: &Layout) -> Vec<Step> {
         let mut steps = Vec::new();
         for member in next.members().iter().filter(|it| !self.named.contains(&it.id)) {
@@ -59,7 +66,8 @@ impl Shell {
                 taken.extend(member.address.parse::<std::net::SocketAddr>());
             }
         }
-        // The address of a silent member may have passed to one that is heard.
+        // Assign addresses first to the members that answer. Each address is used only once, and
+        // the old address of a silent member may now belong to a member that answers.
         open.sort_by_key(|it| self.is_silent(it.id) || self.book.heard(it.id).is_none());
         let mut steps = Vec::new();
         for member in open {
@@ -72,7 +80,9 @@ impl Shell {
         steps
     }
 
-    /// Returns the commands that commit the plan. `hash` may cover the added steps or not.
+    /// Returns the commands for the core that commit the staged plan: the address corrections, and
+    /// then the commit. `hash` identifies the new layout that the operator expects. It is accepted
+    /// whether it was computed with or without the corrections.
     pub(super) fn commit(&self, hash: LayoutHash) -> Result<Vec<Command>, String> {
         let planned = self.planned_steps();
         let (Some(plain), Some(whole)) =
@@ -100,7 +110,9 @@ impl Shell {
         Some(LayoutHash::of_layout(&layout))
     }
 
-    /// The members drop the messages of such a node, so its change could not end.
+    /// Whether this node is not at its address in the layout, and has heard from no other member.
+    /// The members drop the messages of such a node, so a change that it commits could never
+    /// finish.
     fn is_unheard(&self) -> bool {
         let Some(known) = self.node.membership() else { return false };
         let others = Vec::from_iter(known.members().filter(|it| it.id != self.me.id));

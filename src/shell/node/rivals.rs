@@ -1,7 +1,9 @@
-//! Remembers the peers that are on the other side of a split, for `dynamo status`.
+//! Remembers *rivals*: peers that use a different layout with the same version number as this node.
+//! The cluster is then split into two sides, and `dynamo status` reports that.
 //!
-//! A split heals as soon as the sides talk. It lasts if messages pass in only one direction, or if
-//! the losing side runs a release that cannot give way.
+//! A split heals as soon as the sides exchange messages, because one of the two layouts wins. The
+//! split lasts if messages pass in only one direction, or if the losing side runs an old release
+//! that cannot adopt the winning layout.
 
 use super::Shell;
 use dynamo_protocol::ids::NodeId;
@@ -10,14 +12,15 @@ use dynamo_protocol::message::{AnyLayout, Message};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The number of peers that are remembered.
+/// The maximum number of remembered rivals (peers with a competing layout).
 const MAX_RIVALS: usize = 64;
 
-/// How long a silent peer counts as a rival.
+/// How long after its last message a peer with a competing layout is still reported.
 const REMEMBER_FOR: Duration = Duration::from_secs(10);
 
-/// A node that cannot give way may answer the winning membership with its own, without end. So the
-/// core gets a peer's losing membership at most this often.
+/// The minimum interval at which a peer's losing membership is passed to the core. The core answers
+/// with the winning membership. A peer of an old release cannot adopt it, and may answer with its
+/// own again. Without this limit, the two nodes would exchange messages at full speed forever.
 const ANSWER_EVERY: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
@@ -30,7 +33,9 @@ pub(super) struct Rival {
 pub(super) type Rivals = BTreeMap<NodeId, Rival>;
 
 impl Shell {
-    /// Records whether `from` is a rival. Returns false if the message must be dropped.
+    /// Records whether the message shows that `from` uses a layout that competes with this node's
+    /// layout. Returns false if the message must be dropped, because it repeats a losing membership
+    /// within `ANSWER_EVERY`.
     pub(super) fn watch_rival(&mut self, from: NodeId, view: View, message: &Message) -> bool {
         let (mine, now) = (self.node.view(), self.now.at);
         let loses = |theirs: &Membership| {
@@ -57,7 +62,8 @@ impl Shell {
         !is_loser || answered.is_none() || self.is_replaying()
     }
 
-    /// Returns the peers that were recently heard on a rival layout, with their views.
+    /// Returns the peers that have recently used a different layout with the same version number as
+    /// this node's layout. Each comes with the view from its message.
     pub(super) fn rivals(&self) -> impl Iterator<Item = (NodeId, View)> + '_ {
         let mine = self.node.view();
         let lasts = move |it: &Rival| {

@@ -1,8 +1,10 @@
-//! Paces the scans of the store: the cleanup after a layout change, and the rebuild of the indexes.
+//! Paces the background scans of the store: the cleanup after a layout change, and the rebuild of
+//! the indexes.
 //!
 //! A scan pauses between its batches, so that it does not slow clients down. But clients can add
-//! keys ahead of it, and it must still end. So each write pays for its share: after half a batch of
-//! writes, the next batch runs at once. The checked model lets a timer fire at any time.
+//! keys ahead of the scan, and the scan must still end. So writes speed it up: whenever they have
+//! added half a batch of data, the next batch runs at once. This is safe, because the checked model
+//! lets a timer fire at any time.
 
 use super::Shell;
 use dynamo_protocol::door::{Input, Timer};
@@ -11,21 +13,23 @@ use dynamo_protocol::limits::SETTLE_BATCH;
 use dynamo_protocol::message::{AnyLayout, Message, Operation};
 use std::time::Duration;
 
-/// A node without requests pauses only once in this many batches.
+/// On a node without client requests, a scan pauses only once in this many batches.
 const IDLE_BATCHES: u64 = 64;
 
-/// A timer of this length fires in the next turn, after the socket is read.
+/// A timer of this length fires in the next event-loop iteration, after the socket is read.
 const NEXT_TURN: Duration = Duration::from_micros(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Scans {
-    /// The batches that the timer has started.
+    /// The number of times that the scan's timer has fired. Each time starts one batch.
     pub(super) batches: u64,
-    /// The weight of the writes for which no batch has run yet.
+    /// The scan work that recent writes have added, in bytes (see `weight`). `keep_scan_ahead` runs
+    /// extra batches to make up for it.
     debt: usize,
 }
 
-/// The share of a batch, in bytes, that the records which `input` may create will take.
+/// Estimates how much work `input` adds to a running scan, in bytes. Each record that the input may
+/// create counts with the size of its values plus a fixed overhead, but at most as one full batch.
 fn weight(input: &Input) -> usize {
     let of_record =
         |value_bytes: usize| (value_bytes + SCAN_BATCH_BYTES / SETTLE_BATCH).min(SCAN_BATCH_BYTES);
@@ -48,7 +52,8 @@ fn weight(input: &Input) -> usize {
 }
 
 impl Shell {
-    /// Returns the pause before the next batch. `usual` is the setting `settle-ms`.
+    /// Returns how long the background scan pauses before its next batch. `usual` is the value of
+    /// the setting `settle-ms`.
     pub(super) fn pause_of_scan(&mut self, usual: Duration) -> Duration {
         let mut pause = usual;
         if self.node.is_settling() {
@@ -68,7 +73,8 @@ impl Shell {
         }
     }
 
-    /// Runs the batches that writes have paid for.
+    /// Runs one extra batch of the background scan for each half batch of data that writes have
+    /// added. The scan therefore advances faster than the store grows.
     pub(super) fn keep_scan_ahead(&mut self) {
         while let Some(rest) = self.scans.debt.checked_sub(SCAN_BATCH_BYTES / 2) {
             self.scans.debt = rest;

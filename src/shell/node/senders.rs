@@ -1,4 +1,4 @@
-//! Decides whether a peer's message counts, and handles those from unknown addresses.
+//! Checks the source address of a peer's message, and handles messages from unknown addresses.
 
 use super::Shell;
 use crate::addresses::Sender;
@@ -8,11 +8,13 @@ use dynamo_protocol::message::{AnyLayout, Message};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// How long a dropped request shows in the status. Anti-entropy renews it in an idle cluster.
+/// How long the status reports that a member's request was dropped for its wrong source address. If
+/// the problem lasts, anti-entropy requests renew the report even in an idle cluster.
 const REPORT_FOR: Duration = Duration::from_secs(5);
 
 impl Shell {
-    /// Returns whether the message may go to the core.
+    /// Checks a message that claims to be from the node `from`, and has come from `address`.
+    /// Returns whether the message may be passed to the core.
     pub(super) fn admit_sender(
         &mut self,
         (from, address): (NodeId, SocketAddr),
@@ -34,12 +36,14 @@ impl Shell {
         if self.book.heard(me).is_some_and(|own| self.book.lists(me, own)) {
             self.observed.misheard.insert(from);
         }
-        // This node may have missed the sender's move. Its gossip makes the sender send the layout.
+        // The sender has a later layout, which may give it this new address. Show the sender this
+        // node's older version, so that it replies with its layout.
         let is_gossip = matches!(message, Message::AnyLayout(AnyLayout::Gossip { .. }));
         if is_gossip && self.node.view().is_before(&view) {
             self.show_view(address);
         }
-        // Gossip also comes from a copy that tries an address in its file, and does no harm.
+        // Report only dropped messages that concern data. Dropped gossip is harmless: it may come
+        // from a restored copy of the cluster that tries an address from its configuration file.
         if matches!(message, Message::SameLayout(_)) && view == self.node.view() {
             let now = self.now.at;
             self.observed.dropped.retain(|_, (_, at)| now < *at + REPORT_FOR);
@@ -48,8 +52,12 @@ impl Shell {
         false
     }
 
-    /// The addresses of the members that have sent from elsewhere since the last call. Empty unless
-    /// the layout has this node's own address: otherwise they believe only the one that they call.
+    /// Returns the known addresses of the members whose messages have come from a wrong address
+    /// since the last call. `Sources` then sends to these members from this node's own address
+    /// again.
+    ///
+    /// The result is empty unless the layout lists this node's real address. Otherwise the members
+    /// accept this node's messages only from the address at which they contact it.
     pub(crate) fn take_misheard(&mut self) -> Vec<SocketAddr> {
         let mut addresses = Vec::new();
         while let Some(node) = self.observed.misheard.pop_first() {
@@ -58,8 +66,8 @@ impl Shell {
         addresses
     }
 
-    /// The members whose requests this node has lately dropped, each with the address that it still
-    /// does not believe.
+    /// Returns the members whose requests this node has recently dropped because of their source
+    /// address, each with that address. Omits a member if this node now accepts the address.
     pub(super) fn dropped_senders(&self) -> impl Iterator<Item = (NodeId, SocketAddr)> + '_ {
         self.observed.dropped.iter().filter_map(|(node, (address, at))| {
             let lasts = self.now.at < *at + REPORT_FOR && !self.book.knows(*node, *address);
@@ -67,8 +75,9 @@ impl Shell {
         })
     }
 
-    /// Whether `news` moves a member away from where it still answers, as the layout of a copy
-    /// does. If the move is real, that member soon falls silent.
+    /// Whether the membership `news` gives a new address to a member that still answers at its old
+    /// address. Such a membership probably comes from a restored copy of the cluster. If the member
+    /// has really moved, it soon stops answering at the old address, and the result becomes false.
     fn displaces_a_member(&self, news: &Membership) -> bool {
         let mine = self.node.view();
         let has_only_its_file = self.node.is_unconfirmed() && mine.version == 0;

@@ -26,7 +26,7 @@ struct File {
     written: Vec<u8>,
     /// The offset of a byte on a page that cannot be read.
     unreadable: Option<usize>,
-    /// The number of reads so far, and the numbers of those that fail.
+    /// The number of reads of this file so far. A read fails if its number is in `failing`.
     reads: usize,
     failing: std::ops::Range<usize>,
 }
@@ -127,7 +127,8 @@ fn all(log: &Log<Disk>) -> std::result::Result<Records, Failure> {
     Ok(records)
 }
 
-/// Scales a number of seeds: only a thorough run takes them all.
+/// Returns how many of a test's `all` seeds to run: all of them in a thorough test run, and a third
+/// otherwise.
 fn sample(all: u64) -> u64 {
     if dynamo_sample::is_thorough() { all } else { all / 3 }
 }

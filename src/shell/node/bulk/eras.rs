@@ -1,27 +1,30 @@
-//! Lets a scan omit the records that were created after it began, so that it ends while clients add
-//! keys.
+//! Lets a scan omit the records that were created after the scan began. Otherwise a scan might
+//! never end while clients add keys.
 //!
-//! A node's first page gives the client a *horizon*, which the client returns with each request. An
-//! *old* write is one that was acknowledged before the scan began, and so before every horizon. At
-//! that time W nodes had it in a record. The invariant is:
+//! With its first page, a node gives the client a *horizon*: a token for the present moment in the
+//! node's store. The client sends the horizon with each further request, and the node omits newer
+//! records. Call a write *old* if it was acknowledged before the scan began, and so before every
+//! horizon. At that time, W nodes stored the write in a record. The invariant is:
 //!
-//! > A page omits no record that is one of these W copies, or that has taken the place of one.
+//! > A page never omits one of these W records, or a record that has replaced one of them.
 //!
-//! So the argument of `src/client/bulk.rs` holds as if nothing were omitted. The first W records are
-//! older than their nodes' horizons, and an overwrite keeps a record's age. Another record takes the
-//! place of such a copy in three ways:
+//! So the argument in `src/client/bulk.rs`, that a scan misses no write, still holds. The original
+//! W records are older than their nodes' horizons, and overwriting a record does not change its
+//! age. A different record can replace one of them in three ways:
 //!
 //! 1. **Handoff.** The owner merges a hint, perhaps into a new object, and the fallback removes the
 //!    hint. The owner remembers the key before it acknowledges the hint, and never omits that key.
-//! 2. **Refill.** A node fetches the copies of its lost disk, or those of an old owner. They count
-//!    only once the refill has ended.
-//! 3. **Cleanup.** After a layout change a node turns objects into hints, and hints into other hints
-//!    or objects.
+//! 2. **Refill.** A node fetches copies after a lost disk, or from an old owner after a layout
+//!    change. A scan relies on these copies only once the refill has ended.
+//! 3. **Cleanup.** After a layout change, a node turns objects into hints, and hints into other
+//!    hints or objects.
 //!
-//! A horizon is valid for one *era*. The era ends with each donor that a refill completes, with each
-//! record that a cleanup moves, with a new membership and with a restart. It also ends when the node
-//! cannot remember another key. The node then gives the client a new horizon, which covers all
-//! present records. A later horizon is always safe, and clients' writes alone never end an era.
+//! A horizon is valid only during one *era*, a period in which refills and cleanups have replaced
+//! no record. The era ends when a refill has fetched everything from one peer, when a cleanup moves
+//! a record, when the membership changes, and when the node restarts. It also ends when the node
+//! has no room to remember another handed-off key. The node then gives the client a new horizon,
+//! which covers all present records. A later horizon is always safe, and clients' writes alone
+//! never end an era.
 //!
 //! Read repair and anti-entropy only add copies. Reaping removes only writes that a delete has
 //! replaced. **A new mechanism that moves a copy must end the era at the receiver.**
@@ -35,29 +38,36 @@ use rand_xoshiro::rand_core::Rng as _;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Bound::{Excluded, Unbounded};
 
-/// The most keys that an era remembers.
+/// The maximum number of handed-off keys that the node remembers. One more key ends the era, so
+/// that all running scans get new horizons.
 pub(super) const MAX_HANDED_OFF: usize = 4096;
 
-/// The most scans with a horizon of their own. A further scan moves the least recently used horizon.
+/// The maximum number of scans that have their own horizon. A further scan takes over the least
+/// recently used horizon, and moves it to the present.
 pub(super) const MAX_READERS: usize = 1024;
 
-/// The store keeps one horizon for each reader. This one serves `dynamo status --deep`, and those below
-/// it serve scans. A member with such an id would only make a horizon later.
+/// The reader id for the scan of `dynamo status --deep`. The store keeps one horizon (the time
+/// after which new records may be skipped) for each reader id. Clients' scans use the ids just
+/// below this one, and refilling members use their node ids. A collision with a node id is
+/// harmless: it only moves a horizon to a later time.
 pub(in crate::node) const CENSUS: NodeId = NodeId(u64::MAX);
 
 #[derive(Debug)]
 pub(in crate::node) struct Era {
-    /// Random, so that no other process has it.
+    /// Identifies the era. It is random, so that a horizon from another process does not match it.
     id: u64,
     membership: Option<LayoutHash>,
     lacks: bool,
-    /// The objects for which a hint has arrived in this era.
+    /// The objects for which a hint has arrived in this era. A scan must not omit them even if
+    /// their records are new, because they may contain old writes.
     handed_off: BTreeSet<RecordKey>,
-    /// The readers whose horizons were fixed in this era, the most recently used first.
+    /// The reader ids that scans have got in this era, the most recently used first. The store
+    /// keeps one horizon for each of them.
     readers: VecDeque<NodeId>,
 }
 
-/// The next name in `store`. May pass over names that were created after the horizon of `reader`.
+/// Returns the name of the first record after `name` in `store`. If `reader` is given, the store
+/// may skip records that were created after that reader's scan began (its horizon).
 pub(in crate::node) fn name_after(
     store: &dyn Store,
     name: &RecordKey,
@@ -71,7 +81,9 @@ pub(in crate::node) fn name_after(
 }
 
 impl Shell {
-    /// Returns `asked` if it is still valid, or else the present horizon.
+    /// Returns the horizon for a scan's next page: the moment after which new records may be
+    /// omitted. This is `asked`, the horizon that the client has sent, if it is still valid.
+    /// Otherwise it is a new horizon at the present moment.
     pub(super) fn horizon_for(&mut self, asked: Option<Horizon>) -> Horizon {
         let (membership, lacks) =
             (self.node.membership().map(|known| known.digest()), self.lacks());
@@ -102,8 +114,9 @@ impl Shell {
         }
     }
 
-    /// Returns `first`, and then the names that a page for `reader` must include. Some of them
-    /// may be newer, or have no record.
+    /// Returns `first`, followed by the names of the later records that the scan of `reader` must
+    /// include: the records that existed at its horizon, and the objects that have received a hint.
+    /// The result may also have names of newer records, and names without a record.
     pub(super) fn old_names(
         &self,
         first: RecordKey,

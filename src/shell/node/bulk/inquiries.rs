@@ -1,5 +1,5 @@
-//! Answers the inquiries of scans and comparisons (`wire/inquiry.rs`). Each answer reads a limited
-//! number of records and bytes.
+//! Answers *inquiries*, the requests with which a client scans keys or compares replicas
+//! (`wire/inquiry.rs`). Each answer reads only a limited number of records and bytes.
 
 use super::Shell;
 use crate::wire::inquiry::{Excerpt, Inquiry};
@@ -11,10 +11,10 @@ use dynamo_protocol::store::{Record, RecordKey};
 use dynamo_protocol::versions::Object;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A page of hashes looks at this many keys.
+/// The maximum number of keys that the node examines for one page of object hashes.
 const MAX_NAMES: usize = 4 * MAX_OBJECTS;
 
-/// An answer is full once it has hashed this many bytes.
+/// The node stops adding objects to an answer once it has hashed this many bytes for that answer.
 const MAX_HASHED_BYTES: usize = 8 * MAX_BYTES;
 
 impl Shell {
@@ -60,7 +60,8 @@ impl Shell {
         Excerpt::Hashes { hashes, next: None }
     }
 
-    /// Also returns the bytes of the subtree's keys.
+    /// Returns the node at `path` in the Merkle tree of `range`, and its size. The size is the
+    /// total length of the keys in a leaf, and 0 for any other tree node.
     fn subtree(&self, (range, path): &(RangeId, Path)) -> (TreeNode, usize) {
         let subtree = merkle::node(self.node.store(), *range, path);
         let TreeNode::Leaf(hashes) = &subtree else { return (subtree, 0) };
@@ -68,7 +69,8 @@ impl Shell {
         (subtree, bytes)
     }
 
-    /// Also returns the bytes of the object's values.
+    /// Returns the stored object of `key`, with each value replaced by its hash. Also returns the
+    /// total size of the original values, in bytes.
     fn versions(&self, key: &Key) -> (Object, usize) {
         let stored = self.load(&RecordKey::Object(key.clone()));
         let mut object = stored.unwrap_or_else(|| self.config.versioning().empty_object());
@@ -79,7 +81,8 @@ impl Shell {
     }
 }
 
-/// Takes up to [`MAX_OBJECTS`] items, until their sizes total `max_bytes`.
+/// Returns the first items, each of which comes with its size. Stops after [`MAX_OBJECTS`] items,
+/// or as soon as the sizes add up to `max_bytes`.
 fn first<T>(items: impl Iterator<Item = (T, usize)>, max_bytes: usize) -> Vec<T> {
     let (mut taken, mut total) = (Vec::new(), 0);
     for (item, bytes) in items.take(MAX_OBJECTS) {

@@ -39,9 +39,10 @@ impl Shell {
         Page { node: self.node.id(), view: self.node.view(), lacks, holders, versioning, copies }
     }
 
-    /// Whether this node's copies are incomplete. That is so only if the node is fetching all its
-    /// data again. If the node fetches just the keys that it gains in a layout change, the client
-    /// gets those keys from their old owners.
+    /// Whether a scan must treat this node's copies as incomplete. That is so if the node is
+    /// fetching all its data again, or if no member has confirmed its layout yet. If the node
+    /// fetches just the keys that it gains in a layout change, the client gets those keys from
+    /// their old owners.
     fn lacks(&self) -> bool {
         let refill = self.node.store().get(&RecordKey::Refill);
         matches!(refill, Some(Record::Refill(refill)) if refill.missing == Missing::All)
@@ -93,8 +94,10 @@ impl Shell {
         Copies { objects, next: next.or(all.next) }
     }
 
-    /// The objects that the cleanup may turn into hints. A scan must read them with the hints,
-    /// because they may be gone when it reads the objects.
+    /// Returns a page of the objects that this node still stores but no longer owns. The cleanup
+    /// after a layout change may turn them into hints at any time. A scan reads hints first and
+    /// objects second, so it could miss them in both steps. They are therefore returned together
+    /// with the hints.
     fn leftovers(&self, span: &Span, reader: Option<NodeId>) -> Copies {
         let (ring, me) = (self.node.ring(), self.node.id());
         let mut copies = self.copies(None, span, reader);

@@ -1,4 +1,5 @@
-//! Scans and surveys of three owners whose copies change between any two requests.
+//! Tests scans and replica comparisons (`Survey`) on three owners, whose copies change between any
+//! two requests.
 
 use super::eras::{MAX_HANDED_OFF, MAX_READERS};
 use super::*;
@@ -27,7 +28,8 @@ use std::net::SocketAddr;
 use std::ops::Bound::{self, Unbounded};
 use std::sync::Arc;
 
-/// A disk that omits all records that it may omit.
+/// A store that numbers its records in the order of their creation. Its `skim_old` skips every
+/// record that is newer than the reader's horizon, which is the worst case for a scan.
 #[derive(Default)]
 struct NumberedDisk {
     disk: Disk,
@@ -104,7 +106,8 @@ fn hand_off(owner: &mut Shell, key: &str) {
     owner.frame(address(1), Frame::Peer { from: NodeId(1), view: owner.node.view(), message });
 }
 
-/// Begins a scan, and then writes the keys `k-new` and `k-old`. Returns the keys of a page after `event`.
+/// Stores the key `k-old` and begins a scan. Then creates `k-new`, overwrites `k-old`, and runs
+/// `event`. Returns the keys that the same scan gets when it asks for the page again.
 fn scanned_after(event: impl Fn(&mut Shell)) -> String {
     let (owner, mut horizons) = (&mut owner(0), Horizons::default());
     let mut keys = |owner: &mut Shell| {
@@ -156,7 +159,8 @@ fn a_horizon_moves_only_if_too_many_other_scans_begin() {
 fn a_scan_misses_no_object_that_a_cleanup_turns_into_hints() {
     let owner = &mut owner(0);
     store(owner, "k", &object(0, "v"));
-    // The node hears only of the end of the change that has replaced it, so it may have the only copy.
+    // A layout change replaces this node, but the node learns only of the finished change. It may
+    // have the only copy of the key, so its cleanup turns the object into hints.
     let layout = Layout::new(STRATEGY, 3, (1..4).map(member).collect()).unwrap();
     let mut ended = owner.node.membership().unwrap().propose(layout);
     while ended.change().is_some() {
@@ -186,7 +190,8 @@ fn the_empty_answer_of_an_earlier_release_is_not_a_page() {
     assert_eq!(horizons.answer(page.clone()), Some(page));
 }
 
-/// In each step, clients overwrite the key `hot` and add a key. Node n gets them 3n steps late.
+/// Three owners under constant load. In each step, clients overwrite the key `hot` and add a new
+/// key. Node number n receives these writes 3n steps late.
 struct BusyCluster {
     owners: [Owner; 3],
     versions: Vec<Object>,
@@ -217,7 +222,8 @@ impl BusyCluster {
         }
     }
 
-    /// Returns the ranges that differ after 20 rounds. `edit` changes each page of n2.
+    /// Compares the owners for 20 rounds while clients write, and returns the number of ranges that
+    /// still differ. `edit` modifies each page that node n2 returns.
     fn differing(&mut self, edit: fn(&mut Page)) -> usize {
         let digests = if self.is_deep { Digests::Objects } else { Digests::Roots };
         let mut survey = std::mem::take(&mut self.survey);
@@ -243,7 +249,8 @@ impl BusyCluster {
 
 #[test]
 fn a_busy_cluster_is_whole_once_no_old_write_is_missing() {
-    // The last write has the dot of the other owners' value.
+    // Each of these writes is missed by two owners. The write to `k9` has the same dot as the value
+    // that the other owners store, so only its value differs.
     let writes = [("hot", object(1, "w")), ("z", object(1, "w")), ("k9", object(0, "w"))];
     for (keys, is_deep) in [(10, false), (60, false), (1500, false), (1500, true)] {
         for (holder, (key, missed)) in writes.iter().enumerate() {
