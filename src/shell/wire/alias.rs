@@ -1,8 +1,10 @@
-//! The *alias* of a node: an id that changes whenever the node may have lost its record of puts.
+//! The *alias* of a node: a second id, which changes whenever the node may have lost its record of
+//! the puts that it has applied.
 //!
-//! A node recognises a repeated put by that record. So the sender of a put first asks for the alias,
-//! and addresses every copy of the put to it (`endpoint/addressee.rs`). A node with another alias
-//! applies none of these copies. No clock takes part in this decision.
+//! A node needs that record to recognise a repeated put. So the sender of a put first asks for the
+//! alias, and addresses the put and all its retransmissions to that alias
+//! (`endpoint/addressee.rs`). After losing the record, the node has a different alias, and applies
+//! none of them. So no put is applied twice, and this does not depend on any clock.
 //!
 //! A ping asks for the alias with the first 32 bits of its nonce, and the pong has the alias in
 //! place of the node's id. Nodes up to 0.1.6 answer with their id, which then serves as their alias.
@@ -13,11 +15,12 @@ const LOW_BITS: u64 = u32::MAX as u64;
 const ASKS_FOR_ALIAS: u64 = u64::from_be_bytes(*b"now?\0\0\0\0");
 const ASKS_FOR_ID: u64 = u64::from_be_bytes(*b"who?\0\0\0\0");
 
-/// The nonce with which a member asks for the alias of another member. The answer needs no match
-/// with its ping, so a node also sends it unasked.
+/// The nonce of the ping with which a member asks for the alias of another member. The nonce is
+/// fixed, so a pong needs no matching ping. A node therefore also sends such a pong unasked, to
+/// announce its alias.
 pub(crate) const INTRODUCTION: u64 = ASKS_FOR_ALIAS;
 
-/// What the sender of a ping wants to find in the pong.
+/// Which name of the node the sender of a ping wants to get in the pong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PingFor {
     /// The alias, to which the sender will address puts.
@@ -27,7 +30,8 @@ pub enum PingFor {
 }
 
 impl PingFor {
-    /// Returns a nonce that asks for this, and has 32 bits of `random`.
+    /// Returns the nonce for a ping with this request. The upper 32 bits encode the request, and
+    /// the lower 32 bits come from `random`.
     pub fn nonce(self, random: u64) -> u64 {
         let question = match self {
             PingFor::Alias => ASKS_FOR_ALIAS,
@@ -36,7 +40,8 @@ impl PingFor {
         question | random & LOW_BITS
     }
 
-    /// Returns `None` for a ping that does not say, such as any ping of 0.1.6.
+    /// Reads from a ping's nonce which name the sender wants. Returns `None` if the nonce encodes
+    /// no such request, as in all pings of version 0.1.6.
     pub(crate) fn of(nonce: u64) -> Option<PingFor> {
         match nonce & !LOW_BITS {
             ASKS_FOR_ALIAS => Some(PingFor::Alias),
@@ -46,14 +51,16 @@ impl PingFor {
     }
 }
 
-/// Returns the alias of `node` for one `lifetime` of its record of puts. It keeps the last 32 bits
-/// of the id.
+/// Returns the alias of `node`. `lifetime` is a number that changes whenever the node may have lost
+/// its record of puts. The alias has the same lower 32 bits as the id, which shows whose alias it
+/// is.
 pub(crate) fn alias_of(node: NodeId, lifetime: u64) -> NodeId {
     // The multiplication spreads small numbers, such as the simulator's incarnations, over all bits.
     NodeId(node.0 ^ lifetime.wrapping_mul(0x9e37_79b9_7f4a_7c15) & !LOW_BITS)
 }
 
-/// Whether two ids or aliases can be those of one node.
+/// Whether two ids or aliases may belong to the same node. A node's id and all its aliases have the
+/// same lower 32 bits.
 pub fn is_same_node(one: NodeId, other: NodeId) -> bool {
     one.0 & LOW_BITS == other.0 & LOW_BITS
 }

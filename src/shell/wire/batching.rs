@@ -1,13 +1,15 @@
-//! Decides which datagrams may leave in batches, many with one system call.
+//! Decides which datagrams may be sent in a *batch*: many datagrams with one system call.
 //!
-//! A queue, a filter or an address translation may take a batch for one long packet, and drop it
-//! without an error. So every repetition must leave alone.
-//!
-//! - The pieces of a large frame are acknowledged. If a batch of them is lost, and their repetitions
-//!   arrive, batches of pieces pause ([`BatchPause`]).
-//! - Small frames are not acknowledged. But whoever misses an answer sends a ping before it repeats the
-//!   request. So after a ping, the small frames of both sides leave alone for a while ([`RecentPings`]).
-//! - No ping follows a lost acknowledgement, so acknowledgements always leave alone.
+//! A queue, a firewall or a NAT may treat a batch as one oversized packet, and drop it without an
+//! error. So a retransmission must always be sent individually, or it could be lost in the same
+//! way.
+//! - The pieces of a large frame are acknowledged. If a batch of pieces is lost but their
+//!   individual retransmissions arrive, the sender stops batching pieces for a while
+//!   ([`BatchPause`]).
+//! - Small frames are not acknowledged. But a sender that misses an answer sends a ping before it
+//!   repeats the request. So after a ping, both sides send small frames individually for a while
+//!   ([`RecentPings`]).
+//! - No ping follows a lost acknowledgement, so acknowledgements are always sent individually.
 
 use super::codec::Frame;
 use crate::leg::Leg;
@@ -16,28 +18,34 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The first pause is short, because the loss may have had another cause.
+/// How long batching is turned off after the first lost batch. The time is short, because the loss
+/// may have had another cause.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 
-/// Each further pause is four times as long as the one before, up to this time.
+/// The longest time for which batching is turned off. Up to this limit, each pause is four times as
+/// long as the previous one.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
-/// After a ping or a pong, small frames leave alone for this time. A waiting client pings more often.
+/// For this long after a ping or a pong, small frames are sent individually, because they may be
+/// retransmissions. A client that waits for an answer pings at shorter intervals than this.
 const AFTER_PING: Duration = Duration::from_millis(200);
 
-/// How a socket may send a datagram.
+/// Whether the socket may send a datagram in a batch, that is, in one system call with other
+/// datagrams.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Batching {
-    /// The datagram leaves alone, because it may repeat a datagram that was lost with its batch.
+    /// The datagram must be sent individually, because it may be the retransmission of a datagram
+    /// that was lost with its batch.
     #[default]
     Never,
-    /// The datagram may join a batch.
+    /// The datagram may be sent in a batch.
     Allowed,
-    /// The datagram leaves alone, because batches to its receiver have stayed unanswered.
+    /// The datagram must be sent individually, because recent batches to its receiver were lost.
     Paused,
 }
 
-/// What a sender knows about the fate of its batches of pieces to one receiver.
+/// Tracks whether batches of pieces (the datagrams of large frames) reach one receiver. Turns
+/// batching off for a while if they do not.
 #[derive(Debug)]
 pub(super) struct BatchPause<T> {
     /// Whether a batch has timed out, and the receiver has not answered since.
@@ -51,7 +59,7 @@ impl<T: Moment> BatchPause<T> {
         BatchPause { is_in_doubt: false, until: None, next_length: FIRST_PAUSE }
     }
 
-    /// Returns how the first sending of a piece may leave at `now`.
+    /// Returns whether a piece that is sent for the first time at `now` may be part of a batch.
     pub(super) fn batching(&self, now: T) -> Batching {
         if self.until.is_some_and(|until| now < until) {
             Batching::Paused
@@ -67,7 +75,9 @@ impl<T: Moment> BatchPause<T> {
         self.is_in_doubt = true;
     }
 
-    /// Records an acknowledgement. `batched` is the number of its pieces that may have come in a batch.
+    /// Records an acknowledgement. `batched` is the number of acknowledged pieces that may have
+    /// been sent in a batch. If a batch has timed out and only individually sent pieces have
+    /// arrived since, the path probably drops batches, so a pause begins.
     pub(super) fn acknowledged(&mut self, batched: usize, now: T) {
         if std::mem::take(&mut self.is_in_doubt) && batched == 0 {
             self.until = Some(now + self.next_length);
@@ -78,7 +88,7 @@ impl<T: Moment> BatchPause<T> {
     }
 }
 
-/// The side of a link that waits for an answer, and so sends a ping.
+/// Which side of a link has sent a ping: this endpoint (`We`) or the remote one (`They`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Pinger {
     We,
@@ -97,7 +107,8 @@ impl RecentPings {
         }
     }
 
-    /// A pong counts like its ping, because the repetition follows the pong.
+    /// Records a received ping or pong. A pong counts like a new ping from this endpoint, because
+    /// this endpoint retransmits its request just after the pong.
     #[inline]
     pub(super) fn received(&mut self, from: SocketAddr, frame: &Frame, now: Duration) {
         match frame {
@@ -107,14 +118,19 @@ impl RecentPings {
         };
     }
 
-    /// Returns how a datagram of whole frames may leave. A replica that only gets requests keeps sending
-    /// heartbeats, so its pings must not stop the batches of these requests.
+    /// Returns whether a datagram of small frames for `to` may be part of a batch. It may not if it
+    /// could be a retransmission: a request after our own ping, or an answer after the other side's
+    /// ping.
+    ///
+    /// The direction matters. A replica that only receives requests sends heartbeat pings all the
+    /// time, and these pings must not turn off the batching of the requests.
     pub(super) fn batching(&self, to: SocketAddr, leg: Leg, now: Duration) -> Batching {
         let has_pinged = |side| self.0.get(&(to, side)).is_some_and(|at| now < *at + AFTER_PING);
         let may_repeat = match leg {
             Leg::Write | Leg::Read => has_pinged(Pinger::We),
             Leg::Answer => has_pinged(Pinger::They),
-            // This leg has all other frames, requests as well as answers.
+            // `Leg::Acknowledgement` is also used for all other frames, which may be requests or
+            // answers. So a ping from either side counts.
             Leg::Acknowledgement => has_pinged(Pinger::We) || has_pinged(Pinger::They),
         };
         if may_repeat { Batching::Never } else { Batching::Allowed }
@@ -139,7 +155,7 @@ mod tests {
         ends: [Endpoint; 2],
         longest_batch: usize,
         now: Duration,
-        /// How each datagram of the sender has left.
+        /// For each datagram that endpoint 0 has sent, whether batching was allowed.
         sent: Vec<Batching>,
     }
 
@@ -153,7 +169,8 @@ mod tests {
             Path { ends, longest_batch, now: Duration::ZERO, sent: Vec::new() }
         }
 
-        /// Sends `count` puts of `bytes` at once, and returns how long they take to arrive.
+        /// Sends `count` puts at once, each with a value of `bytes` bytes. Returns the time until
+        /// all of them have arrived.
         fn deliver(&mut self, count: usize, bytes: usize) -> Duration {
             let (began, mut arrived) = (self.now, 0);
             let operation = Operation::Put { context: None, value: Some(Value(vec![7; bytes])) };
@@ -171,7 +188,8 @@ mod tests {
             self.now - began
         }
 
-        /// Carries what the end `from` has to send, and returns the number of frames that arrive.
+        /// Delivers the pending datagrams of endpoint `from` to the other endpoint, but drops the
+        /// batches that are too long. Returns the number of frames that arrive.
         fn carry(&mut self, from: usize) -> usize {
             self.ends[from].release(self.now);
             let mut all = Vec::new();

@@ -1,4 +1,4 @@
-//! The cluster of a node, as its status tells it.
+//! Reads from a node's status answer which cluster the node belongs to.
 
 use super::status::Status;
 use dynamo_protocol::membership::LayoutHash;
@@ -21,7 +21,7 @@ impl Cluster {
         Some(Cluster { id, name: name.map(Into::into) })
     }
 
-    /// Whether `wanted` is the cluster's name, or its id as it is printed.
+    /// Whether `wanted` equals the cluster's name, or the printed form of the cluster's id.
     pub fn is_called(&self, wanted: &str) -> bool {
         self.name.as_deref() == Some(wanted) || self.id.to_string() == wanted
     }

@@ -22,7 +22,9 @@ use std::time::Duration;
 /// The maximum number of completed frames whose ids are remembered.
 const MAX_COMPLETE: usize = 4096;
 
-/// A frame's buffer grows by this factor. It must not take the announced size at once: that may be forged.
+/// The factor by which the buffer of an incomplete frame grows. The buffer is not allocated at the
+/// frame's announced size at once, because an attacker could announce a large size with one
+/// datagram.
 const GROWTH: usize = 4;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,9 +66,10 @@ struct Incomplete<T> {
     /// Whether the transfer is paused. During a pause the receiver acknowledges nothing, which
     /// makes the sender wait. The receiver then stores only the first `SHORT_PIECES` pieces.
     is_paused: bool,
-    /// The pieces before `missing`, joined.
+    /// The concatenated bytes of all pieces before the first missing one.
     joined: Vec<u8>,
-    /// The pieces that have arrived after a gap.
+    /// The pieces that have arrived out of order, after the first missing one. The key is the
+    /// index.
     pieces: BTreeMap<u16, Vec<u8>>,
     /// The first missing piece.
     missing: u16,
@@ -275,7 +278,7 @@ impl<T> Incomplete<T> {
         Ok(())
     }
 
-    /// Appends the first missing piece.
+    /// Appends `piece`, which must be the first missing piece, to `joined`.
     fn join(&mut self, piece: &[u8]) {
         let needed = self.joined.len() + piece.len();
         if needed > self.joined.capacity() {

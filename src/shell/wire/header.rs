@@ -1,4 +1,4 @@
-//! Reads and writes the header of a datagram. [`super::codec`] shows its bytes.
+//! Reads and writes the header of a datagram. [`super::codec`] describes the header's byte layout.
 
 use super::codec::{
     ACKNOWLEDGED_AHEAD, FORMAT_VERSION, HEADER_BYTES, MAX_DATAGRAM_BYTES, MAX_PIECE_BYTES, Refused,
@@ -20,7 +20,8 @@ impl Format {
         if self == Format::Stamped { size_of::<LayoutHash>() } else { 0 }
     }
 
-    /// Splits the content of a datagram, or of a transfer, into its stamp and its frames.
+    /// Splits the content of a datagram, or of a reassembled large frame, into the stamp (the
+    /// sender's cluster id, if this format has one) and the encoded frames.
     pub(crate) fn split(self, content: &[u8]) -> Result<(Option<LayoutHash>, &[u8]), Refused> {
         if self == Format::Unstamped {
             return Ok((None, content));

@@ -1,9 +1,11 @@
-//! Inquiries: the requests of scans and of comparisons that must end while clients write.
+//! *Inquiries* are the requests with which a client scans keys or compares replicas. They let a
+//! node omit new records, so that the scan or comparison ends even while other clients write.
 //!
-//! `Frame` cannot grow, so an inquiry travels in a [`Scan`] of zero keys with the prefix [`TAG`]. Its
-//! result travels in the `next` of a page without objects. Releases up to 3b4900b4 answer such a scan
-//! with an ordinary page, which has objects if it has a `next`. The client so learns the node's
-//! release from an answer, and not from silence.
+//! To stay compatible with earlier releases, an inquiry is not a new kind of `Frame`. It is encoded
+//! in a [`Scan`] that asks for zero keys with the prefix [`TAG`]. Its result is encoded in the
+//! field `next` of a page without objects. Releases up to 3b4900b4 answer such a scan with an
+//! ordinary page, which never has a `next` without objects. So the client can see from the answer
+//! that a node does not support inquiries, and needs no timeout for that.
 
 use super::scan::{Copies, Page, Scan, Span};
 use dynamo_protocol::encoding;
@@ -16,16 +18,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const TAG: &[u8] = b"\xffinquiry";
 
-/// A moment in one node's store. Pages may omit the records that were created later
-/// (`node/bulk/eras.rs`).
+/// Identifies the moment at which a scan began in one node's store. The scan's pages may omit the
+/// records that were created later (`node/bulk/eras.rs`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Horizon {
     pub(crate) era: u64,
-    /// The name under which the store keeps the horizon.
+    /// The id under which the node's store remembers this moment. It is not the id of a real node.
     pub(crate) reader: NodeId,
 }
 
-/// Each variant is answered by the [`Excerpt`] of the same name. Add new variants at the end.
+/// A request of a scan or of a replica comparison. Each variant is answered by the [`Excerpt`]
+/// variant of the same name. Add new variants only at the end, because the wire format uses their
+/// positions.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Inquiry {
     Copies(Scan),
@@ -34,23 +38,27 @@ pub(crate) enum Inquiry {
     Versions(Vec<Key>),
 }
 
-/// The result of an inquiry. A list may answer only the first items of the inquiry's list.
+/// The result of an inquiry. If the inquiry has a list of items, the result may cover only the
+/// first of them, because an answer's size is limited.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Excerpt {
     Copies(Copies),
-    /// The hashes of the objects before `next`, computed from the store.
+    /// The hashes of the requested objects, computed from the store and not from the Merkle trees.
+    /// `next` is the key at which the following page starts, or `None` on the last page.
     Hashes {
         hashes: BTreeMap<Key, Hash>,
         next: Option<Key>,
     },
-    /// Empty if the node has no complete Merkle trees.
+    /// The requested nodes of the Merkle trees. The list is empty if the answering node has no
+    /// complete trees.
     Subtrees(Vec<TreeNode>),
-    /// The objects, with a hash in place of each value.
+    /// The objects of the requested keys, with each value replaced by its hash.
     Versions(Vec<Object>),
 }
 
 impl Inquiry {
-    /// Returns `None` for an ordinary scan.
+    /// Decodes the inquiry that is hidden in a scan request, and the horizon that the client has
+    /// sent with it. Returns `None` for an ordinary scan.
     pub(crate) fn inside(Scan { span, .. }: &Scan) -> Option<(Option<Horizon>, Inquiry)> {
         if span.count != 0 || span.prefix.0 != TAG {
             return None;
@@ -71,8 +79,9 @@ fn as_key(content: &impl Serialize) -> Key {
     key
 }
 
-/// The horizon of each node that has answered one scan or comparison. Never use it for a second
-/// one, which would miss the keys that were created in between.
+/// The client's state for one scan or comparison: for each node, the *horizon* after which that
+/// node may omit new records. Never reuse it for a second scan, which would miss the keys that were
+/// created between the two.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Horizons {
     known: BTreeMap<NodeId, Horizon>,
@@ -81,19 +90,23 @@ pub struct Horizons {
 }
 
 impl Horizons {
-    /// Asks `nodes` for no horizon. A single page needs none, and a node has room for few.
+    /// Creates a state in which `nodes` get ordinary scan requests, without a horizon. Use it for a
+    /// scan of a single page. Such a scan needs no horizon, and a node can keep only a limited
+    /// number of them.
     pub fn without(nodes: impl Iterator<Item = NodeId>) -> Horizons {
         Horizons { known: BTreeMap::new(), ordinary: nodes.collect() }
     }
 
     pub(crate) fn wrap(&self, node: NodeId, inquiry: &Inquiry) -> Scan {
         let from = as_key(&(self.known.get(&node), inquiry));
-        // A node defers every scan as bulk work, except one of hints.
+        // Set `hints` if the inquiry scans hints. A node serves such a scan at once, whereas it may
+        // defer all other scans as heavy background work.
         let hints = matches!(inquiry, Inquiry::Copies(scan) if scan.hints);
         Scan { span: Span { prefix: Key(TAG.into()), from, count: 0, values: false }, hints }
     }
 
-    /// Returns `None` if the node has not understood the inquiry.
+    /// Decodes the result of an inquiry from `page`, and remembers the node's horizon for the next
+    /// request. Returns `None` if the node has not understood the inquiry.
     pub(crate) fn open(&mut self, page: &Page) -> Option<Excerpt> {
         if !page.copies.objects.is_empty() {
             return None;
@@ -111,8 +124,9 @@ impl Horizons {
         self.wrap(node, &Inquiry::Copies(scan.clone()))
     }
 
-    /// Reads the answer to [`Horizons::request`]. Returns `None` if the node needs a new request,
-    /// which happens once for a node of an earlier release.
+    /// Decodes the answer to [`Horizons::request`]. Returns `None` if the node runs an earlier
+    /// release without inquiries. The caller must then ask that node again, and the new request is
+    /// an ordinary scan.
     pub fn answer(&mut self, page: Page) -> Option<Page> {
         if self.ordinary.contains(&page.node) {
             return Some(page);

@@ -2,19 +2,19 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`codec`], `header` | frames and datagrams |
-//! | [`endpoint`] | turns frames into datagrams and back, with limits for what waits |
-//! | [`transfers`], `receiver` | sends frames that are larger than a datagram, and repeats lost pieces |
-//! | [`fragments`] | receives such frames |
-//! | `traffic` | the classes of such frames: requests, batches, repairs |
-//! | `uploads` | long puts: encoded once, and paused for admission after their first pieces |
+//! | [`codec`], `header` | encodes frames and datagrams |
+//! | [`endpoint`] | turns frames into datagrams and back, and limits the queues |
+//! | [`transfers`], `receiver` | sends frames larger than a datagram, and repeats lost pieces |
+//! | [`fragments`] | reassembles such large frames |
+//! | `traffic` | classifies large frames as requests, batches or repairs |
+//! | `uploads` | encodes a large put once, and recognises it early for admission control |
 //! | `window` | congestion control |
-//! | `batching` | which datagrams may share a system call |
+//! | `batching` | decides which datagrams may share a system call |
 //! | [`seal`] | encrypts and authenticates datagrams |
 //! | [`status`], [`scan`] | the content of a status answer, and of a page of keys |
-//! | `notice` | a node's warnings to a client, beside a pong or a reply |
-//! | `alias` | the id that ties a put to the node's record of puts |
-//! | `inquiry` | requests inside a scan: pages without new keys, and parts of a comparison |
+//! | `notice` | a node's warnings to a client, which are sent with a pong or a reply |
+//! | `alias` | a node's second id, which changes when the node may have forgotten puts |
+//! | `inquiry` | requests that scan keys or compare replicas, and may omit new records |
 
 pub(crate) mod alias;
 pub(crate) mod batching;

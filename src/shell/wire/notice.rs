@@ -1,7 +1,7 @@
-//! A notice warns a client of a node's state, before the client sends that node a put.
+//! A *notice* warns a client of a node's state, before the client sends that node a put.
 //!
-//! A notice precedes a pong or a reply, and shares its datagram. It has the form of a reply to an
-//! id that no request has, so clients of earlier releases ignore it.
+//! A node sends a notice just before a pong or a reply, in the same datagram. The notice is encoded
+//! as a reply to a request id that no real request has, so clients of earlier releases ignore it.
 
 use super::codec::Frame;
 use dynamo_protocol::ids::{ClientId, NodeId, RequestId};
@@ -13,11 +13,13 @@ const NO_REQUEST: RequestId = RequestId { client: ClientId(u64::MAX), sequence: 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
-    /// The node has forgotten the sessions up to this one. Their puts would end as "maybe applied".
+    /// The node no longer knows which puts it has applied for the client sessions up to this id.
+    /// Further puts of these sessions would end as "maybe applied".
     Forgotten(ClientId),
-    /// The node has stalled recently, and may do so again while it holds a put.
+    /// The node has stalled recently, or reaches fewer than half of the members. A put to this node
+    /// might be slow, so the client should prefer another node.
     Stalls,
-    /// The node has just started, and takes puts under this alias.
+    /// The node has just started, and puts must now be addressed to this alias (`wire/alias.rs`).
     Alias(NodeId),
 }
 

@@ -49,8 +49,9 @@ impl Status {
         self.counters.contains_key(UNCONFIRMED)
     }
 
-    /// Whether the node fetches all its keys again, as after a lost disk. Releases up to 426f05fb do
-    /// not report that. They show it only while no data moves.
+    /// Whether the node is fetching all its keys again, as after a lost disk. Releases up to
+    /// 426f05fb do not report this. For them, it is inferred from a refill that runs while no
+    /// layout change is in progress.
     #[doc(hidden)]
     pub fn refills_all(&self) -> bool {
         let is_settled = |its: &Members| its.membership.view().phase == Phase::Settled;
@@ -58,7 +59,8 @@ impl Status {
             || (self.refilling && self.members.as_deref().is_some_and(is_settled))
     }
 
-    /// Whether the node refills on a layout that an operator has confirmed with `dynamo admin up`.
+    /// Whether the node is still fetching its data, and its layout was confirmed by an operator
+    /// (`dynamo admin up`) instead of by another member.
     #[doc(hidden)]
     pub fn is_vouched(&self) -> bool {
         self.counters.contains_key(VOUCHED)
@@ -69,8 +71,8 @@ impl Status {
         self.counters.contains_key(INDEXING)
     }
 
-    /// Whether the cluster has dotted versions, in an answer to [`Digests::Layout`]. Releases up to 426f05fb do not
-    /// report it.
+    /// Whether the cluster uses dotted version vectors. Only an answer to [`Digests::Layout`]
+    /// reports this. Returns `None` for other answers, and for releases up to 426f05fb.
     #[doc(hidden)]
     pub fn has_dots(&self) -> Option<bool> {
         self.counters.get(DOTTED).map(|it| *it > 0)
@@ -102,13 +104,15 @@ pub const CUT_OFF: &str = "cut-off";
 /// that time the node reports no root hashes.
 pub const INDEXING: &str = "indexing";
 
-/// The name of a counter that appears in a node's status while its layout is unconfirmed.
+/// The name of a counter that appears in a node's status while the node refuses requests because no
+/// member has confirmed its layout.
 pub(crate) const UNCONFIRMED: &str = "unconfirmed";
 
 /// The name of a counter that appears in a node's status while it fetches all its keys again.
 pub(crate) const REFILLS_ALL: &str = "refills-all";
 
-/// The name of the counter behind [`Status::is_vouched`].
+/// The name of the counter that [`Status::is_vouched`] reads. It appears while a node fetches its
+/// data under a layout that an operator has confirmed.
 pub(crate) const VOUCHED: &str = "vouched";
 
 /// The key in [`Status::counters`] for the random id of the node's store. It appears in answers to
@@ -125,13 +129,15 @@ pub const LEVELS: &str = "levels";
 /// answers to [`Digests::Layout`].
 pub(crate) const FOUNDING_QUORUMS: [&str; 2] = ["founding-r", "founding-w"];
 
-/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. Such a key says where
-/// to look for a member, in place of the layout. Its value is the member's id. These keys appear in
-/// answers to [`Digests::Layout`].
+/// The prefix of the keys `moved-to ADDRESS` in [`Status::counters`]. Such a key tells a client to
+/// contact a member at ADDRESS, instead of at its address in the layout. The value is the member's
+/// id. These keys appear in answers to [`Digests::Layout`].
 const MOVED_TO: &str = "moved-to ";
 
-/// Returns the keys for these members. Several may have the unknown address `0.0.0.0:0`. Leading
-/// zeros in the port then keep their keys apart, in a form that all releases read.
+/// Returns one key `moved-to ADDRESS` for each of `members`, mapped to the member's id.
+///
+/// Several members may have the same placeholder address `0.0.0.0:0`, but the keys must differ. So
+/// this function adds leading zeros to the port, which all releases can still parse.
 pub(crate) fn moved_to(members: Vec<(NodeId, SocketAddr)>) -> BTreeMap<String, NodeId> {
     let mut keys = BTreeMap::new();
     for (node, address) in members {
@@ -145,24 +151,28 @@ pub(crate) fn moved_to(members: Vec<(NodeId, SocketAddr)>) -> BTreeMap<String, N
     keys
 }
 
-/// The name of the counter behind [`Status::has_dots`].
+/// The name of the counter that [`Status::has_dots`] reads. It is 1 if the cluster uses dotted
+/// version vectors, and 0 otherwise.
 pub(crate) const DOTTED: &str = "dotted";
 
-/// The prefix of the keys `rival LAYOUT` in [`Status::counters`]. The value is the id of a node that
-/// uses this layout.
+/// The prefix of the keys `rival LAYOUT` in [`Status::counters`]. LAYOUT competes with the
+/// answering node's layout for the same version number. The value is the id of a node that uses
+/// LAYOUT.
 pub(crate) const RIVAL: &str = "rival ";
 
-/// The prefix of the keys `drops ADDRESS` in [`Status::counters`]. The value is the id of a member whose
-/// requests come from this address, and are dropped.
+/// The prefix of the keys `drops ADDRESS` in [`Status::counters`]. The value is the id of a member
+/// whose requests the node drops, because they come from ADDRESS and not from a known address.
 pub(crate) const DROPS: &str = "drops ";
 
 impl Status {
-    /// Returns a member whose requests the node drops, and their source address.
+    /// Returns one member whose requests the node drops because they come from a wrong address, and
+    /// that address.
     pub(crate) fn dropped_sender(&self) -> Option<(NodeId, &str)> {
         self.counters.iter().find_map(|(name, id)| Some((NodeId(*id), name.strip_prefix(DROPS)?)))
     }
 
-    /// Returns the layouts on the other side of a split, each with one node that was heard there.
+    /// Returns the layouts that compete with the node's own layout for the same version number.
+    /// Each comes with one peer that uses it. The cluster is split while such a layout exists.
     #[doc(hidden)]
     pub fn rivals(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.counters.iter().filter_map(|(name, id)| Some((NodeId(*id), name.strip_prefix(RIVAL)?)))

@@ -55,8 +55,9 @@ impl<T: Moment> Transfers<T> {
         Transfers { room, lifetime: MAX_LIFETIME, receivers, turns, held, bytes: 0, tally }
     }
 
-    /// Queues a frame, given with its id. Ids must increase for each addressee. Sending
-    /// starts `latency` after the next [`Transfers::release`]. Returns false if the queue is full.
+    /// Queues a frame, given with its id. The ids of frames that name the same receiving node must
+    /// increase. Sending starts `latency` after the next [`Transfers::release`]. Returns false if
+    /// the queue is full.
     #[must_use]
     pub fn queue(
         &mut self,
@@ -128,7 +129,8 @@ impl<T: Moment> Transfers<T> {
         self.next_with_batching(now).map(|(piece, _)| piece)
     }
 
-    /// Like [`Transfers::next_piece`], and also says whether the piece may join a batch.
+    /// Like [`Transfers::next_piece`], but also returns whether the datagram may be sent in one
+    /// system call with other datagrams.
     pub(super) fn next_with_batching(&mut self, now: T) -> Option<(Datagram, Batching)> {
         loop {
             let &(at, to) = self.turns.first()?;

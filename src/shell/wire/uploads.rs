@@ -1,5 +1,6 @@
-//! A client's large put. The client encodes it once. A node recognises it from its first datagram, and
-//! so can pause or refuse the put before the whole value is sent.
+//! Handles a client's large put on both sides. The client encodes the put only once, even if it
+//! tries several nodes. A node recognises the put from its first datagram, and so can pause or
+//! refuse it before the whole value is sent.
 
 use super::codec::{self, Header, MAX_PIECE_BYTES, Packed, Refused};
 use super::traffic::SHORT_PIECES;
@@ -17,12 +18,14 @@ use std::sync::Arc;
 const REQUEST: u32 = 0;
 const PUT: u32 = 1;
 
-/// The encoding of a large put after its id. Only the id changes when a client tries another node.
+/// The encoded bytes of a large put, without the request id that precedes them. The client reuses
+/// these bytes when it tries another node, because only the id changes.
 #[derive(Clone, Debug)]
 pub struct PutBody(Arc<Vec<u8>>);
 
 impl PutBody {
-    /// Returns `None` if the put may fit one datagram.
+    /// Encodes the body of a put. Returns `None` if the value is so small that the put may fit into
+    /// one datagram.
     pub fn of(
         key: &Key,
         context: Option<&Context>,

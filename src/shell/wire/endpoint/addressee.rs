@@ -1,16 +1,20 @@
-//! Addresses a client's puts, and a node's messages, to one node.
+//! Names the intended receiver (the *addressee*) in the id of a frame, so that no other node acts
+//! on a client's put or a member's message.
 //!
-//! Behind a load balancer, one address leads to several nodes. A put can leave the client more than
-//! once: as a late request, as unacknowledged pieces, or after a new handshake. A node recognises
-//! only the duplicates of puts that it has seen itself. So the id of each frame names the node that
-//! may coordinate the put. Every other node answers "maybe applied".
+//! Behind a load balancer, one address leads to several nodes. A client can send a put more than
+//! once: when the answer is late, when pieces are not acknowledged, or after a new handshake. A
+//! node recognises only the duplicates of puts that it has seen itself. So the id of each frame
+//! names the one node that may coordinate the put. Every other node answers "maybe applied".
 //!
-//! A put names its node by the alias (`wire/alias.rs`), so a node that has lost its record of puts
-//! counts as another node. Senders up to 0.1.6 name the node by its id, which it accepts too.
+//! A put names its node by the node's *alias*, an id that changes when the node may have lost its
+//! record of puts (`wire/alias.rs`). Such a node therefore counts as a different node. Senders up
+//! to version 0.1.6 use the node's ordinary id, which the node accepts too.
 //!
 //! An address can also pass from one node to another. The new node drops the messages for the old
 //! one. Otherwise it would store a rollback counter that was not meant for it, and later make the
 //! sender's disk look like a backup.
+//!
+//! The id of an addressed frame has these bits. The tag is derived from the node's id or alias.
 //!
 //! ```text
 //! 63    60             31        0
@@ -35,10 +39,12 @@ const ADDRESSED: u64 = SHARES | OUTLINES | 1 << 61;
 
 const COUNTER: u64 = u32::MAX as u64;
 
-/// The largest prime of 29 bits. Two nodes share a tag only if their ids differ by a multiple of it.
+/// The number of different node tags, which is the largest prime of 29 bits. A node's tag is its id
+/// modulo this number, so two nodes share a tag only if their ids differ by a multiple of it.
 const TAGS: u64 = (1 << 29) - 3;
 
-/// An address, and the node that is meant there. `None` means any receiver.
+/// The address to which a frame is sent, and the id or alias of the node that should receive it.
+/// `None` means that any receiver at that address may act on the frame.
 pub(crate) type Destination = (SocketAddr, Option<NodeId>);
 
 /// Whether the frame with this id names a receiver.
@@ -46,7 +52,8 @@ pub(super) fn is_addressed(id: u64) -> bool {
     id & ADDRESSED == ADDRESSED
 }
 
-/// Returns the id of the frame number `counter`.
+/// Returns the id for the frame with the sequence number `counter`. If there is an `addressee`, the
+/// id includes that node's tag.
 pub(super) fn frame_id(addressee: Option<&NodeId>, counter: u64) -> u64 {
     addressee.map_or(counter, |node| ADDRESSED | (node.0 % TAGS) << 32 | counter & COUNTER)
 }
@@ -64,7 +71,7 @@ impl Endpoint {
         self.queue_for((to, self.addressees.get(&to).copied()), frame, now)
     }
 
-    /// Like [`Endpoint::queue`], for a put that is already encoded.
+    /// Like [`Endpoint::queue`], but for a large put whose body is already encoded.
     pub(crate) fn queue_put(
         &mut self,
         to: SocketAddr,
@@ -86,8 +93,9 @@ impl Endpoint {
             && !self.alias.as_ref().is_some_and(names)
     }
 
-    /// Removes the puts, imports and messages of peers from `frames`, and answers the puts. A refusal
-    /// would be wrong, because the addressee may have applied them.
+    /// Handles `frames` that are addressed to a different node. Removes the puts, the imports and
+    /// the members' messages, and keeps the rest. Each put is answered with "maybe applied". A
+    /// refusal would be wrong, because the intended node may have applied a duplicate of the put.
     pub(super) fn turn_away(&mut self, from: SocketAddr, frames: &mut Vec<Frame>, now: Duration) {
         frames.retain(|frame| match frame {
             Frame::Request(put) if put.operation != Operation::Get => {
@@ -96,14 +104,17 @@ impl Endpoint {
                 self.queue(from, &Frame::Reply { id: put.id, view, answer }, now);
                 false
             }
-            // Gossip is the same for every receiver, and tells the sender of the new addresses.
+            // Keep gossip. Its content does not depend on the receiver, and it is how the sender
+            // learns the members' new addresses.
             Frame::Peer {
                 message: Message::AnyLayout(AnyLayout::Gossip { .. } | AnyLayout::News(_)),
                 ..
             } => true,
             Frame::Peer { .. } | Frame::Outline(_) | Frame::AskWhole { .. } => {
                 self.counters.count("messages-for-other-nodes");
-                // The forwarder learns the new alias, and then ends its put as "maybe applied".
+                // The put may be addressed to an earlier alias of this node. Send the present
+                // alias, so that the forwarder ends its put as "maybe applied" without waiting for
+                // a timeout.
                 if frame.forwards_a_put()
                     && let Some(node) = self.alias
                 {
@@ -111,7 +122,8 @@ impl Endpoint {
                 }
                 false
             }
-            // Its answer names no node, and would count as that of the addressee.
+            // Drop an import without an answer. The answer does not name its sender, so the client
+            // would think that the intended node has stored the objects.
             Frame::Import { .. } => false,
             _ => true,
         });

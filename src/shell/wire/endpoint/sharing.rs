@@ -5,10 +5,11 @@ use super::addressee::Destination;
 use crate::leg::Leg;
 use crate::wire::codec::{Frame, Packed};
 
-/// Only frames of one lane share a datagram.
+/// A class of small frames. Two frames may share a datagram only if they have the same `Lane`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Lane {
-    /// Forwarded puts are addressed to an alias, and a datagram has only one addressee.
+    /// Forwarded puts. They need their own datagrams, because a datagram names only one receiver:
+    /// these puts name the receiver's alias, and other frames name its id.
     Forwards,
     Others(Leg),
 }
@@ -20,7 +21,9 @@ impl Lane {
 }
 
 impl Endpoint {
-    /// Queues a frame of one datagram. `shares` says whether the receiver can read several frames in one.
+    /// Queues a frame that fits into one datagram. If possible, appends it to a datagram that is
+    /// already queued for the same receiver. `shares` says whether the receiver can read datagrams
+    /// with several frames.
     pub(super) fn queue_small(
         &mut self,
         (to, node): Destination,

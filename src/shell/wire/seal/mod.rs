@@ -68,8 +68,8 @@ const REKEY_AFTER: u64 = if cfg!(test) { 1 << 11 } else { 1 << 23 };
 pub struct Seal {
     secrets: Secrets,
     me: u64,
-    /// On a node, the address and id of each member; an address without an id is for any new node. On a
-    /// client, `None`.
+    /// On a node, the address and the id of each member. An address without an id may have passed
+    /// to a new node, so any id is accepted there. On a client, this is `None`.
     pub(crate) members: Option<BTreeSet<(SocketAddr, Option<NodeId>)>>,
     random: blake3::OutputReader,
     /// The secret salt from which handshake tickets are computed. It changes whenever channels are

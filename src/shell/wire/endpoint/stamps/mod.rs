@@ -1,22 +1,25 @@
-//! Keeps two clusters apart when an address passes from one to the other.
+//! Keeps two clusters apart when a network address passes from one cluster to the other.
 //!
-//! Each *call* (a request, a ping or a member's message) carries a stamp that names its cluster. The
-//! receiver checks the stamp before it acts, because a check of the answer is too late for a delete.
-//! So an answer needs no stamp. `Examine` has none either: it changes nothing, and its answer names
-//! the cluster. `addressee.rs` checks the node.
+//! Each *call* (a request, a ping or a member's message) carries a *stamp*, the id of the sender's
+//! cluster. The receiver checks the stamp before it acts. A check of the answer would be too late,
+//! for example after a delete in the wrong cluster. So an answer needs no stamp. `Examine` has none
+//! either: it changes nothing, and its answer names the cluster. `addressee.rs` checks that a frame
+//! has reached the right node within the cluster.
 //!
-//! Versions up to 0.1.2 cannot read stamps, and silence does not prove a version. So the sender
-//! *probes* a new or silent address with an `Examine` that has the nonce [`PROBE`]:
+//! Versions up to 0.1.2 cannot read stamped datagrams, and drop them silently. But a node may also
+//! be silent for other reasons. So the sender *probes* a new or silent address with an `Examine`
+//! that has the nonce [`PROBE`]:
 //!
-//! | answer | from | calls then go |
+//! | answer to the probe | its sender | calls are then sent |
 //! |---|---|---|
-//! | none | anybody | with a stamp |
+//! | none | unknown | with a stamp |
 //! | a stamped `Pong` | this version | with a stamp |
-//! | `Examined`, of this cluster | an earlier version | without a stamp; the unread ones are sent again |
-//! | `Examined`, of another cluster | an earlier version | with a stamp, so that it cannot read them |
+//! | `Examined`, of this cluster | an earlier version | without a stamp; recent ones are resent |
+//! | `Examined`, of another cluster | an earlier version | with a stamp, so that it drops them |
 //!
-//! A starting node of those versions answers no probe until it has checked its disk. The two messages
-//! of that check carry no data, and go without a stamp to a member that calls without one.
+//! A starting node of those versions answers no probe until it has checked whether its disk is an
+//! old backup. That check needs two messages (`AskMark` and `KnownMark`), which carry no data. So
+//! they are sent without a stamp to a member whose own calls have no stamp.
 
 #[cfg(test)]
 mod tests;
@@ -33,21 +36,24 @@ use std::time::Duration;
 
 const PROBE: u64 = u64::from_le_bytes(*b"stamps?\0");
 
-/// An address is probed once its calls have had no answer for this time.
+/// If calls to an address get no answer for this long, the endpoint sends a probe, which asks for
+/// the cluster and the version of the process there. This is also the interval between such probes.
 const PATIENCE: Duration = Duration::from_millis(250);
 
-/// The interval between probes of an earlier version. It may be upgraded, or lose its address.
+/// The interval between probes of a node that runs an earlier version without stamps. The probes go
+/// on because that node may be upgraded, or another node may take over its address.
 const PROBE_UNSTAMPED_EVERY: Duration = Duration::from_secs(3);
 
-/// Limits on the calls that are sent again without a stamp. The age is below that of any transfer,
-/// so the bound on delays for `reap-ms` holds.
+/// Limits on the number and the age of the calls that are kept in `Identity::unread`, to be sent
+/// again without a stamp. The age limit is shorter than the time that any transfer may take. So a
+/// resent call stays within the bound on message delay that tombstone removal needs (`reap-ms`).
 const MAX_UNREAD: usize = 64;
 const MAX_UNREAD_AGE: Duration = Duration::from_secs(1);
 
-/// The cluster that an endpoint talks to.
+/// Which cluster an endpoint may talk to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Binding {
-    /// It neither stamps nor probes.
+    /// The endpoint talks to every cluster. It sends neither stamps nor probes.
     Any,
     FirstMet,
     Only(LayoutHash),
@@ -68,20 +74,25 @@ enum Kind {
     #[default]
     Unknown,
     Stamped,
-    /// An earlier version, of this cluster.
+    /// A node of this cluster that runs an earlier version, which cannot read stamps.
     Unstamped,
     Foreign,
 }
 
-/// Who is at an address.
+/// What the endpoint knows about the process at one address: whether it belongs to this cluster,
+/// and whether it can read stamps.
 #[derive(Debug, Default)]
 pub(super) struct Identity {
     kind: Kind,
-    /// Whether a member has called from there without a stamp, since the last probe was answered.
+    /// Whether a member's message without a stamp has come from this address since the last probe
+    /// was answered.
     calls_unstamped: bool,
-    /// `None` if no call has been made since the last answer.
+    /// The time from which the next call to this address also sends a probe. `None` if no call has
+    /// been made since the last answer.
     next_probe: Option<Duration>,
-    /// The small calls since the address became `Unknown`, with their times and addressees.
+    /// The small stamped calls that were sent while `kind` was `Unknown`, each with its send time
+    /// and its addressee. If the receiver turns out to be unable to read stamps, they are sent
+    /// again without one.
     unread: Vec<(Duration, Option<NodeId>, Frame)>,
 }
 
@@ -94,7 +105,8 @@ impl Identity {
         }
     }
 
-    /// Returns whether a probe must go now.
+    /// Returns whether the caller must send a probe to this address now. If so, also schedules the
+    /// next probe, and stops assuming that the process there can read stamps.
     fn starts_probe(&mut self, now: Duration) -> bool {
         let first = if self.kind == Kind::Stamped { now + PATIENCE } else { now };
         if now < *self.next_probe.get_or_insert(first) {
@@ -142,7 +154,8 @@ fn is_check_of_disk(frame: &Frame) -> bool {
 }
 
 impl Endpoint {
-    /// Talks only to `cluster` from now on. `None` means the first that answers.
+    /// Restricts this endpoint to `cluster` from now on. With `None`, the endpoint restricts itself
+    /// to the first cluster that answers.
     pub(crate) fn bind(&mut self, cluster: Option<LayoutHash>) {
         let binding = cluster.map_or(Binding::FirstMet, Binding::Only);
         if self.stamps.binding != binding {
@@ -160,7 +173,7 @@ impl Endpoint {
         }
     }
 
-    /// Whether another cluster was the last to answer at `address`.
+    /// Whether the process that last answered at `address` belongs to a different cluster.
     pub(crate) fn is_foreign(&self, address: SocketAddr) -> bool {
         self.has_met_other_cluster()
             && self.contacts.get(&address).is_some_and(|it| it.identity.kind == Kind::Foreign)
@@ -174,8 +187,8 @@ impl Endpoint {
         stamp.zip(self.cluster()).is_some_and(|(theirs, ours)| theirs != ours)
     }
 
-    /// Encodes `frame`, with a stamp if it needs one. Also returns whether the receiver can read
-    /// datagrams with several frames.
+    /// Encodes `frame`, with a stamp (the cluster's id) if it needs one, and queues a probe if one
+    /// is due. Also returns whether the receiver can read datagrams with several frames.
     pub(super) fn pack(
         &mut self,
         (to, node): Destination,
@@ -201,8 +214,9 @@ impl Endpoint {
         Ok((packed, shares))
     }
 
-    /// Returns the stamp that [`Endpoint::pack`] would give to a request of several datagrams, and
-    /// probes as it would.
+    /// Returns the stamp (the cluster's id) for a request of several datagrams to `to`, and queues
+    /// a probe if one is due. It does the work of [`Endpoint::pack`] for a request that is already
+    /// encoded.
     pub(super) fn stamp_of_large_request(
         &mut self,
         to: SocketAddr,
@@ -233,7 +247,9 @@ impl Endpoint {
         self.queued.extend(codec::pack_stamped(stamp, frame).map(|packed| ((to, None), packed)));
     }
 
-    /// Learns who is at `from`, and removes the probes and the frames of other clusters.
+    /// Checks the stamp (the sender's cluster id) of the received `frames`, and updates what is
+    /// known about the process at `from`. Answers probes. Removes from `frames` the probes, the
+    /// answers to probes, and the frames of other clusters.
     pub(super) fn check_stamp(
         &mut self,
         from: SocketAddr,
@@ -249,7 +265,9 @@ impl Endpoint {
             [Frame::Pong { nonce: PROBE, .. }] => {}
             _ if stamp.is_none() => return self.check_unstamped(from, frames, now),
             _ if !self.is_other_cluster(stamp) => return,
-            // A put gets no refusal, because a duplicate may have reached the right node.
+            // The frames come from another cluster. Drop them, and tell the sender which cluster
+            // this is. Do not refuse a put, because a duplicate of it may have been applied by the
+            // right node.
             _ => {
                 self.counters.add("ignored-other-cluster", frames.len());
                 self.introduce_myself(from);
@@ -271,7 +289,8 @@ impl Endpoint {
         match identity.kind {
             Kind::Stamped if has(Purpose::Answer) => identity.next_probe = None,
             Kind::Stamped | Kind::Unknown if has(Purpose::MembersCall) => {
-                // The next call probes at once.
+                // A member sends without a stamp, so it may run an earlier version. Clearing
+                // `next_probe` makes the next call to it send a probe at once.
                 (identity.kind, identity.calls_unstamped, identity.next_probe) =
                     (Kind::Unknown, true, None);
             }
@@ -286,7 +305,9 @@ impl Endpoint {
         }
     }
 
-    /// Records that the process at `address` is of this `kind`, unless its `cluster` is another.
+    /// Records that the process at `address` is of this `kind`, or is `Foreign` if `cluster` is not
+    /// this endpoint's cluster. If the process cannot read stamps, sends it the recent calls again
+    /// without a stamp.
     fn identify(
         &mut self,
         address: SocketAddr,

@@ -34,7 +34,8 @@ fn datagrams(sender: &mut Endpoint, now: Duration) -> Vec<Vec<u8>> {
     std::iter::from_fn(|| sender.next(now)).map(|it| it.bytes).collect()
 }
 
-/// Returns the frames that `receiver` acts on.
+/// Sends `frame` from `sender` to `receiver`, and delivers datagrams in both directions. Returns
+/// the frames that `receiver` accepts.
 fn call(
     sender: &mut Endpoint,
     frame: &Frame,
@@ -54,7 +55,9 @@ fn call(
     frames
 }
 
-/// Returns the calls that a node of version 0.1.2 reads. It answers probes if it has a `cluster`.
+/// Plays a node of version 0.1.2, which cannot read stamped datagrams. Returns the calls from
+/// `sender` that this node can read. If `cluster` is given, the node answers probes as a member of
+/// that cluster.
 fn read_by_old(sender: &mut Endpoint, cluster: Option<&str>, now: Duration) -> Vec<Frame> {
     let mut calls = Vec::new();
     for datagram in datagrams(sender, now) {
