@@ -1,4 +1,5 @@
-//! Says which properties a simulation demands, counts or ignores.
+//! Says for each property whether a violation fails a simulation, is only counted, or is not
+//! checked.
 
 use crate::file::setup::Property;
 

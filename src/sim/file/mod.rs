@@ -1,14 +1,15 @@
-//! The file that describes what to simulate. `faults.toml` is the default one.
+//! The format of the setup file, which describes what to simulate. `faults.toml` is the default
+//! setup.
 //!
 //! | file | purpose |
 //! |---|---|
 //! | `setup.rs` | the cluster, the network, the machines, the load and the faults |
 //! | `check.rs` | validates a setup, and converts it to the core's configuration |
 //! | `simulation.rs` | a whole file: the setup, `[changes]`, `[steady]` and `[library]` |
-//! | `procedure.rs` | the names of the manual's procedures |
-//! | `steady.rs` | the table `[steady]` |
-//! | `unsteady.rs` | the table `[steady.links]` |
-//! | `judgement.rs` | the properties that a simulation demands, counts or ignores |
+//! | `procedure.rs` | the names of the operator's procedures that can be simulated |
+//! | `steady.rs` | the table `[steady]`: writes that continue after the last fault |
+//! | `unsteady.rs` | the table `[steady.links]`: network conditions that change over time |
+//! | `judgement.rs` | which properties must hold, are only counted, or are not checked |
 
 pub(crate) mod check;
 pub(crate) mod judgement;

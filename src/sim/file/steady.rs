@@ -1,5 +1,5 @@
-//! The table `[steady]`: clients that go on writing after the last fault. `world/backlog.rs` checks that
-//! the background work ends meanwhile.
+//! The table `[steady]` of a setup file: clients that continue to write after the last fault.
+//! `world/backlog.rs` checks that background work, such as hint handoff, finishes under this load.
 
 use crate::file::check::within;
 use crate::file::setup::Setup;
@@ -8,7 +8,8 @@ use anyhow::{Context as _, Result, ensure};
 use dynamo_protocol::limits::MAX_VALUE_BYTES;
 use serde::{Deserialize, Serialize};
 
-/// Writes that go on after the last fault, at `load.rate`. They replace `load.mix` and `load.choice`.
+/// A write load that continues after the last fault, at the rate `load.rate`. It determines the
+/// operations and keys of the whole run, so `load.mix` and `load.choice` are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -21,7 +22,8 @@ pub struct Steady {
     pub(crate) links: Option<LinkBounds>,
 }
 
-/// A second size of values, beside `load.value-bytes`.
+/// Makes one value in every `one_in` large. Such a value has `bytes` bytes instead of
+/// `load.value-bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct LargeValues {
@@ -29,7 +31,7 @@ pub(crate) struct LargeValues {
     pub(crate) one_in: u32,
 }
 
-/// The keys of a steady load.
+/// Which keys the clients write in a simulation with the table `[steady]`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -38,9 +40,9 @@ pub enum WritePattern {
     Rising,
     /// Random keys, most of which are new.
     Scattered,
-    /// Rising keys, each of which is deleted two seconds later.
+    /// New keys in ascending order, each of which is deleted two seconds after it was written.
     Queue,
-    /// Scattered keys up to the last fault, and then updates of one key.
+    /// Random keys until the last fault. After it, all clients update the same key.
     Hot,
 }
 

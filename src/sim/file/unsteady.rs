@@ -1,5 +1,6 @@
-//! The table `[steady.links]`: links whose latency, rate, loss and order change until the last fault.
-//! Afterwards `[network]` applies, and the nodes must adapt what they have measured.
+//! The table `[steady.links]` of a setup file: the latency, bandwidth, loss and reordering of the
+//! links change at random until the last fault. Afterwards the table `[network]` applies. This
+//! tests that the nodes correct their outdated measurements of the links.
 
 use crate::base::queue::Time;
 use crate::base::random::uniform;
@@ -9,10 +10,12 @@ use anyhow::{Result, ensure};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use serde::{Deserialize, Serialize};
 
-/// A late datagram takes this much longer, so that later ones overtake it.
+/// The extra latency of a datagram that is chosen to be late, in milliseconds. Later datagrams can
+/// then overtake it.
 const LATE_MS: f64 = 5.0;
 
-/// The bounds within which the conditions of the links are drawn.
+/// The table `[steady.links]`. Every `every_ms`, the simulator draws new random conditions for the
+/// links, up to these maximum values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct LinkBounds {
@@ -26,12 +29,12 @@ pub(crate) struct LinkBounds {
     max_late_percent: u32,
 }
 
-/// The conditions of all links for one period.
+/// The network conditions that apply to all links until the time `until`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LinkConditions {
     pub(crate) until: Time,
     latency_ms: f64,
-    /// The share of `network.mbit` that a link carries.
+    /// The fraction of the configured bandwidth (`network.mbit`) that a link has, from 0 to 1.
     pub(crate) rate_share: f64,
     pub(crate) loss: f64,
     late: f64,
@@ -49,7 +52,8 @@ impl LinkBounds {
     }
 
     pub(crate) fn draw(self, now: Time, random: &mut Xoshiro256PlusPlus) -> LinkConditions {
-        // Half of the draws are 0: a link without one kind of trouble makes the nodes optimistic.
+        // Each value is 0 in half of the draws. In such a good period the nodes' estimates become
+        // optimistic, and a later bad period then tests how they adapt.
         let mut up_to = |most: u32| f64::from(most) * (2.0 * uniform(random) - 1.0).max(0.0);
         LinkConditions {
             until: now.after_ms(self.every_ms as f64),

@@ -1,44 +1,52 @@
-//! Checks that a put of the client library is applied at most once, and never after "not applied".
+//! Checks two guarantees of the client library: a put is applied at most once, and a put that the
+//! library reports as "not applied" is never applied.
 //!
 //! The library may send one put under several request ids, and may repeat each id. Each id is an
 //! *attempt*. The history checker learns the attempts from the datagrams that the clients send, and
 //! not from the library, which is the code under test.
 //!
-//! Two versions under the same id differ only in their dots. So without dotted version vectors, this
-//! check sees a second application only if it has another id.
+//! If the same attempt is applied twice, the two versions differ only in their dots. So without
+//! dotted version vectors, this check detects a second application only if it has a different
+//! request id.
 
 use dynamo_judge::long::Write;
 use dynamo_protocol::ids::RequestId;
 use dynamo_protocol::versions::Dot;
 use std::collections::HashMap;
 
-/// The number of a put's key, and the hash of its value. A delete has no value.
+/// What a put writes: the number of its key, and the hash of its value (`None` for a delete).
 pub(crate) type Content = (u32, Option<u64>);
 
+/// Tracks the request ids under which the library has sent each put, and what became of the put.
+///
 /// Never iterate over these maps: their order is random, and runs must be deterministic.
 #[derive(Debug, Default)]
 pub(crate) struct Attempts {
-    /// For each content, the latest write that a user has passed to the library with it.
+    /// For each key and value, the latest write with this content that the application has passed
+    /// to the library.
     called: HashMap<Content, Write>,
-    /// The write and the content of each attempt.
+    /// For each request id that the library has sent, the write that it belongs to, and its key and
+    /// value.
     sent: HashMap<RequestId, (Write, Content)>,
     fates: HashMap<Write, Fate>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
-    /// A disk has stored the write under this id. Only dotted version vectors give it a dot.
+    /// A disk has stored the write under this request id. The dot is `None` unless the cluster uses
+    /// dotted version vectors.
     Applied(RequestId, Option<Dot>),
     /// The library has reported the write as not applied.
     Refused,
 }
 
-/// A breach of what the library guarantees for a put.
+/// A violation of the client library's guarantees for a put.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Breach {
-    /// One put has two versions. The fields are the ids of their attempts, which may be equal.
+    /// One put has created two versions. The fields are the request ids of these versions, which
+    /// may be equal.
     AppliedTwice(RequestId, RequestId),
-    /// This attempt has stored a put that the library reports as not applied.
+    /// A put was stored under this request id, although the library reports it as not applied.
     RefusedButApplied(RequestId),
 }
 
@@ -47,13 +55,15 @@ impl Attempts {
         self.sent.is_empty()
     }
 
-    /// Records that a user passes `write` to the library.
+    /// Records that the application passes `write`, with this key and value, to the client library.
     pub(crate) fn called(&mut self, write: Write, content: Content) {
         self.called.insert(content, write);
     }
 
-    /// Records a put that a client has sent. An id that is used again keeps its first write. A put
-    /// that no user has asked for gets no write, so the history checker reports its version.
+    /// Records that the library has sent a put with this `content` under `id`, and links the id to
+    /// the application's write. An id that is used again keeps its first write. If the application
+    /// has asked for no such put, the id stays unknown, and the history checker reports any version
+    /// with it.
     pub(crate) fn sent(&mut self, id: RequestId, content: Content) {
         if let Some(write) = self.called.get(&content) {
             self.sent.entry(id).or_insert((*write, content));
@@ -66,7 +76,8 @@ impl Attempts {
         (*sent == content).then_some(*write)
     }
 
-    /// Records that the library reports `write` as not applied.
+    /// Records that the library reports `write` as not applied. Returns a violation if a disk has
+    /// already stored the write.
     pub(crate) fn refused(&mut self, write: Write) -> Option<Breach> {
         match self.fates.insert(write, Fate::Refused) {
             Some(Fate::Applied(id, _)) => Some(Breach::RefusedButApplied(id)),
@@ -74,7 +85,8 @@ impl Attempts {
         }
     }
 
-    /// Records that a disk stores a version of the attempt `id`.
+    /// Records that a disk stores a version with the request id `id`. Returns a violation if the
+    /// same put already has a different version, or was reported as not applied.
     pub(crate) fn stored(&mut self, id: RequestId, dot: Option<Dot>) -> Option<Breach> {
         let (write, _) = self.sent.get(&id)?;
         match *self.fates.entry(*write).or_insert(Fate::Applied(id, dot)) {
@@ -102,7 +114,7 @@ mod tests {
         Some(Dot { actor, counter })
     }
 
-    /// Returns the record of the write 0, which was sent under the ids 1 and 2.
+    /// Returns an `Attempts` in which write number 0 was sent twice, under the request ids 1 and 2.
     fn sent_twice() -> Attempts {
         let mut attempts = Attempts::default();
         attempts.called(0, CONTENT);

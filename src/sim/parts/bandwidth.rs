@@ -30,7 +30,8 @@ impl Bandwidth {
     }
 
     /// Queues a datagram on both the sender's and the receiver's link. Returns the time at which it
-    /// has passed both links, or `None` if a queue is full. The links have `rate_share` of their rate.
+    /// has passed both links, or `None` if a queue is full. `rate_share` is the fraction of their
+    /// configured bandwidth that the links have at present.
     pub(crate) fn pass(
         &mut self,
         (from, to): (Place, Place),

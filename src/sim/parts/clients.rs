@@ -1,4 +1,5 @@
-//! The state of the simulated clients: their sessions, their open requests, and what they remember.
+//! The state of the simulated clients: their sessions, their pending requests, and the results that
+//! they remember for each key.
 
 use crate::base::queue::Time;
 use crate::parts::load::Task;
@@ -139,7 +140,8 @@ impl Clients {
         self.latest_session()
     }
 
-    /// Moves `client` to a new session, in which it remembers nothing.
+    /// Starts a new session for `client`. The client forgets what it has read and written, and
+    /// keeps only its network endpoint.
     pub(crate) fn begin_session(&mut self, client: u32) {
         let ClientId(session) = self.open_session(client);
         let asking = &mut self.all[client as usize];
@@ -157,12 +159,15 @@ impl Clients {
         RequestId { client: ClientId(asking.session), sequence: asking.asked }
     }
 
-    /// Returns the client of a request. Only a scripted client uses session 0.
+    /// Returns the number of the client that has sent request `id`, or `NO_CLIENT` if the session
+    /// is unknown. Sessions are numbered from 1; only a scripted run (`runs/scripted.rs`) uses
+    /// session 0.
     pub(crate) fn client_of(&self, id: RequestId) -> u32 {
         *self.sessions.get(id.client.0.wrapping_sub(1) as usize).unwrap_or(&NO_CLIENT)
     }
 
-    /// Ends the request `id` with `result`. Returns its client and the request, unless it has ended already.
+    /// Ends the request `id` with `result`. Returns the number of its client, and the client's
+    /// record of the request. Returns `None` if the request has already ended.
     pub(crate) fn finish(
         &mut self,
         id: RequestId,

@@ -36,7 +36,8 @@ pub(crate) struct Disk {
     /// `None` if this node is not compared with that model.
     pub(crate) steps: Option<Box<Steps>>,
     pub(crate) reads: Reads,
-    /// For each reader, the records that were created after its horizon.
+    /// For each running scan (identified by its reader id), the records that were created after the
+    /// scan called `fix_horizon`. `skim_old` skips these records.
     beyond_horizon: BTreeMap<NodeId, BTreeSet<RecordKey>>,
 }
 

@@ -28,7 +28,8 @@ use dynamo_protocol::message::{Operation, Request};
 use dynamo_protocol::versions::{Dot, Object};
 use std::collections::{BTreeMap, HashMap};
 
-/// A write as its client has sent it.
+/// A write as its client has sent it: its number in the history, its key, and the hash of its
+/// value.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
     write: Write,
@@ -42,7 +43,8 @@ pub(crate) struct Judge {
     /// The write that each request made, if any. The outer index is the request's session, and the
     /// inner index is its position in that session. Session and sequence numbers count from 1.
     writes: Vec<Vec<Option<Sent>>>,
-    /// The ids under which the client library has sent these writes.
+    /// The request ids under which the real client library has sent the writes. It is empty unless
+    /// the setup has the table `[library]`.
     attempts: Attempts,
     /// Maps (key, dot) to the first write seen with that dot (write id). Never iterate over this
     /// map: its order is random, and runs must be deterministic.
@@ -83,7 +85,8 @@ impl Judge {
         write
     }
 
-    /// Records that a user passes `write` to the client library, which chooses its request ids.
+    /// Records that the application passes `write` to the client library. The library chooses the
+    /// request ids itself, so `library_sends` records them later.
     pub(crate) fn pass_to_library(&mut self, write: Write, key: u32, value: Option<&Value>) {
         self.attempts.called(write, (key, value.map(hash_of)));
     }
@@ -135,7 +138,8 @@ impl Judge {
         self.look_for_losses(key, now);
     }
 
-    /// The writes of `key` among `versions`.
+    /// Maps `versions` of `key` to the writes that created them. Skips each version that no client
+    /// has sent for this key.
     fn writes(&self, key: u32, versions: impl IntoIterator<Item = Version>) -> Vec<Write> {
         versions.into_iter().filter_map(|version| self.write(key, version)).collect()
     }
@@ -158,8 +162,11 @@ impl Judge {
         (sent.key == key && sent.value == version.value).then_some(sent.write)
     }
 
-    /// Returns the writes in the answer to a get. Any other version violates `regular`. It also
-    /// violates `unique-dots`, which fails the run, because it has the name of another write or of none.
+    /// Maps the `versions` in the answer to a get to the writes that created them.
+    ///
+    /// A version that no client has sent violates `regular`, but such violations are usually only
+    /// counted. So it is also reported under `unique-dots`, which fails the run. That property
+    /// fits, because the version has the id of a different write, or of no write.
     pub(crate) fn read(
         &mut self,
         key: u32,
@@ -217,7 +224,8 @@ impl Judge {
         }
     }
 
-    /// Whether `copy` has each of `writes`, or a write that replaced it.
+    /// Whether the object `copy` contains, for each of `writes`, that write or a write that
+    /// replaced it.
     pub(crate) fn preserves(&self, key: u32, copy: Option<&Object>, writes: &[Write]) -> bool {
         let siblings = copy.into_iter().flat_map(Object::siblings).map(Version::of);
         self.history.covers(key, &self.writes(key, siblings), writes)
@@ -289,8 +297,9 @@ mod tests {
     use dynamo_protocol::ids::NodeId;
     use dynamo_protocol::versions::{Actor, Epoch, Incarnation};
 
-    /// A client puts "v" under the key 0. A node stores `value` under `key` with the put's label,
-    /// acknowledges the put, and returns this version to a get of `key`.
+    /// Returns the properties that this history violates: A client puts "v" under key 0. A node
+    /// instead stores `value` under `key`, with the put's request id. The node acknowledges the
+    /// put, and returns the stored version to a get of `key`.
     fn violated_by_storing(key: u32, value: Option<&str>) -> Vec<Property> {
         let (id, now) = (RequestId { client: ClientId(1), sequence: 1 }, Time(0));
         let mut judge = Judge::new(2, false);

@@ -1,4 +1,5 @@
-//! The latest layout that any node has committed. The simulator judges the cluster by it.
+//! Tracks the latest layout that any node has committed. The simulator's checks use this layout to
+//! decide which nodes are members and owners.
 
 use dynamo_protocol::config::Config;
 use dynamo_protocol::membership::{Membership, Stage};
@@ -17,8 +18,9 @@ impl Layouts {
         Layouts { latest, ring: Arc::clone(config.ring()) }
     }
 
-    /// Takes `known` as the latest membership if it is ahead of all earlier ones. Returns the membership
-    /// that it has replaced.
+    /// Makes `known`, the membership of some node, the latest membership if it is newer than
+    /// `latest`. Of two competing memberships, the one that wins their merge counts as newer.
+    /// Returns the previous `latest` if it was replaced.
     pub(crate) fn follow(&mut self, known: &Arc<Membership>) -> Option<Arc<Membership>> {
         let is_ahead = if known.is_rival_of(&self.latest) {
             !known.merge(&self.latest).is_rival_of(known)
@@ -35,7 +37,8 @@ impl Layouts {
     }
 }
 
-/// A proposal is no progress, because it can be lost or withdrawn.
+/// Returns a value that orders memberships by their version, and then by the stage of their change.
+/// A change that is only proposed counts like no change, because it can still be lost or withdrawn.
 fn progress(membership: &Membership) -> (u64, Stage) {
     (membership.version(), membership.change().map_or(Stage::Proposed, |change| change.stage))
 }

@@ -1,4 +1,5 @@
-//! What the simulator notes beside the history: hints, acknowledgements and changes of disks.
+//! The simulator's bookkeeping besides the history: where hints are stored, when each key's last
+//! write was acknowledged, and how often the disks have changed.
 
 use crate::base::queue::Time;
 use crate::parts::disk::Change;
@@ -27,8 +28,9 @@ impl Ledger {
         Ledger { hints, acknowledged: vec![None; keys as usize], fresh, written: 0 }
     }
 
-    /// Notes a change on the disk of `node`. Returns false for a numbered key that the load does not
-    /// have, which only a mutated request can name.
+    /// Records a change on the disk of `node`. Returns false if the key's number is outside the
+    /// workload's range of keys. Only a request that a test has corrupted (`runs/mutation.rs`) can
+    /// have such a key.
     pub(crate) fn note(&mut self, node: u32, change: &Change) -> bool {
         self.written += 1;
         let Some(key) = number_of(&change.key) else { return true };

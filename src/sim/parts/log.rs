@@ -57,8 +57,8 @@ impl SimulatedLog {
         self.log.flush().expect(NEVER_FAILS);
     }
 
-    /// Changes the first file of a synced log. Returns the records that a node recovers from it, and
-    /// whether the node notices damage.
+    /// Corrupts the first file of the log with `mutate`, and then runs recovery. The log must be
+    /// synced before. Returns the recovered records, and whether recovery has detected the damage.
     pub(crate) fn mutated(
         &self,
         versioning: Versioning,

@@ -1,27 +1,28 @@
-//! The parts of a simulated world. Each has its own state, and none knows the world.
+//! The components of a simulation. Each has its own state, and none depends on `World`, which
+//! combines them.
 //!
 //! | file | purpose |
 //! |---|---|
 //! | `places.rs` | the addresses of nodes and clients |
-//! | `secrets.rs` | the secrets of sealed runs |
-//! | `network.rs` | latency, loss, duplicates, partitions and clogs |
-//! | `bandwidth.rs` | links with a limited rate |
+//! | `secrets.rs` | the secrets of runs with encryption |
+//! | `network.rs` | latency, loss, duplicates, partitions and temporarily blocked links |
+//! | `bandwidth.rs` | links with limited bandwidth |
 //! | `sockets.rs` | the sockets of the client library |
 //! | `files.rs` | the configuration files of the nodes |
 //! | `layouts.rs` | the latest layout that any node has committed |
 //! | `timings.rs` | the time for processing and for commits |
-//! | `disk.rs` | a node's disk, and what a crash takes back |
+//! | `disk.rs` | a node's disk, and the writes that a crash loses |
 //! | `log.rs` | the real write-ahead log on simulated files |
-//! | `reads.rs` | counts the records that one step reads |
+//! | `reads.rs` | counts the records that one step of a node reads |
 //! | `load.rs` | draws operations, keys and pauses |
-//! | `writers.rs` | chooses the requests of a steady load |
-//! | `workload.rs` | the work of the clients, and how much of it has begun |
-//! | `clients.rs` | the sessions and the open requests of clients |
+//! | `writers.rs` | chooses the requests of a load that continues after the faults |
+//! | `workload.rs` | gives the clients their tasks, and counts these tasks |
+//! | `clients.rs` | the sessions and the pending requests of clients |
 //! | `faults.rs` | draws the faults of a run |
 //! | `versions.rs` | keys and versions for the history checker |
-//! | `ledger.rs` | notes hints, acknowledgements and changes of disks |
+//! | `ledger.rs` | records hints, acknowledgements and changes of disks |
 //! | `judge.rs` | the history checker, which compares answers and disks with the true history |
-//! | `attempts.rs` | checks that a put of the library is applied at most once |
+//! | `attempts.rs` | checks that a put of the client library is applied at most once |
 //! | `refiner.rs` | compares the steps of nodes with the proved model |
 
 pub(crate) mod attempts;

@@ -24,11 +24,13 @@ pub(crate) struct Network {
     /// The links that are blocked for a while (clogged), as ((sender, receiver), end time).
     /// Messages on such a link are delayed until the end time.
     clogs: Vec<((u32, u32), Time)>,
-    /// `None` if the links do not change, or the faults have ended.
+    /// The limits for random changes of the links' conditions (`[steady.links]`). `None` if the
+    /// links do not change, or the faults have ended.
     bounds: Option<LinkBounds>,
-    /// The drawn conditions, which replace `usual` and `others`.
+    /// The present random conditions of all links. If set, they replace the latency and loss in
+    /// `usual` and `others`.
     conditions: Option<LinkConditions>,
-    /// `None` if the links have no limit on their rate.
+    /// The queues of the nodes' links; `None` if the bandwidth is unlimited.
     bandwidth: Option<Bandwidth>,
     /// The latency between a client and a node.
     client: Draws,
@@ -77,14 +79,15 @@ impl Network {
         })
     }
 
-    /// Draws new conditions for changing links, if the present ones have ended.
+    /// If the setup has changing links, and their present conditions have expired, draws new
+    /// conditions.
     pub(crate) fn change_links(&mut self, now: Time, random: &mut Xoshiro256PlusPlus) {
         if self.conditions.is_none_or(|conditions| conditions.until <= now) {
             self.conditions = self.bounds.map(|bounds| bounds.draw(now, random));
         }
     }
 
-    /// Whether the links have a limit on their rate.
+    /// Whether the links have limited bandwidth.
     pub(crate) fn is_narrow(&self) -> bool {
         self.bandwidth.is_some()
     }
@@ -142,7 +145,8 @@ impl Network {
         [first, second.filter(|_| first.is_some())]
     }
 
-    /// Draws how many copies of a datagram arrive between a node and a client: 0, 1 or 2.
+    /// Draws how often a datagram between a node and a client arrives: 0 times if it is lost, 2
+    /// times if it is duplicated, and otherwise once.
     pub(crate) fn copies(&self, random: &mut Xoshiro256PlusPlus) -> u8 {
         let is_lost = uniform(random) < self.usual.loss;
         let is_duplicated = uniform(random) < self.duplicate;
@@ -176,7 +180,8 @@ impl Network {
         (self.bounds, self.conditions) = (None, None);
     }
 
-    /// Sets the loss of all links that have none of their own.
+    /// Sets the probability of loss for all links, except those for which the setup has its own
+    /// entry.
     pub(crate) fn set_loss(&mut self, loss: f64) {
         self.usual.loss = loss;
     }

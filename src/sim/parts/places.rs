@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-/// The client number of the requests that the simulator itself sends.
+/// The client number for requests that belong to no simulated client, such as those of a test or of
+/// the web page's user.
 pub(crate) const NO_CLIENT: u32 = (1 << 24) - 1;
 
 /// The source or destination of a datagram.
@@ -38,17 +39,19 @@ impl Place {
     }
 }
 
-/// The machine at each place of a node. Links and partitions belong to places, and not to nodes.
+/// Tracks which node runs at each *place*. A place is a numbered position in the network, with a
+/// fixed IP address. Links and partitions belong to places, so they stay when a node moves.
 #[derive(Default)]
 pub(crate) struct Places {
-    /// The node at each place.
+    /// For each place (a position in the network), the number of the node that runs there.
     residents: Vec<u32>,
-    /// How often each place has got a new machine. That machine has the next port, and the old links.
+    /// For each place, how often its machine has been replaced. This number is added to the port,
+    /// so a new machine has a new address but keeps the links of the old one.
     replacements: BTreeMap<u32, u16>,
 }
 
 impl Places {
-    /// Gives `node` the next free place.
+    /// Adds a new place (a position in the network), at which `node` runs.
     pub(crate) fn add(&mut self, node: u32) {
         self.residents.push(node);
     }
@@ -57,12 +60,12 @@ impl Places {
         self.residents[place as usize]
     }
 
-    /// Exchanges the nodes of two places.
+    /// Swaps the nodes at two places, so that each node gets the other's address.
     pub(crate) fn swap(&mut self, one: u32, other: u32) {
         self.residents.swap(one as usize, other as usize);
     }
 
-    /// Puts a machine with a new address at `place`.
+    /// Replaces the machine at `place` with a new one, which has a different address.
     pub(crate) fn replace(&mut self, place: u32) {
         *self.replacements.entry(place).or_default() += 1;
     }

@@ -1,4 +1,5 @@
-//! Counts the copies and names that one step of the core reads. A step that grows with the data stalls a real node.
+//! Counts the objects and record names that the core reads in one step, and detects a step that
+//! reads too many. A step whose work grows with the amount of stored data would stall a real node.
 
 use dynamo_protocol::door::{Input, Timer};
 use dynamo_protocol::limits::{MAX_PAGE_RECORDS, MAX_VOTE};
@@ -6,27 +7,33 @@ use dynamo_protocol::message::{Message, SameLayout};
 use dynamo_protocol::store::{Record, RecordKey};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// The longest scan is that for a page of a refill.
+/// The maximum number of objects, and of record names, that one step may read. It is derived from
+/// the longest legitimate scan, which builds one page for a node that fetches its missing data.
 const MAX_READS: usize = 2 * MAX_PAGE_RECORDS;
-/// A vote reads each of its keys a few times, and the first hint of each owner.
+/// The limit on reads for a step of a vote on removing tombstones. Such a step reads each key of
+/// the vote a few times, and also the first hint for each owner.
 const MAX_READS_IN_VOTE: usize = 16 * MAX_VOTE;
 
-/// The values that a page or a batch of a scan may read, without the largest one.
+/// The maximum number of value bytes that one step may read for a refill page or for a batch of a
+/// background scan. The largest object is exempt, up to `MERGES` times.
 const MAX_BYTES: usize = 8 << 20;
-/// How often the largest one may be read, because it is merged into the hint of each owner.
+/// How many reads of the largest object do not count towards `MAX_BYTES`. A cleanup may read one
+/// object several times, because it merges that object into a hint for each owner.
 const MERGES: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
-    /// Atomic, because the public `Stepped` is `Sync`.
+    /// The number of objects read in this step. The counters are atomics instead of `Cell`s,
+    /// because the public type `Stepped` contains them and must stay `Sync`.
     copies: AtomicUsize,
-    /// A scan can read the names of all records, and none of the copies.
+    /// The number of record names read in this step. They are counted separately, because a scan
+    /// could read all names without reading any object.
     names: AtomicUsize,
     limit: usize,
     bytes: AtomicUsize,
     largest: AtomicUsize,
     is_scan: bool,
-    /// The count of the first step that exceeded its limit.
+    /// The number of reads of the first step that exceeded a limit; `None` if no step has.
     pub(crate) excess: Option<usize>,
 }
 

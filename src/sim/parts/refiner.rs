@@ -19,29 +19,36 @@ use dynamo_shell::trees::WithTrees;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A look for idle work reads the whole disk. The looks are so far apart that they read about this
-/// many records for each step. Work that is idle only between two looks goes unnoticed.
+/// Sets how often to check for *idle work*: unfinished work of a node that no timer will continue.
+/// That check reads the whole disk, so it runs only so often that it reads about this many records
+/// per step on average. It misses work that is idle only between two checks.
 const RECORDS_PER_STEP: usize = 16;
-/// The invariant of a refill is asked for this many keys, the first that any node has written.
+/// The maximum number of keys for which the simulator checks that a refill (a node's fetch of its
+/// missing data) makes progress. These are the first keys that any node has written.
 const MAX_KEYS: usize = 16;
 
-/// The copy of one node since its last start.
+/// A second copy of one node's protocol core, created at the node's last start. It handles the same
+/// inputs as the node, so that the check can inspect its state.
 struct Shadow {
     node: Node<WithTrees<Disk>>,
-    /// The same node, one step behind. A clone before each step would copy the whole disk.
+    /// A further copy of the core that is always one step behind `node`, and so shows the state
+    /// before each step. Cloning `node` before each step instead would copy the whole disk.
     before: Node<WithTrees<Disk>>,
     config: Arc<Config>,
     watcher: Watcher,
     /// The timers that the core has set.
     timers: BTreeSet<Timer>,
-    /// The steps until the next look for idle work.
+    /// The number of steps until the next check for unfinished work that has no timer
+    /// (`idle_work`).
     steps_to_look: usize,
-    /// Whether the last look has found some, so that the next does not count it again.
+    /// Whether the last check has found unfinished work without a timer. The next check then does
+    /// not report it again.
     has_idle_work: bool,
 }
 
 impl Shadow {
-    /// Takes one step again. Returns the verdict of the proved model, and a broken invariant.
+    /// Repeats one step of the node on this copy. Returns whether the proved model allows the step,
+    /// and the description of a violated node invariant, if there is one.
     fn follow(
         &mut self,
         input: Input,

@@ -1,4 +1,5 @@
-//! The secrets of a simulation with `sealed = true`.
+//! The fixed encryption secrets of a simulation with `sealed = true`, in which all datagrams are
+//! encrypted and authenticated.
 
 use dynamo_shell::wire::seal::{Role, Secret, Secrets};
 

@@ -1,7 +1,9 @@
-//! The side of the world that the client library sees: its sockets, and the calls of its users.
+//! The simulator's state for the real client library: its simulated sockets, and the queue of
+//! requests that the simulated clients want to make through it.
 //!
-//! A call of the library blocks until it has its result. So the event loop cannot make the call
-//! itself. It queues the call, and `runs/library/` makes one call after another.
+//! A call of the library blocks until it has its result, so the event loop cannot make the call
+//! itself. It queues the call instead, and `runs/library/` makes the queued calls one after
+//! another.
 
 use dynamo_protocol::message::Request;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -11,20 +13,22 @@ use std::net::SocketAddr;
 pub(crate) struct Sockets {
     /// For each socket, the datagrams that have arrived, with their senders.
     inboxes: Vec<VecDeque<(SocketAddr, Vec<u8>)>>,
-    /// The requests that wait for their turn, each with the number of its client.
+    /// The requests that have not been passed to the library yet, each with the number of its
+    /// client.
     pub(crate) calls: VecDeque<(u32, Request)>,
-    /// What each node and each client has sent.
+    /// For the address of each node and client, the number and size of the datagrams that it has
+    /// sent.
     pub(crate) sent: BTreeMap<SocketAddr, SentDatagrams>,
-    /// Each node that has ever suspected another, with that other.
+    /// All pairs (node, peer) in which the node has suspected the peer at some time.
     pub(crate) suspicions: BTreeSet<(u32, u32)>,
 }
 
-/// The datagrams that one socket has sent, including the lost ones.
+/// Statistics of the datagrams that one socket has sent, including the lost ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SentDatagrams {
-    /// Their number.
+    /// The number of datagrams.
     pub count: u64,
-    /// Their total size.
+    /// The total size of the datagrams, in bytes.
     pub bytes: usize,
 }
 

@@ -1,4 +1,4 @@
-//! The time that a node needs for its work.
+//! Draws the simulated times that a node needs to process datagrams and to commit to its disk.
 
 use crate::file::setup::Setup;
 use anyhow::Result;

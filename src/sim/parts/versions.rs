@@ -4,7 +4,8 @@ use dynamo_protocol::ids::{Key, RequestId, Value};
 use dynamo_protocol::versions::Written;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-/// A sibling in a copy or in an answer.
+/// One version (sibling) of a key, on a disk or in the answer to a get. `by` is the id of the
+/// request that wrote it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Version {
     pub(crate) by: RequestId,

@@ -1,4 +1,4 @@
-//! The work that the clients must do, and how much of it they have begun.
+//! Gives the simulated clients their next tasks, and counts the tasks that they have begun.
 
 use crate::base::random::pick;
 use crate::file::simulation::Simulation;
@@ -12,7 +12,8 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 #[derive(Clone)]
 pub(crate) struct Workload {
     pub(crate) load: Load,
-    /// The steady load, as long as it goes on. It takes the place of `load`'s tasks and keys.
+    /// The load of the table `[steady]`, as long as it runs. If set, it chooses the tasks and keys
+    /// instead of `load`.
     pub(crate) writers: Option<Writers>,
     /// The consistency levels that requests may ask for.
     levels: Vec<Level>,
@@ -59,7 +60,8 @@ impl Workload {
         self.limit.is_some_and(|limit| self.begun >= limit)
     }
 
-    /// Returns the value of the next put. It has `usual_bytes`, unless a steady load makes it large.
+    /// Returns the value for the next put. Its size is `usual_bytes`, unless `steady.large` in the
+    /// setup makes this value a large one.
     pub(crate) fn value(&self, usual_bytes: u32) -> Value {
         let large = self.writers.as_ref().and_then(|writers| writers.large_bytes(self.begun));
         let mut bytes = self.begun.to_string().into_bytes();
@@ -67,7 +69,9 @@ impl Workload {
         Value(bytes)
     }
 
-    /// Draws a consistency level for half of the requests, if the setup lists any.
+    /// Draws the consistency level of a request from the levels in the setup. Returns `None`, which
+    /// means the cluster's default, for half of the requests, and always if the setup lists no
+    /// levels.
     pub(crate) fn draw_level(&self, random: &mut Xoshiro256PlusPlus) -> Option<Quorum> {
         if self.levels.is_empty() {
             return None;

@@ -1,4 +1,5 @@
-//! Chooses the requests of a steady load (`[steady]`).
+//! Chooses the requests of a *steady load*: writes that continue after the last fault (the table
+//! `[steady]`).
 
 use crate::base::random::pick;
 use crate::file::setup::Setup;
@@ -9,22 +10,25 @@ use anyhow::Result;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use std::sync::Arc;
 
-/// The part of a run that a steady load is in.
+/// The phase of the run: `Faults` until the last fault ends, and `Repair` afterwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Period {
     Faults,
     Repair,
-    /// Takes the place of `Repair` in the control run: the clients only overwrite keys.
+    /// Replaces `Repair` in the *control run*, a second run that measures how long background work
+    /// takes if the data does not grow. In this phase the clients only overwrite a fixed set of
+    /// keys.
     Control,
 }
 
-/// Chooses the requests of a steady load.
+/// Chooses the operation and the key of each request, according to the table `[steady]`.
 #[derive(Clone, Debug)]
 pub(crate) struct Writers {
     pattern: WritePattern,
     large: Option<LargeValues>,
     pub(crate) period: Period,
-    /// The numbers of all keys, in the order of their names.
+    /// The numbers of all keys, sorted by key name. This is not numeric order: `k10` comes before
+    /// `k2`.
     ascending: Arc<[u32]>,
     per_second: usize,
 }
@@ -43,7 +47,8 @@ impl Writers {
         })
     }
 
-    /// Returns the size of the value with this number, if it is a large one.
+    /// Returns the size of the value for task `number` if that value should be large, and `None` if
+    /// it has the usual size.
     pub(crate) fn large_bytes(&self, number: u64) -> Option<u32> {
         self.large
             .filter(|large| number.is_multiple_of(large.one_in.into()))

@@ -1,4 +1,4 @@
-//! The results of runs.
+//! The results of simulated runs. A *sweep* is a simulation with many seeds.
 //!
 //! | file | purpose |
 //! |---|---|

@@ -1,4 +1,5 @@
-//! The seeds of a sweep, and their division into shards.
+//! The seeds of a sweep (a simulation with many runs), and their division into parts (shards) that
+//! different machines can run.
 
 use anyhow::{Result, ensure};
 use std::str::FromStr;

@@ -78,7 +78,8 @@ impl Sum {
             && self.total() <= u128::from(u64::MAX)
     }
 
-    /// The sum of all counts that a merge adds up.
+    /// Returns the sum of all counters that `merge` adds. If this sum fits into 64 bits, no single
+    /// counter can overflow.
     fn total(&self) -> u128 {
         let all = &self.outcome;
         let mut counts = vec![all.runs, all.events, all.packets, all.requests];

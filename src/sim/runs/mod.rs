@@ -1,14 +1,14 @@
-//! The ways to run a world.
+//! The ways to run a simulation.
 //!
 //! | file | purpose |
 //! |---|---|
-//! | `single.rs` | one seed, from its start to its end |
-//! | `library/` | one seed whose clients are the shipped library |
-//! | `sweep.rs` | many seeds |
+//! | `single.rs` | runs one seed, from its start to its end |
+//! | `library/` | runs one seed with clients that use the real client library |
+//! | `sweep.rs` | runs many seeds |
 //! | `shrink.rs` | finds a smaller setup that still fails |
-//! | `mutation.rs` | for tests: changes datagrams and logs, with right checksums |
-//! | `scripted.rs` | the requests and faults of a scenario, to compare the run with the model |
-//! | `live.rs` | a cluster that the web page shows and breaks |
+//! | `mutation.rs` | lets tests corrupt datagrams and logs in ways that checksums do not detect |
+//! | `scripted.rs` | runs a scenario's requests and faults, to compare the run with the model |
+//! | `live.rs` | runs a cluster that the web page shows, and into which its user injects faults |
 //! | `stepped.rs` | replays a trace, without clocks or random numbers |
 
 #[cfg(unix)]

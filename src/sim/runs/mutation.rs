@@ -1,6 +1,8 @@
-//! A fault for tests: a function of the caller changes datagrams, or the log of one node.
+//! Simulates a run with corrupted data, for tests. A function of the caller modifies the bytes of
+//! datagrams, or of one node's write-ahead log.
 //!
-//! Afterwards another node loses its disk. Its refill must end, and every key must take a put.
+//! Afterwards the run checks that the cluster still works. Another node loses its disk and must
+//! finish fetching its data again. Then a put must succeed for every key.
 
 use crate::file::setup::{Property, Setup};
 use crate::parts::places::Place;
@@ -9,20 +11,22 @@ use crate::results::outcome::{Outcome, Violation};
 use crate::world::{Happening, Prepared, World};
 use dynamo_protocol::message::{Answer, Operation};
 
-/// What a run mutates.
+/// Which bytes the caller's function may corrupt in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum MutationTarget {
-    /// Each datagram from a client to a node, during the load.
+    /// Each datagram from a client to a node, while the clients send their requests.
     ClientDatagrams,
-    /// Each datagram between nodes, during the load.
+    /// Each datagram between nodes, while the clients send their requests.
     PeerDatagrams,
-    /// The log of the first node, once, after the load. The setup needs `log = true`.
+    /// The write-ahead log of node 0, once, after the clients have stopped. The setup must have
+    /// `log = true`.
     Log,
 }
 
-/// Simulates one run. A cluster that does not recover violates `converges`. A key that takes no
-/// put violates `available-writes`.
+/// Simulates one run in which `mutate` corrupts the bytes of `target`. If the cluster does not
+/// recover, the outcome has a violation of `converges`. If a key accepts no put afterwards, it has
+/// a violation of `available-writes`.
 pub fn run_mutated(
     setup: &Setup,
     seed: u64,
@@ -54,7 +58,8 @@ pub fn run_mutated(
 }
 
 impl World {
-    /// Restarts a node with the records that recovery finds in its changed log.
+    /// Stops `node`, corrupts its log with `mutate`, and restarts it with the records that recovery
+    /// finds in that log.
     fn mutate_log(&mut self, node: u32, mutate: &mut dyn FnMut(&mut Vec<u8>)) {
         self.stop(node);
         let log = self.hosts[node as usize].log.as_ref().expect("the setup has `log = true`");
@@ -69,10 +74,12 @@ impl World {
         self.crash(erased, true);
         self.mend();
         self.end(self.now)?;
-        // The history checker does not know these puts, and would miss the values that they replace.
+        // Save the violations found so far, and restore them below. The history checker does not
+        // know the following puts, so it would wrongly report the values that they replace as lost.
         let mut known = self.judge.wrongs.clone();
         for key in 0..self.setup.load.keys {
-            // A changed request may have used the id of a later session.
+            // Try three times, each in a new session. A corrupted request may already have used a
+            // session's id, and the put would then look like a duplicate.
             if !(0..3).any(|_| self.takes_put(key)) {
                 let what = format!("{} takes no put", name_of(key));
                 let violation =

@@ -41,7 +41,8 @@ enum Asks {
 }
 
 impl Scripted {
-    /// Founds a cluster. Only the faults in `events` lose messages, and a message takes 1 to 10 ms.
+    /// Starts a cluster with `clients` scripted clients. A message takes 1 to 10 ms, and is lost
+    /// only because of the faults in `events`.
     pub fn new(config: Config, clients: usize, events: Vec<Event>, seed: u64) -> Result<Scripted> {
         let setup = Setup {
             title: String::new(),
@@ -94,8 +95,9 @@ impl Scripted {
         let (context, mut replaced) =
             if is_blind { (None, Vec::new()) } else { (context.clone(), read.clone()) };
         if self.world.files.config.versioning() == Versioning::LastWriterWins {
-            // The put replaces all acknowledged writes. The history checker adds those itself,
-            // except a write that it has reported as lost while a copy was still in flight.
+            // Under last-writer-wins, the put replaces all acknowledged writes. The history checker
+            // adds these itself, but it omits a write that it has reported as lost. A copy of that
+            // write may still have been in flight, so add all acknowledged writes here.
             replaced.extend(self.clients.iter().flat_map(|client| &client.own));
         }
         let write = self.world.judge.call(Version::new(id, value.as_ref()), 0, &replaced);
@@ -104,7 +106,8 @@ impl Scripted {
     }
 
     fn send(&mut self, node: NodeId, id: RequestId, operation: Operation) {
-        // A node that restarts must know that this session has begun.
+        // Register all sessions up to this one with the simulator. It tells a restarting node the
+        // latest session id, so that the node knows which sessions it may have forgotten.
         while self.world.clients.latest_session() < id.client {
             self.world.clients.open_session(NO_CLIENT);
         }
@@ -117,7 +120,8 @@ impl Scripted {
         self.clients[client].waiting = None;
     }
 
-    /// Runs until a client gets its answer, and returns both. Returns `None` at the time `end_ms`.
+    /// Runs the simulation until some client gets its answer. Returns that client's index and the
+    /// answer, or `None` if the simulated time reaches `end_ms` first.
     pub fn next_answer(&mut self, end_ms: f64) -> Option<(usize, Answer)> {
         let end = Time::from_ms(end_ms).max(self.world.now);
         loop {

@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// While this value exists, each new `Client` of its thread talks to it in simulated time.
+/// A simulated cluster. While this value exists, each `Client` that the same thread creates talks
+/// to this cluster in simulated time, instead of using the real network and clock.
 pub struct LibraryCluster(SharedWorld);
 
 /// A fault of one node.
@@ -22,9 +23,9 @@ pub struct LibraryCluster(SharedWorld);
 pub enum NodeFault {
     /// The node crashes, and stays down.
     Dead,
-    /// The node stands still for this time, then runs for 50 ms, and so on.
+    /// The node repeatedly pauses for this long, and runs for 50 ms between two pauses.
     Stalls(Duration),
-    /// The node hears no other node, but it still sends.
+    /// The node receives no datagrams from other nodes, but its own datagrams still arrive.
     Deaf {
         /// Whether the datagrams of clients still arrive.
         hears_clients: bool,
@@ -32,7 +33,8 @@ pub enum NodeFault {
 }
 
 impl LibraryCluster {
-    /// Founds the cluster of `setup`, without its clients.
+    /// Starts the cluster that `setup` describes. The setup's simulated clients are left out,
+    /// because the test makes its own requests.
     pub fn new(setup: Setup, seed: u64) -> Result<LibraryCluster> {
         let mut simulation = Simulation { library: Some(Library::default()), ..setup.into() };
         simulation.setup.load.clients = 0;
@@ -54,7 +56,7 @@ impl LibraryCluster {
         self.0.world().now.since_start()
     }
 
-    /// Lets `time` pass.
+    /// Runs the simulation for the duration `time`.
     pub fn wait(&self, time: Duration) {
         let mut world = self.0.world();
         let end = world.now + time;
@@ -62,7 +64,8 @@ impl LibraryCluster {
         world.now = end;
     }
 
-    /// Draws a number below `count` from the run's seed.
+    /// Returns a random number below `count`. The run's seed determines the sequence of these
+    /// numbers.
     pub fn draw(&self, count: usize) -> usize {
         pick(&mut self.0.world().random.changes, count)
     }
@@ -72,12 +75,13 @@ impl LibraryCluster {
         self.0.world().network.set_loss(loss);
     }
 
-    /// Loses the next `count` datagrams that clients send to `node`.
+    /// Makes the network drop the next `count` datagrams that clients send to `node`.
     pub fn lose_from_clients(&self, node: u32, count: u64) {
         self.0.lose(LibraryCluster::address(node), count);
     }
 
-    /// Begins a fault of `node`. Only [`LibraryCluster::replace_disk`] ends one, that of a dead node.
+    /// Injects `fault` into `node`. The fault is permanent, except that
+    /// [`LibraryCluster::replace_disk`] restarts a dead node.
     pub fn set_fault(&self, node: u32, fault: NodeFault) {
         if fault == (NodeFault::Deaf { hears_clients: false }) {
             self.lose_from_clients(node, u64::MAX);
@@ -108,17 +112,18 @@ impl LibraryCluster {
         world.boot(node);
     }
 
-    /// Returns the sum of a counter over all nodes.
+    /// Returns the sum of the counter `name` over all nodes.
     pub fn count(&self, name: &str) -> u64 {
         self.0.world().count(name)
     }
 
-    /// Returns what each address has sent since the last call.
+    /// Returns, for each source address, the number and size of the datagrams sent since the last
+    /// call.
     pub fn take_sent(&self) -> BTreeMap<SocketAddr, SentDatagrams> {
         std::mem::take(&mut self.0.world().sockets().sent)
     }
 
-    /// Returns each node that has ever suspected another, with that other.
+    /// Returns all pairs (node, peer) in which the node has suspected the peer at some time.
     pub fn suspicions(&self) -> BTreeSet<(u32, u32)> {
         self.0.world().sockets().suspicions.clone()
     }

@@ -1,12 +1,13 @@
-//! A run whose clients send their requests through the shipped client library (`[library]`).
+//! Simulates a run whose clients send their requests through the real client library (the table
+//! `[library]` of a setup file).
 //!
-//! The library blocks, so the clients take turns: one request is in the library at a time. Earlier
-//! requests may still be under way in the cluster.
+//! The library's calls block, so only one client has a request in the library at a time. The nodes
+//! may still be working on earlier requests.
 //!
 //! | file | purpose |
 //! |---|---|
-//! | `system.rs` | the world as the library's clocks, random numbers and sockets |
-//! | `user.rs` | makes the requests of one client, and reports their results to the history checker |
+//! | `system.rs` | gives the library simulated clocks, random numbers and sockets |
+//! | `user.rs` | makes one client's requests, and reports their results to the history checker |
 //! | `cluster.rs` | a cluster for tests that call the library themselves, and choose each fault |
 
 pub(crate) mod cluster;
@@ -23,7 +24,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use system::SharedWorld;
 use user::User;
 
-/// Simulates the run of `world`. Returns `None` if `interrupted` is set during the load.
+/// Runs the simulation `world` to its end. Returns `None` if `interrupted` is set while the clients
+/// still generate requests.
 pub(crate) fn run(world: World, interrupted: &AtomicBool) -> Option<(Outcome, Tally<Deviation>)> {
     let (load, begin) = (world.setup.load.clone(), world.now);
     let end = begin.after_ms(load.duration_ms as f64);
@@ -63,8 +65,9 @@ fn next_call(shared: &SharedWorld) -> Option<(u32, Request)> {
     shared.world().sockets().calls.pop_front()
 }
 
-/// Ends the skew of the clocks, which is a fault too: a node refuses the sessions of a client whose
-/// clock differs much from its own. All clocks jump forward to the fastest one that is possible.
+/// Sets the clocks of all nodes and clients to the same time. Clock skew must end with the other
+/// faults, because a node refuses the sessions of a client whose clock differs much from its own.
+/// All clocks get the largest possible skew, so that no clock goes back.
 fn synchronise_clocks(shared: &SharedWorld, users: &mut [User]) {
     let mut world = shared.world();
     let skew = world.setup.machines.clock_skew_ms as i64 * 1000;

@@ -1,6 +1,9 @@
-//! The world as the operating system of the client library. Time passes while a client waits.
+//! Replaces the operating system for the client library: the library's clocks, random numbers and
+//! sockets come from the simulation. Simulated time advances while the library waits for a
+//! datagram.
 
-// The library measures time in `Instant`s. They count from an arbitrary start, and no run reads the real clock again.
+// The simulator normally forbids `Instant`, but the client library measures time with it. The real
+// clock is read only once, as an arbitrary start, so runs stay deterministic.
 #![allow(clippy::disallowed_types)]
 
 use crate::base::queue::Time;
@@ -17,7 +20,8 @@ use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Instant;
 
-/// A world that the clients of this thread use, as long as this value exists.
+/// A simulation that is shared with the client library. While this value exists, the library's
+/// clients on this thread use the simulated clock and network.
 pub(super) struct SharedWorld {
     system: Rc<RefCell<System>>,
     _guard: SimulationGuard,
@@ -25,11 +29,12 @@ pub(super) struct SharedWorld {
 
 struct System {
     world: World,
-    /// Stands for the start of the run.
+    /// The `Instant` that represents the start of the simulated run.
     start: Instant,
     /// How far the clock of the calling client is ahead of the true time, in microseconds.
     skew: i64,
-    /// Gets a copy of each datagram that a client sends, and puts large requests together again.
+    /// An extra endpoint that decodes a copy of each datagram that a client sends. It reassembles
+    /// large requests, so that the history checker sees every request.
     tap: Endpoint,
     /// For each node's address, how many of the next datagrams from clients are lost on their way there.
     losses: BTreeMap<SocketAddr, u64>,
@@ -43,17 +48,19 @@ impl SharedWorld {
         SharedWorld { _guard: simulate(system.clone()), system }
     }
 
-    /// Borrows the world. End the borrow before you call a client, which borrows the world too.
+    /// Borrows the simulation's state. End the borrow before you call the client library, because
+    /// the library borrows that state too, and a second borrow panics.
     pub(super) fn world(&self) -> RefMut<'_, World> {
         RefMut::map(self.system.borrow_mut(), |system| &mut system.world)
     }
 
-    /// Sets how far the clock of the next client to be called is ahead, in microseconds.
+    /// Sets how far the clock is ahead of the true time for the following calls of the client
+    /// library, in microseconds.
     pub(super) fn set_skew(&self, skew: i64) {
         self.system.borrow_mut().skew = skew;
     }
 
-    /// Loses the next `count` datagrams that clients send to `address`.
+    /// Makes the network drop the next `count` datagrams that clients send to `address`.
     pub(super) fn lose(&self, address: SocketAddr, count: u64) {
         self.system.borrow_mut().losses.insert(address, count);
     }
@@ -94,7 +101,8 @@ impl SimulatedSystem for System {
                 self.world.judge.library_sends(&request);
             }
         }
-        // The tap's acknowledgements go nowhere. Taking them also drops its incomplete frames.
+        // Discard the acknowledgements that `tap` wants to send, because it only observes. Polling
+        // it also makes it drop incomplete frames that have expired.
         while self.tap.next(now).is_some() {}
         match self.losses.get_mut(&datagram.to) {
             Some(left) if *left > 0 => *left -= 1,

@@ -1,4 +1,5 @@
-//! A program that uses the client library. It makes the requests of one simulated client.
+//! Plays the application that uses the client library. Each `User` makes the requests of one
+//! simulated client through its own `Client`.
 
 use super::system::SharedWorld;
 use crate::parts::versions::number_of;
@@ -9,8 +10,9 @@ use dynamo_protocol::message::{Answer, Operation, Refusal, Request};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// After the faults, a client gets this many tries for a put and a get. The first may still meet a
-/// session that a node has forgotten, or an address that a member has left.
+/// The number of attempts that a client gets to complete a put and a get after all faults. One is
+/// not enough: the client may at first use a session that a node has forgotten, or a member's old
+/// address.
 const LAST_TRIES: usize = 3;
 
 pub(super) struct User {
@@ -22,8 +24,9 @@ pub(super) struct User {
 }
 
 impl User {
-    /// Gives the client all nodes, and makes it prefer the one with its own number. The three
-    /// kinds of routing take turns among the clients.
+    /// Creates the client with this `number`. It knows the addresses of all nodes, and prefers the
+    /// node with the same number. Clients cycle through the three routing modes: default,
+    /// server-driven and partition-aware.
     pub(super) fn new(shared: &SharedWorld, number: u32) -> User {
         let mut world = shared.world();
         let (nodes, timeout_ms) = (world.setup.nodes, world.setup.load.timeout_ms);
@@ -42,8 +45,9 @@ impl User {
         User { number, client, given, skew }
     }
 
-    /// Makes `request` through the library, and gives the result to the simulated client. The id
-    /// of `request` is known only to the simulator, because the library chooses its own.
+    /// Executes `request` through the client library, and reports the result to the simulator. The
+    /// id in `request` serves only to match that result, because the library chooses its own ids
+    /// for the nodes.
     pub(super) fn call(&mut self, shared: &SharedWorld, request: Request) {
         shared.set_skew(self.skew);
         let level = request.quorum.and_then(Quorum::level).unwrap_or_default();
@@ -87,8 +91,8 @@ impl User {
         Answer::Refused(refusal)
     }
 
-    /// Checks that the client can put and get again after all faults. Skips a client whose given
-    /// addresses lead to no member any more.
+    /// Checks that the client can put and get again after all faults. Skips the check if no member
+    /// is left at any of the addresses that the client was created with.
     pub(super) fn check_recovery(&mut self, shared: &SharedWorld) -> Result<(), String> {
         let world = shared.world();
         let members = world.member_numbers();
@@ -99,7 +103,7 @@ impl User {
         shared.set_skew(self.skew);
         self.client.set_read_level(dynamo_client::Level::default());
         self.client.set_write_level(dynamo_client::Level::default());
-        // The load does not use this key.
+        // Use a key outside the workload, so that this put does not disturb the history checker.
         let key = Key::from(format!("last-of-{}", self.number).as_str());
         let mut failure = String::new();
         for _ in 0..LAST_TRIES {
@@ -115,7 +119,7 @@ impl User {
     }
 }
 
-/// Turns the result of a get into the answer that the simulated clients understand.
+/// Converts the library's result of a get into the protocol's `Answer`, which the simulator checks.
 fn answer_of_get(read: Result<Read, ClientError>) -> Answer {
     match read {
         Ok(read) if read.is_in_doubt() => Answer::QuorumUnavailable { got: 0, need: 1 },
