@@ -13,8 +13,8 @@
 //! With more than [`MAX_WATCHED`] peers, it instead starts to ping only a few silent members in
 //! each round. A member for which a request waits is then still pinged at once.
 //!
-//! Only an answer ends such a suspicion. `peers.rs` pings a suspect until it answers. Suspicions are
-//! not shared with other nodes.
+//! Only an answer ends such a suspicion. `peers.rs` pings a suspect until it answers. Suspicions
+//! are not shared with other nodes.
 
 use super::Shell;
 use super::distances::Distances;
@@ -173,9 +173,9 @@ impl Shell {
         if !is_suspect {
             self.step(Input::Suspect(node));
         }
-        // The puts that were forwarded to the suspect time out early, so that their clients get "maybe
-        // applied" without further waiting. Like a ping, each put has one round to be answered, because
-        // the suspect may have come back since the last ping.
+        // The puts that were forwarded to the suspect time out early, so that their clients get
+        // "maybe applied" without further waiting. Like a ping, each put has one round to be
+        // answered, because the suspect may have come back since the last ping.
         for id in Vec::from_iter(self.node.forwarded_to(node)) {
             let sent = self.repeats.first_sent(node, id).unwrap_or_default();
             let end = self.now.at.max(sent + self.detector.round);

@@ -1,5 +1,5 @@
-//! Passes an input to the protocol core, and carries out the effects that it returns: queues frames,
-//! sets timers, and counts the events that the core reports.
+//! Passes an input to the protocol core, and carries out the effects that it returns: queues
+//! frames, sets timers, and counts the events that the core reports.
 
 use super::Shell;
 use super::bulk::Era;

@@ -20,8 +20,8 @@ pub(super) struct Shortfall {
 }
 
 impl Shell {
-    /// Returns whether this node reaches fewer than half of the members, itself included. Its copies may then be stale,
-    /// even if it still reaches the quorum of a get.
+    /// Returns whether this node reaches fewer than half of the members, itself included. Its
+    /// copies may then be stale, even if it still reaches the quorum of a get.
     pub(super) fn is_in_minority(&self) -> bool {
         let silent = self.detector.unanswering().count();
         silent > 0 && 2 * silent > self.node.ring().nodes().len()

@@ -7,7 +7,8 @@
 //! none of them. So no put is applied twice, and this does not depend on any clock.
 //!
 //! A ping asks for the alias with the first 32 bits of its nonce, and the pong has the alias in
-//! place of the node's id. Nodes up to 0.1.6 answer with their id, which then serves as their alias.
+//! place of the node's id. Nodes up to 0.1.6 answer with their id, which then serves as their
+//! alias.
 
 use dynamo_protocol::ids::NodeId;
 
@@ -55,7 +56,8 @@ impl PingFor {
 /// its record of puts. The alias has the same lower 32 bits as the id, which shows whose alias it
 /// is.
 pub(crate) fn alias_of(node: NodeId, lifetime: u64) -> NodeId {
-    // The multiplication spreads small numbers, such as the simulator's incarnations, over all bits.
+    // The multiplication spreads small numbers, such as the simulator's incarnations, over all
+    // bits.
     NodeId(node.0 ^ lifetime.wrapping_mul(0x9e37_79b9_7f4a_7c15) & !LOW_BITS)
 }
 

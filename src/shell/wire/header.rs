@@ -46,7 +46,8 @@ impl Header {
         self.count == 0
     }
 
-    /// Checks a datagram of [`FORMAT_VERSION`], and splits it into its header and its piece of a frame.
+    /// Checks a datagram of [`FORMAT_VERSION`], and splits it into its header and its piece of a
+    /// frame.
     pub fn parse(datagram: &[u8]) -> Result<(Header, &[u8]), Refused> {
         match Header::parse_any(datagram)? {
             (Format::Unstamped, header, piece) => Ok((header, piece)),

@@ -29,8 +29,8 @@ pub const fn judgement(property: Property) -> Judgement {
         Property::ReadYourWrites | Property::MonotonicReads | Property::Regular => {
             Judgement::Counted
         }
-        // The property `refines` is checked separately, in `parts/refiner.rs`, which reports its own
-        // result.
+        // The property `refines` is checked separately, in `parts/refiner.rs`, which reports its
+        // own result.
         Property::Refines
         | Property::BoundedSiblings
         | Property::Linearizable

@@ -18,7 +18,8 @@ pub(crate) struct Workload {
     /// The consistency levels that requests may ask for.
     levels: Vec<Level>,
     keys: u32,
-    /// The number of tasks that clients have begun. A task is one request, or a pair such as a get and a put.
+    /// The number of tasks that clients have begun. A task is one request, or a pair such as a get
+    /// and a put.
     pub(crate) begun: u64,
     /// The clients stop after this many tasks.
     pub(crate) limit: Option<u64>,

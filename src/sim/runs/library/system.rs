@@ -36,7 +36,8 @@ struct System {
     /// An extra endpoint that decodes a copy of each datagram that a client sends. It reassembles
     /// large requests, so that the history checker sees every request.
     tap: Endpoint,
-    /// For each node's address, how many of the next datagrams from clients are lost on their way there.
+    /// For each node's address, how many of the next datagrams from clients are lost on their way
+    /// there.
     losses: BTreeMap<SocketAddr, u64>,
 }
 
