@@ -29,7 +29,8 @@ pub fn shrink(
 }
 
 impl Simulation {
-    /// Like [`shrink`], for a cluster that may change. The other tables stay as they are.
+    /// Like [`shrink`], but for a whole simulation, whose members and quorums may change during the
+    /// run. Only `setup` is made smaller. The other fields, such as `changes`, stay as they are.
     pub fn shrink(
         &self,
         seed: u64,

@@ -1,4 +1,4 @@
-//! Simulates one seed from its start to its end.
+//! Simulates a single run for one seed: first the load and the faults, then the final checks.
 
 use crate::base::queue::Time;
 use crate::file::setup::{Property, Setup};
@@ -49,7 +49,8 @@ impl Prepared {
         self.run_unless(seed, steps, &AtomicBool::new(false)).expect("nothing interrupts the run")
     }
 
-    /// Like [`Prepared::run_refining`]. Returns `None` if `interrupted` is set during the load.
+    /// Like [`Prepared::run_refining`], but can be interrupted. Returns `None` if the flag
+    /// `interrupted` is set while the clients are still sending their requests.
     pub(crate) fn run_unless(
         &self,
         seed: u64,
@@ -70,7 +71,8 @@ impl Prepared {
 }
 
 impl World {
-    /// Runs for the duration of the load, and then ends all faults.
+    /// Simulates the first phase of a run, in which clients send requests and faults happen. Ends
+    /// all faults after that phase. Returns `None` if `interrupted` is set meanwhile.
     fn run_faults(mut self, interrupted: &AtomicBool) -> Option<World> {
         let begin = self.now;
         let end = Time(begin.0 + self.setup.load.duration_ms * 1_000_000);
@@ -83,7 +85,11 @@ impl World {
         Some(self)
     }
 
-    /// Runs from the last fault to the end. `control` is the result of the control run of a steady load.
+    /// Simulates the rest of the run after the last fault, and returns the run's results.
+    ///
+    /// `control` is `Some` if the clients keep writing in this phase (a steady load). It holds the
+    /// times that background work took in a reference run, from which the time limits for this run
+    /// are derived (see `world/backlog.rs`).
     fn run(mut self, control: Option<Result<WorkTimes, String>>) -> (Outcome, Tally<Deviation>) {
         let mended = self.now;
         if let Some(control) = control {

@@ -38,7 +38,8 @@ pub fn sweep_refining(
 }
 
 impl Simulation {
-    /// Like [`sweep_refining`], for a cluster that may change.
+    /// Like [`sweep_refining`], but for a whole simulation, whose members and quorums may change
+    /// during a run.
     pub fn sweep(
         &self,
         seeds: Seeds,
@@ -50,7 +51,8 @@ impl Simulation {
     }
 }
 
-/// Like [`Simulation::sweep`]. Once `interrupted` is set, it drops the runs whose load has not ended.
+/// Like [`Simulation::sweep`], but can also stop in the middle of a run. Once `interrupted` is set,
+/// runs whose clients are still sending requests are abandoned, and do not count in the result.
 pub fn sweep_until(
     simulation: &Simulation,
     seeds: Seeds,

@@ -29,7 +29,8 @@ fn changes_and_faults_lose_nothing_and_every_change_ends() {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn every_procedure_happens_and_ends_with_a_whole_cluster() {
-    // Few runs have reaping on for long enough, so the small samples are chosen.
+    // Only a few runs remove tombstones (reaping) for long enough to pass the last assertion. The
+    // short seed ranges of the quick test are chosen to contain such runs.
     for (file, seeds) in [("procedures.toml", 12..24), ("reaping.toml", 60..72)] {
         let all = safe_runs(&read(file), sample(seeds, 0..500));
         let has_own_test = |name: &&str| ["pair", "restart"].contains(name);
@@ -75,10 +76,13 @@ fn a_clean_stop_leaves_no_forwarded_put_in_doubt() {
     }
 }
 
-/// A removed node starts, and then the only member in its file moves.
+/// A removed node starts again, and then the only member that its configuration file lists moves to
+/// a new address. The node can now reach no member, so it never learns that it was removed. The
+/// simulator counts such a node as `stranded`.
 #[test]
 fn a_removed_node_is_stranded_by_the_file_that_it_has_read() {
-    // This rare run needs these procedures in quick succession, and this seed.
+    // This situation is rare. It needs the three procedures below in quick succession, and the seed
+    // 81.
     let mut simulation = read("reaping.toml");
     let (setup, changes) = (&mut simulation.setup, simulation.changes.as_mut().unwrap());
     (setup.faults, setup.load.clients, setup.load.duration_ms) = (Faults::default(), 1, 40_000);
@@ -119,7 +123,8 @@ fn no_step_reads_all_keys_of_a_member_that_returns() {
     );
 }
 
-/// The replicas agree, but the suspicion of the crashed node outlasts the run.
+/// All replicas agree in this run, but the run ends while the other nodes still suspect the crashed
+/// node n1. The simulator must report that the cluster is not fully healthy ("whole").
 #[test]
 fn a_cluster_that_is_not_whole_is_reported() {
     let mut simulation = changing();
@@ -137,7 +142,8 @@ fn a_cluster_that_is_not_whole_is_reported() {
 fn without_the_rules_for_old_layouts_the_same_mix_loses_writes() {
     let mut simulation = changing();
     if !dynamo_sample::is_thorough() {
-        // Let the founder lose the disk. By chance, that takes hundreds of seeds.
+        // In the quick test, make the founding node n0 lose its disk at a fixed time. With random
+        // faults alone, it takes hundreds of seeds to find a run that loses a write.
         let faults = &mut simulation.setup.faults;
         faults.crashes.as_mut().unwrap().disk_losses = 0;
         faults.events.push(Event { erase: Some(0), ..Event::at(2_000.0, 100.0) });
@@ -195,7 +201,8 @@ fn a_former_member_hands_off_its_hints_once_its_stale_file_is_corrected() {
     let simulation = read("procedures.toml");
     let is_corrected =
         |seed| safe_runs(&simulation, seed..seed + 1).counts.contains_key("stale-files");
-    // One run in hundreds has this case. The search begins at the seed that it last found.
+    // Only one run in several hundred has a former member with an outdated configuration file. To
+    // save time, the range starts at a seed that is known to have produced such a run.
     assert!((798..2_500).any(is_corrected));
 }
 
@@ -208,7 +215,9 @@ fn a_change_of_sixty_nodes_ends_within_seconds_of_simulated_time() {
     assert!(safe_runs(&Simulation::read(file.path()).unwrap(), 0..1).counts["changes-ended"] > 1);
 }
 
-/// In this run, a request from before the end of a partition times out after it.
+/// At the end of a run, the simulator tests each member with a put and a get. It must first wait
+/// for open requests: with this seed, a request sent during a partition times out after the
+/// partition has healed, and its receiver is then suspected.
 #[test]
 fn the_closing_test_waits_for_open_requests() {
     safe_runs(&read("faults.toml"), 6_811..6_812);

@@ -1,4 +1,4 @@
-//! Tests runs whose clients are the shipped client library.
+//! Tests simulated runs in which the clients send their requests through the real client library.
 
 use crate::{read, safe_runs, sample};
 use dynamo_client::Client;
@@ -37,17 +37,21 @@ fn a_put_is_applied_at_most_once_whatever_the_clocks_show() {
     }
 }
 
-/// With durable writes, a node keeps its alias across a restart, and relies on its record of puts.
+/// Each put names the node's *alias*, an id that changes whenever the node may have lost its record
+/// of applied puts. With durable writes, the alias survives a restart, so that record alone must
+/// stop a repeated put from being applied twice.
 #[test]
 fn a_node_with_durable_writes_applies_a_put_at_most_once() {
     let mut simulation = read("library.toml");
     simulation.setup.cluster.settings.durability = DurabilityMode::Durable;
     simulation.setup.may_fail.clear();
-    // Only about one run in 70 would notice an alias that outlives its disk.
+    // Use many seeds: if a node wrongly kept its alias after losing its disk, only about one run in
+    // 70 would show it.
     safe_runs(&simulation, 0..sample(150, 1_000));
 }
 
-/// In this run, a node forwards a put just before it suspects the coordinator, which is back by then.
+/// Regression test: with seed 223, a node forwards a put just before it begins to suspect the
+/// coordinator. The coordinator is already running again, so the put must get its answer.
 #[test]
 fn a_put_that_is_forwarded_after_the_last_missed_ping_gets_its_answer() {
     let mut simulation = read("library.toml");
@@ -55,7 +59,8 @@ fn a_put_that_is_forwarded_after_the_last_missed_ping_gets_its_answer() {
     assert!(safe_runs(&simulation, 223..224).counts["forwarded-puts"] > 0);
 }
 
-/// A put that the history checker does not recognise would violate `unique-dots` when it is read.
+/// The values are so large that each put needs several datagrams. If the history checker missed
+/// such a put, it would report a violation of `unique-dots` when a get returns the value.
 #[test]
 fn the_history_checker_recognises_a_put_of_several_datagrams() {
     let mut simulation = with_library("faults.toml");

@@ -15,19 +15,20 @@ use dynamo_allocator as _;
 use dynamo_sim::{Outcome, Simulation};
 use std::path::Path;
 
-/// Returns the size of a slow test's sample: `thorough` in `.ci/thorough`, which sets `THOROUGH`, and
-/// otherwise `quick`.
+/// Chooses how many cases a slow test tries. Returns `thorough` if the environment variable
+/// `THOROUGH` is set, as in `.ci/thorough`, and otherwise `quick`.
 fn sample<T>(quick: T, thorough: T) -> T {
     if dynamo_sample::is_thorough() { thorough } else { quick }
 }
 
-/// Reads a file of `models/simulations/`.
+/// Reads the simulation file `name` from `models/simulations/`.
 fn read(name: &str) -> Simulation {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../models/simulations");
     Simulation::read(&folder.join(name)).unwrap()
 }
 
-/// Simulates `seeds`, and demands that no run violates a property that must hold.
+/// Simulates one run for each seed, and returns the merged results. Asserts that no run violates a
+/// property that must hold in this setup.
 #[track_caller]
 fn safe_runs(simulation: &Simulation, seeds: std::ops::Range<u64>) -> Outcome {
     let mut all = Outcome::default();

@@ -1,5 +1,9 @@
-//! Mutates datagrams and logs. No node may panic. Members are trusted, so the cluster must recover
-//! only from clients' datagrams, and from damage that a node can notice. No changed object may block a refill.
+//! Fuzzes simulated nodes with mutated datagrams and mutated write-ahead logs.
+//!
+//! No node may panic. The cluster must also recover from mutated client datagrams, and from log
+//! damage that a node can detect. It need not recover from mutated datagrams of members, because
+//! members trust each other. A mutated object must never stop a node from fetching its lost data
+//! again (a refill).
 
 use dynamo_fixtures::mutate::{LogPart, Mutator};
 use dynamo_protocol::versions::Versioning;
@@ -45,7 +49,9 @@ fn recovers_from(seed: u64, part: LogPart) {
     }
 }
 
-/// This seed makes an object ill-formed. Peers refuse it, so its holder must notice it too.
+/// With seed 38, the mutation leaves an ill-formed object in a node's log. The peers refuse that
+/// object, so the node that holds it must detect the damage too. Otherwise the replicas never
+/// agree.
 #[test]
 fn an_ill_formed_object_does_not_keep_the_replicas_apart() {
     recovers_from(38, LogPart::Object);

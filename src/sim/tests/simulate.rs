@@ -129,7 +129,8 @@ fn no_deleted_value_returns_while_tombstones_are_removed() {
         setup.cluster.reap = true;
         setup.timers.reap_ms = 1_000;
         setup.load.mix.delete = 40.0;
-        // A key must rest for four rounds before its tombstone goes.
+        // Use many keys, so that each is written rarely. A tombstone is removed only if its key
+        // gets no write during several rounds of the removal protocol.
         setup.load.keys = 50;
     });
     let outcome = all(&setup, sample(20, 60));

@@ -1,4 +1,5 @@
-//! Background work ends while clients write, at any distance.
+//! Tests that background work, such as repair or a layout change, finishes although clients keep
+//! writing. The tests vary the network latency and the pattern of writes.
 
 use dynamo_protocol::policy::Policy;
 use dynamo_sim::{Outcome, Property, Refine, Seeds, Simulation};
@@ -8,7 +9,8 @@ use std::num::NonZero;
 
 const EXAMPLE: &str = include_str!("../../../models/simulations/steady.toml");
 
-/// The cluster of each job, and its last fault or command.
+/// The kinds of background work (jobs) to test. Each entry has the job's name, the number of nodes,
+/// and the TOML for the fault or layout change that causes the work.
 const JOBS: [(&str, u32, &str); 5] = [
     ("refill", 3, "faults.events = [{ erase = 2, at-ms = 2900, for-ms = 100 }]"),
     ("change", 5, "changes = { spares = 1, every-ms = 500 }"),
@@ -17,26 +19,33 @@ const JOBS: [(&str, u32, &str); 5] = [
     ("rebuild", 3, "faults.events = [{ crash = 1, at-ms = 2900, for-ms = 100 }]"),
 ];
 
-/// Seeds that every sample includes. Seed 14 fails if writes do not pay for their share of an index rebuild.
+/// Regression seeds that are always run. Seed 14 fails if an index rebuild does not advance with
+/// each write, because the rebuild then falls behind the new keys.
 const PINNED: [u64; 1] = [14];
 
-/// Any 20 seeds in a row have each job under each load.
+/// Returns the text of a random simulation file. Any 20 consecutive seeds cover all combinations of
+/// the five jobs and the four write patterns.
 fn draw(seed: u64) -> String {
     let random = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
     let (job, nodes, last) = JOBS[seed as usize % 5];
     let writes = ["rising", "scattered", "queue", "hot"][seed as usize % 4];
     let one_way_ms = [1, 10, 35, 70, 110, 150][random.random_range(0..6)];
-    // A link carries 1 MB/s at the largest distance. Concurrent updates of a hot key are siblings.
+    // Choose the requests per second and the value size. The load must fit into 1 MB/s, which is
+    // what a link carries at the highest latency. A hot key gets the smallest load, because its
+    // concurrent updates become siblings and make its object large.
     let (rate, bytes) = match writes {
         "hot" => (30, 100),
-        // From 110 ms on, these keys come faster than one page in each round trip.
+        // A refill (a node fetching its lost data) gets one page of keys per round trip. At a
+        // latency of 110 ms or more, this load creates new keys faster than that.
         "rising" if job == "refill" => (120, 10_000),
         _ => [(150, 20), (150, 1_000), (100, 3_000), (60, 10_000)][random.random_range(0..4)],
     };
-    // With a long pause between their batches, scans are slower than these few clients.
+    // Choose the pause between two batches of a background scan. With the long pause, even this
+    // small load adds keys faster than the scan visits them.
     let pause_ms = [5, 1_000][random.random_range(0..2)];
     let commit_ms = [0, 2, 5][random.random_range(0..3)];
-    // Siblings of this size would exceed the link.
+    // Choose the size of the occasional large value. A hot key gets no large values, because
+    // siblings of that size would overload the link.
     let large = if writes == "hot" { bytes } else { [bytes, 40_000][random.random_range(0..2)] };
     let max_latency_ms = [one_way_ms, 40][random.random_range(0..2)];
     format!(
@@ -67,7 +76,8 @@ fn failure(text: &str, seed: u64) -> Option<String> {
             return Some(violation.what.clone());
         }
     }
-    // Work would also end if the cluster refused the load.
+    // Also require that two thirds of the writes are stored. Otherwise a cluster could pass the
+    // test by refusing the load.
     let stored = count(&outcome, "puts-stored");
     let offered = outcome.requests + count(&outcome, "no-free-client");
     (3 * stored < 2 * offered).then(|| format!("only {stored} of {offered} writes are stored"))
@@ -137,7 +147,9 @@ fn a_steady_load_must_be_able_to_go_on() {
     }
 }
 
-/// Puts of two sizes on links that change. Also returns the share of a link that one copy of the puts takes.
+/// Returns the text of a random simulation file with small and large puts, on links whose quality
+/// changes over time. Also returns the fraction of a link's bandwidth that is needed to send each
+/// put once.
 fn draw_two_sizes(seed: u64, duration_ms: u32) -> (String, f64) {
     let random = &mut Xoshiro256PlusPlus::seed_from_u64(seed);
     let mut pick = |all: &[u32]| all[random.random_range(0..all.len())];
@@ -156,7 +168,7 @@ fn draw_two_sizes(seed: u64, duration_ms: u32) -> (String, f64) {
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_load_below_capacity_fills_no_queue() {
-    // With seed 22, a link drops the answer to a put.
+    // Seed 22 is always added, because in that run a link drops the answer to a put.
     for seed in (0..crate::sample(8, 40)).chain([22]) {
         let (text, _) = draw_two_sizes(seed, 6_000);
         let outcome = read(&text).unwrap().run(seed).unwrap();
@@ -168,17 +180,23 @@ fn a_load_below_capacity_fills_no_queue() {
     }
 }
 
-/// A refill keeps the queue of background work full, so `queue-full` may count a repair here.
+/// A node with an erased disk fetches its data again (a refill) while clients keep putting. The
+/// transfer must use at least a quarter of the link's bandwidth. Unlike the test above, this one
+/// ignores the counter `queue-full`: a refill keeps the queue for background messages full, so a
+/// repair message may be dropped.
 #[test]
 #[ignore = "slow: `.ci/run slow` runs it"]
 fn a_refill_beside_puts_uses_a_quarter_of_its_link() {
     for seed in 0..crate::sample(4, 40) {
-        // With fewer puts, the node's start and the timer of anti-entropy would decide the time.
+        // Write for 11 seconds first, so that there is much data to transfer. With less data, the
+        // measured time would mostly be the node's startup and the wait for anti-entropy.
         let (mut text, share_of_puts) = draw_two_sizes(seed, 11_000);
         text += "faults.events = [{ erase = 2, at-ms = 10900, for-ms = 100 }]";
         let outcome = read(&text).unwrap().run(seed).unwrap();
         assert_eq!(outcome.violations.get(&Property::Converges), None, "seed {seed}:\n{text}");
-        // The load ends with the refill and the repair. By then, the node has received all puts since the start.
+        // The clients stop when the refill and the repair have ended. The node has then received
+        // the puts of all `seconds`, within the time since its restart at 11 s. That gives the
+        // fraction of the link that it has used.
         let seconds = outcome.load_ns as f64 / 1e9;
         let share = share_of_puts * seconds / (seconds - 11.0);
         assert!(share >= 0.25, "a share of {share:.2} with seed {seed}:\n{text}");

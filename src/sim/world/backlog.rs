@@ -1,7 +1,10 @@
-//! Checks that background work ends while a steady load goes on.
+//! Checks that background work, such as repair or handoff, finishes although clients keep writing
+//! after the last fault (a steady load).
 //!
-//! The time that the work may take depends on the data, the links and the faults. So a *control run*
-//! measures it. That run is the same up to the last fault, and its clients then only overwrite keys.
+//! A fixed time limit would not do, because the time depends on the data, the links and the faults.
+//! So the simulator first measures the time in a *control run*. That run is identical up to the
+//! last fault. After it, the clients only overwrite existing keys, so the amount of work does not
+//! grow.
 
 use crate::parts::versions::name_of;
 use crate::parts::writers::Period;
@@ -12,7 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Each kind of work may take this many times as long as in the control run.
 const FACTOR: f64 = 3.0;
 
-/// It may also take this many further intervals of anti-entropy, because timers are random.
+/// Extra time that is allowed on top of `FACTOR`, counted in anti-entropy intervals. It is needed
+/// because the nodes' timers are random.
 const SPARE_EXCHANGES: f64 = 4.0;
 
 const LOOK_EVERY_MS: f64 = 250.0;
@@ -20,7 +24,8 @@ const LOOK_EVERY_MS: f64 = 250.0;
 /// For each kind of work, when it was last seen unfinished, in milliseconds after the last fault.
 pub(crate) type WorkTimes = BTreeMap<Work, f64>;
 
-/// The kinds of background work. Each may have to wait for the earlier ones.
+/// The kinds of background work. The order matters: work of one kind may have to wait for the kinds
+/// listed before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Work {
     IndexRebuild,
@@ -49,7 +54,11 @@ impl Work {
 }
 
 impl World {
-    /// Lets the clients write until no work is left. Without `control`, this is the control run.
+    /// Lets the clients keep writing until all background work has finished, and returns how long
+    /// each kind took. Fails if some work takes too long.
+    ///
+    /// `control` holds the times of the control run, which set the limits. If it is `None`, this
+    /// run is the control run, and only `settle-ms` limits the time.
     pub(crate) fn work_off(&mut self, control: Option<&WorkTimes>) -> Result<WorkTimes, String> {
         if let Some(writers) = &mut self.workload.writers {
             writers.period = if control.is_some() { Period::Repair } else { Period::Control };
@@ -60,7 +69,8 @@ impl World {
         loop {
             hints.retain(|hint| self.ledger.hints.contains(hint) && self.delivers_hints(hint.1));
             let mut open = self.work_of_nodes();
-            // The owners are known only after the change.
+            // Forget the writes that have reached all their owners. Skip this during a layout
+            // change, because the final owners are known only after it.
             if !open.contains(&Work::Change) {
                 writes.retain(|(key, writes)| !self.is_at_all_owners(*key, writes));
             }

@@ -89,8 +89,9 @@ impl World {
         self.queue.push_in_line(latest, Happening::GiveUp { id });
     }
 
-    /// Records that the library takes the request of `client` now, so that the wait for its turn
-    /// does not count as latency. Returns the write if the request is a put.
+    /// Records that the client library starts on the request of `client` now. The library handles
+    /// one request at a time, and the time spent waiting for it must not count as latency. Returns
+    /// the write if the request is a put.
     pub(crate) fn begin_call(&mut self, client: u32) -> Option<Write> {
         let waiting = self.clients.all[client as usize].waiting.as_mut()?;
         (waiting.called, waiting.acknowledged) =

@@ -1,8 +1,9 @@
-//! The end of a run, after the last fault.
+//! The final checks of a run, after the last fault has ended.
 //!
-//! The replicas must converge, and `dynamo status` must call the cluster whole. Every member must
-//! then answer requests. A cluster that has changed is also restarted, because a wrong rollback
-//! counter shows only at a start.
+//! The replicas must converge, and `dynamo status` must report the cluster as fully healthy
+//! ("whole"). Every member must then answer requests. If the layout has changed, all members are
+//! also restarted. That tests the rollback counters, by which nodes detect restored backups: a
+//! wrong counter has an effect only when a node starts.
 
 use crate::base::queue::Time;
 use crate::parts::places::Place;
@@ -16,7 +17,8 @@ use dynamo_shell::wire::transfers::MAX_AGE;
 const LOOK_EVERY_MS: f64 = 250.0;
 
 impl World {
-    /// Fails with the reason if the cluster does not become whole. The last fault ended at `mended`.
+    /// Runs the final checks. Fails with the reason if the cluster does not converge or does not
+    /// become fully healthy. `mended` is the time at which the last fault ended.
     pub(crate) fn end(&mut self, mended: Time) -> Result<(), String> {
         let stopped = self.now;
         if !self.run_until(|world| world.operator.runbook.is_done() && world.agree()) {
@@ -31,8 +33,9 @@ impl World {
             self.run_for(MAX_AGE.as_millis() as f64);
         }
         if self.layouts.latest.version() > 0 {
-            // A request that was dropped during the last change can still time out, and then makes
-            // its receiver a suspect. A forwarded put waits longest: 2.5 timeouts.
+            // Wait until all requests from the time of the last layout change have timed out. Such
+            // a timeout makes the sender suspect the receiver, which would disturb the checks
+            // below. The longest wait is that for a forwarded put: 2.5 request timeouts.
             self.run_for(3.0 * self.setup.timers.request_timeout_ms as f64);
         }
         let latest = stopped.after_ms(self.setup.settle_ms as f64);
@@ -78,7 +81,8 @@ impl World {
         is_whole.then_some(()).ok_or_else(|| self.verdict_of_status())
     }
 
-    /// Returns false if `condition` does not hold within `settle-ms`.
+    /// Advances the simulation until `condition` holds. Returns false if that does not happen
+    /// within the setup's `settle-ms`.
     fn run_until(&mut self, condition: impl Fn(&World) -> bool) -> bool {
         let latest = self.now.after_ms(self.setup.settle_ms as f64);
         while !condition(self) {

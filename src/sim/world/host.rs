@@ -37,15 +37,19 @@ pub(crate) struct Host {
     /// The simulated node. While the node is down, only the disk inside this value matters.
     pub(crate) shell: Shell<WithTrees<Disk>>,
     pub(crate) log: Option<SimulatedLog>,
-    /// The number of the node's address.
+    /// The node's position in the simulated network, which determines its address. It starts equal
+    /// to the node's number, and changes when two nodes swap addresses.
     pub(crate) place: u32,
-    /// The addresses that the node read at its last start. It does not see later edits of its file.
+    /// The addresses that the node read from its configuration file at its last start. The node
+    /// does not see later edits of that file.
     pub(crate) file: BTreeMap<NodeId, SocketAddr>,
     /// Whether the operator has stopped the node. It then stays down when the faults end.
     pub(crate) is_stopped: bool,
-    /// Whether the disk is a restored backup that the node has not accepted as such.
+    /// Whether the operator has restored this disk from a backup, and the node has not yet detected
+    /// and accepted that.
     pub(crate) is_restored: bool,
-    /// How often the present process has taken its disk for a backup.
+    /// How often the node's current process had reported its disk as an old backup at the last
+    /// check. `check_old_disk` compares against it to notice a new report.
     pub(crate) old_disks: u64,
     pub(crate) faults: u32,
     /// The number of times that the node has crashed. The simulator uses it to ignore events that
@@ -61,15 +65,16 @@ pub(crate) struct Host {
     pub(crate) woken: Option<Time>,
     /// Additional processing time for each datagram, in milliseconds.
     pub(crate) slowness: f64,
-    /// `Some` if the process stands still again and again.
+    /// `Some` if the node's process is paused periodically, as a simulated fault.
     pub(crate) stalls: Option<Stalls>,
     /// How far this machine's clock is ahead of the true time, in microseconds.
     pub(crate) skew: i64,
     pub(crate) is_flushing: bool,
 }
 
-/// A fault: from `since` on, a process stands still for `length`, runs for 50 ms, and so on. Its socket
-/// keeps the datagrams that arrive meanwhile.
+/// A fault that pauses a process periodically. Starting at `since`, the process is paused for
+/// `length`, runs for 50 ms, is paused again, and so on. Datagrams that arrive during a pause wait
+/// in its socket buffer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stalls {
     pub(crate) since: Time,
@@ -79,7 +84,7 @@ pub(crate) struct Stalls {
 impl Stalls {
     const RUNS_FOR: Duration = Duration::from_millis(50);
 
-    /// Returns when the process runs again, if it stands still `now`.
+    /// Returns the end of the current pause, or `None` if the process is not paused at `now`.
     fn end(self, now: Time) -> Option<Time> {
         let period_ns = (self.length + Stalls::RUNS_FOR).as_nanos() as u64;
         let end = Time(now.0 - (now.0 - self.since.0) % period_ns) + self.length;
@@ -117,7 +122,8 @@ impl Host {
         self.faults == 0
     }
 
-    /// Returns the node's answer to a status request, if it gives one.
+    /// Returns the node's answer to a status request. Returns `None` if the node would not answer,
+    /// because it is down, is still verifying its disk, or must stop.
     pub(crate) fn status(&self, digests: Digests) -> Option<Status> {
         let answers = self.is_up() && !self.node().is_verifying() && !self.shell.must_stop();
         answers.then(|| self.shell.status_at_once(digests))

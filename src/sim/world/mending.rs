@@ -10,7 +10,8 @@ use dynamo_protocol::ids::{Key, NodeId, Value};
 use dynamo_protocol::message::{Answer, Operation};
 use dynamo_protocol::versions::{Object, Written};
 
-/// In the closing test, each member's put adds a sibling, and a key has room for 64.
+/// The maximum number of members that write to the same key in `ask_everybody`. Each put adds a
+/// sibling, and a key can hold only 64 siblings, so large clusters need several keys.
 const MEMBERS_PER_KEY: u32 = 32;
 
 /// The value of the puts that test each member after convergence.
@@ -104,15 +105,17 @@ impl World {
         self.hosts.iter().filter(|host| self.layouts.latest.has(host.node().id()))
     }
 
-    /// Whether the data of `node` can reach the owners. If tombstones were removed, a former member
-    /// or a restored backup keeps its data for good.
+    /// Whether the data on `node` can still reach the keys' owners. Once the cluster has removed
+    /// tombstones, a former member or a restored backup never hands off its data, because that data
+    /// could bring deleted values back.
     fn hands_off(&self, node: u32) -> bool {
         !self.files.has_reaped
             || (self.layouts.latest.has(NodeId(node.into()))
                 && !self.hosts[node as usize].is_restored)
     }
 
-    /// Counts the copies that members keep of keys that they do not own.
+    /// Counts the copies that members still store of keys that they do not own. Returns 0 if the
+    /// layout has never changed.
     fn strays(&self) -> usize {
         let nodes = self.members().map(Host::node).filter(|_| self.layouts.latest.version() > 0);
         let copies = nodes.flat_map(|node| node.store().copies().map(|(key, _)| (node.id(), key)));
@@ -121,7 +124,8 @@ impl World {
             .count()
     }
 
-    /// Erases the disks of non-members, so that a write counts as lost if only they have it.
+    /// Erases the disks of all non-members, so that a write counts as lost if only non-members
+    /// store it.
     pub(crate) fn erase_outsiders(&mut self) {
         for node in 0..self.hosts.len() as u32 {
             if !self.layouts.latest.has(NodeId(node.into())) {

@@ -10,10 +10,11 @@ use dynamo_protocol::door::Input;
 use dynamo_protocol::membership::{Command, CommandError, LayoutHash, Membership, Step, plan};
 use dynamo_protocol::ring::{Member, Replication};
 
-/// How often the operator looks at the cluster.
+/// Interval between two actions of the simulated operator, in milliseconds.
 const LOOK_EVERY_MS: f64 = 100.0;
 
-/// How long the cluster may take to grow from its founders.
+/// The time limit for growing the cluster from its founding members to its full size, in
+/// milliseconds.
 const GROWTH_MS: f64 = 600_000.0;
 
 pub(crate) struct Operator {
@@ -33,8 +34,8 @@ impl Operator {
 }
 
 impl World {
-    /// Grows the cluster from its founders to the members and quorums of the setup, and schedules
-    /// the first random change.
+    /// Performs the initial layout changes, which take the cluster from its founding members to the
+    /// members and the N, R and W of the setup. Then schedules the first random change.
     pub(crate) fn grow(&mut self) {
         let members = self.setup.nodes - self.operator.changes.spares;
         let joiners = self.layouts.latest.current().members().len() as u32..members;
@@ -67,7 +68,9 @@ impl World {
         self.operator.next = self.now.after_ms(exponential(mean, &mut self.random.changes));
     }
 
-    /// Asks a random node, and acts on its view. That view can be outdated, so changes can compete.
+    /// Performs the operator's next action at a random node: continues a procedure, helps a layout
+    /// change to finish, or starts something new. The operator relies on that node's view of the
+    /// membership. The view can be outdated, so two changes can compete.
     pub(crate) fn operate(&mut self) {
         self.queue.push(self.now.after_ms(LOOK_EVERY_MS), Happening::Operate);
         self.wipe_refused_disks();
@@ -105,7 +108,8 @@ impl World {
         }
     }
 
-    /// Returns the running nodes that can join.
+    /// Returns the running nodes that are ready to join: non-members that have no hints and no
+    /// cleanup left from an earlier membership.
     pub(crate) fn spares(&self) -> Vec<u32> {
         let is_spare = |node: &u32| {
             let (host, node) = (&self.hosts[*node as usize], self.hosts[*node as usize].node());
@@ -114,7 +118,8 @@ impl World {
         (0..self.setup.nodes).filter(is_spare).collect()
     }
 
-    /// Draws a change, with the name of its counter. Returns `None` if the draw is impossible.
+    /// Draws a random layout change, and returns it with the name of the counter for its kind.
+    /// Returns `None` if the drawn kind is impossible, such as a join without a spare node.
     pub(crate) fn draw_step(&mut self, known: &Membership) -> Option<(&'static str, Step)> {
         let spares = self.spares();
         let mut draw = |count: usize| pick(&mut self.random.changes, count.max(1));
@@ -133,7 +138,8 @@ impl World {
         Member { address, ..self.setup.member(node) }
     }
 
-    /// Stages `steps` at the node `contact` and commits them, in one iteration of that node.
+    /// Stages `steps` at the node `contact` and commits them. All commands run in one event-loop
+    /// iteration of that node, so nothing can happen between them.
     pub(crate) fn commit(&mut self, contact: u32, steps: &[Step]) -> Result<(), CommandError> {
         let node = self.hosts[contact as usize].node();
         node.check_command(&Command::Clear)?;
@@ -149,7 +155,8 @@ impl World {
         Ok(())
     }
 
-    /// Takes the membership of `node` as the latest one, if it is ahead of all earlier ones.
+    /// Updates the simulator's record of the latest membership, if `node` knows a newer one. When
+    /// that completes a layout change, counts the change and remembers the previous members.
     pub(crate) fn follow_layout(&mut self, node: u32) {
         let Some(known) = self.hosts[node as usize].node().membership() else { return };
         if let Some(before) = self.layouts.follow(known)
@@ -161,8 +168,8 @@ impl World {
         }
     }
 
-    /// Whether all changes have ended: the members know the latest layout, all other nodes know
-    /// that they are not members, and no node has old copies left.
+    /// Whether all layout changes have ended. That is so if the members know the latest layout, all
+    /// other nodes know that they are not members, and no node is still cleaning up its old copies.
     pub(crate) fn is_settled(&self) -> bool {
         self.unsettled().next().is_none()
     }

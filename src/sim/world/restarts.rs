@@ -60,7 +60,8 @@ impl World {
 
     /// Like [`World::restart`]. With `is_restored`, the node gets the flag `--restored`.
     pub(crate) fn restart_as(&mut self, node: u32, is_restored: bool) {
-        // The library takes its session ids from clocks, so a clock that jumps is a fault for it.
+        // Give the restarted machine a new clock skew. The client library derives session ids from
+        // clocks, so runs with the library must cope with a clock that jumps.
         if self.sockets.is_some() && !self.has_ended {
             self.hosts[node as usize].skew = self.draw_skew();
         }
@@ -121,8 +122,9 @@ impl World {
         self.order(node, [Input::Verify { life: incarnation, latest }]);
     }
 
-    /// Returns the highest id that `node` expects a client's session to have by now. The library
-    /// takes its ids from clocks, and the simulator's own clients count them.
+    /// Returns the highest session id that, as far as `node` can tell, a client may have used so
+    /// far. The client library derives session ids from the clock, so the result then depends on
+    /// the node's clock. The simulator's own clients number their sessions consecutively.
     pub(crate) fn latest_session(&self, node: u32) -> ClientId {
         if self.sockets.is_none() {
             return self.clients.latest_session();

@@ -1,4 +1,5 @@
-//! The known differences between real nodes and the model: those that `dynamo check` prints.
+//! Makes the conformance test tolerate the known differences between real nodes and the model.
+//! These differences (`Gap`) are the ones that `dynamo check` prints with its verdicts.
 
 use crate::draw::Outer;
 use crate::run::Moment;
@@ -8,7 +9,8 @@ use dynamo_models::scenario::{Fault, Membership, Scenario};
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::message::{Answer, Refusal};
 
-/// Returns the model of `scenario`, with the setting that adds each of `gaps`.
+/// Returns the model of `scenario`, extended so that it also has the behaviour of real nodes that
+/// `gaps` describe. For example, the gap `Heartbeats` adds a budget for suspicions.
 pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> ClusterModel {
     let mut scenario = scenario.clone();
     let founders = scenario.cluster.nodes;
@@ -16,7 +18,8 @@ pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> C
         match gap {
             Gap::Heartbeats => scenario.faults.budgets[Fault::Suspicion] = 12,
             Gap::LateMessages => scenario.faults.budgets[Fault::Timeout] = 4,
-            // In these runs, a repetition has had the same outcomes as a late message.
+            // Repeated messages need no extension. So far, each outcome that they caused in these
+            // tests could also be caused by a late message.
             Gap::Repeats => {}
             Gap::DiskCheck => scenario.faults.unnoticed = true,
             Gap::Confirmation => {
@@ -29,9 +32,13 @@ pub(crate) fn widened(scenario: &Scenario, gaps: impl Iterator<Item = Gap>) -> C
     ClusterModel::new(&scenario).unwrap()
 }
 
-/// Returns `state` after a cut-off node has refused the client's next put. The shell gives such a put
-/// to the core as `Input::Overload`, which no scenario has ([`Gap::OtherInputs`]). No node changes
-/// here, so a simulated run in which such a put takes effect still lies outside.
+/// Returns the state in which the client's next put has been refused as `Busy`, because its node
+/// cannot reach a quorum.
+///
+/// The model has no action for this refusal: a real node passes such a put to the protocol core as
+/// `Input::Overload`, which no scenario produces ([`Gap::OtherInputs`]). This function advances
+/// only the client and changes no node. So the test still fails if a refused put takes effect in a
+/// simulated run.
 pub(crate) fn after_refusal(model: &ClusterModel, state: &State, client: usize) -> State {
     let mut next = state.clone();
     let script = &mut *next.run.clients[client];
@@ -44,7 +51,9 @@ pub(crate) fn after_refusal(model: &ClusterModel, state: &State, client: usize) 
     next
 }
 
-/// Whether the faults in `past` can explain `action`, if it is a suspicion or a premature timeout.
+/// Whether the search may take `action`, given the events `past` of the simulated run. A suspicion
+/// needs an earlier crash or disk loss of the peer, or a partition between the two nodes. A
+/// premature timeout needs any earlier fault. All other actions are always allowed.
 pub(crate) fn is_explained(action: &Action, past: &[Moment]) -> bool {
     let mut past = past.iter().map(|moment| moment.outer);
     let separates = |outer, node: NodeId, peer: NodeId| match outer {

@@ -1,9 +1,11 @@
-//! Tests that real runs are runs of the model. `dynamo replay` tests the other direction.
+//! Tests that the model checker's model can do everything that the production node does.
+//! `dynamo replay` tests the other direction.
 //!
 //! The simulator runs the production node with the clients and faults of a tiny scenario. The model
 //! of that scenario must have a run with the same answers, and must refute each property that the
-//! simulated run violates. Otherwise the shell gives the core an input that the model does not, and
-//! a verdict "holds" can be false on real nodes.
+//! simulated run violates. If so, the simulated run lies *inside* the model, and otherwise
+//! *outside*. A run outside means that the node's I/O layer (the shell) gives the protocol core an
+//! input that the model lacks. A verdict "holds" could then be false for real nodes.
 
 mod allowances;
 mod draw;
@@ -21,17 +23,20 @@ use std::collections::{BTreeMap, BTreeSet};
 const SCENARIOS: u64 = 200;
 const RUNS: u64 = 100;
 
-/// The most states that one search visits.
+/// The maximum number of states that one search visits.
 const LIMIT: usize = 300_000;
 
-/// Simulates a scenario, and returns its model with all allowances. Each run has its own seed.
+/// Draws the random scenario with the seed `scenario`, and simulates it `count` times with
+/// different seeds. Returns these runs and the scenario's model, which is extended by all known
+/// differences from real nodes (see `allowances.rs`).
 fn runs(scenario: u64, count: u64) -> (ClusterModel, Vec<Run>) {
     let model = ClusterModel::new(&draw::scenario(scenario)).unwrap();
     let runs = (0..count).map(|run| run::simulate(&model, scenario * RUNS + run)).collect();
     (widened(model.scenario(), Gap::of(model.scenario())), runs)
 }
 
-/// Returns one search for each distinct outcome of the runs, and one for each violated property.
+/// Returns the searches of the model that are needed to cover `runs`: one for each distinct set of
+/// client answers (outcome), and one for each property that some run violates.
 fn searches<'a>(model: &'a ClusterModel, runs: &'a [Run]) -> Vec<Search<'a>> {
     let (mut outcomes, mut properties, mut all) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for run in runs {
@@ -86,7 +91,8 @@ fn no_simulated_run_lies_outside_its_model() {
     assert!(totals["refusals"] > 0, "no request met a node that was still starting");
 }
 
-/// The canary: the test above must fail without the allowance for heartbeats.
+/// Shows that the test above can fail. Real nodes suspect a peer whose heartbeats are missing. If
+/// the model is not extended by such suspicions, it must be unable to match some simulated run.
 #[test]
 fn without_heartbeats_a_run_lies_outside_its_model() {
     let fails = |seed| {
@@ -98,7 +104,8 @@ fn without_heartbeats_a_run_lies_outside_its_model() {
         };
         searches(&model, &runs).into_iter().any(needs_it)
     };
-    // A search must visit all its states to say "outside", so take the smallest scenarios.
+    // Use only the smallest scenarios, because a search must visit all states of the model to show
+    // that no matching run exists.
     let is_small = |seed: &u64| {
         let scenario = draw::scenario(*seed);
         scenario.faults.budgets.total() == 1

@@ -20,27 +20,30 @@ use std::collections::HashSet;
 pub(crate) enum Verdict {
     Inside,
     Outside,
-    /// The search reached its limit.
+    /// The search reached its limit on states before it found a matching run.
     Undecided,
 }
 
 /// How closely a search follows the simulated run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Guide {
-    /// Any requests and faults of the scenario.
+    /// The search may take any request or fault that the scenario allows.
     Nothing,
-    /// The same outer events, in the same order.
+    /// The search takes the same requests and faults as the simulated run, in the same order.
     Timeline,
-    /// Also, each suspicion begins or ends only where it did so in the simulated run.
+    /// Like `Timeline`. In addition, a node may start or stop suspecting a peer only if that agrees
+    /// with the suspicions recorded at the next event of the simulated run.
     Suspicions,
 }
 
 pub(crate) struct Search<'a> {
     pub(crate) model: &'a ClusterModel,
     pub(crate) run: &'a Run,
-    /// If set, the search looks for a violation of this property instead of the run's outcome.
+    /// If set, the search looks for a violation of this property. Otherwise it looks for a run in
+    /// which the clients get the same answers as in the simulated run.
     pub(crate) property: Option<Property>,
-    /// The limit of the last search, in states.
+    /// The maximum number of states for the final search, which does not follow the simulated run's
+    /// timeline.
     pub(crate) limit: usize,
 }
 
@@ -48,7 +51,8 @@ impl Search<'_> {
     pub(crate) fn verdict(&self) -> Verdict {
         let random = &mut Random::new(self.run.seed);
         for guide in [Guide::Suspicions, Guide::Timeline] {
-            // An early wrong choice traps a depth-first search, so start again in another order.
+            // One wrong early choice can keep a depth-first search busy for a long time. So make
+            // many short attempts, each with a different random order of actions.
             for attempt in 0..64 {
                 match self.search(guide, 50 << (attempt / 12), random) {
                     Verdict::Inside => return Verdict::Inside,
@@ -65,7 +69,8 @@ impl Search<'_> {
         let mut visited = HashSet::new();
         let order =
             &mut Order { weights: [(); 5].map(|()| random.one_of(&[30, 100, 300])), random };
-        // Each entry has a state, its place in the timeline, and the actions that are left to try.
+        // The stack of the depth-first search. Each entry has the actions that are left to try, the
+        // state, and the index of the next event in the simulated run's timeline.
         let mut path = vec![(order.sorted(self.choices(&initial, 0, guide)), initial, 0)];
         while let Some((choices, state, place)) = path.last_mut() {
             let Some(action) = choices.pop() else {
@@ -95,12 +100,14 @@ impl Search<'_> {
         }
     }
 
-    /// Whether the search demands the simulated run's outcome. Any run may violate a property.
+    /// Whether each request must end as it did in the simulated run. This is required except in an
+    /// unguided search for a violation, where any run that violates the property is enough.
     fn keeps_outcome(&self, guide: Guide) -> bool {
         self.property.is_none() || guide > Guide::Nothing
     }
 
-    /// Takes a step. Returns `None` if a request ends differently than in the simulated run.
+    /// Applies `action` to `state`, and returns the next state. Returns `None` if a request must
+    /// end as it did in the simulated run, but ends differently.
     fn step(&self, state: &State, action: &Action, guide: Guide) -> Option<State> {
         if let Action::Call { client, .. } = *action
             && self.keeps_outcome(guide)
@@ -108,7 +115,8 @@ impl Search<'_> {
         {
             return Some(after_refusal(self.model, state, client));
         }
-        // The last client is the one of the final read.
+        // Collect the answer that each client gets in this step. There are up to two ordinary
+        // clients, and one more that performs the model's final read.
         let mut endings = [Ending::Failed; 3];
         let next = self.model.explain(state, action, &mut |_, effects| {
             for effect in &effects.0 {
@@ -139,7 +147,8 @@ impl Search<'_> {
             let mut clients = state.run.clients.iter().zip(after);
             clients.all(|(client, done)| client.done >= done)
         };
-        // The events after a violation cannot help to find it.
+        // When searching for a violation, ignore the events that came after it in the simulated
+        // run. They cannot have caused it.
         let end = self.property.map_or(self.run.timeline.len(), |it| self.run.violated[&it]);
         let moment = self.run.timeline[..end].get(place);
         let past = &self.run.timeline[..if guide > Guide::Nothing { place } else { end }];
@@ -164,14 +173,16 @@ impl Search<'_> {
     }
 }
 
-/// The random order in which one search tries actions. Each search prefers other kinds of action.
+/// The random order in which one search tries actions. Each search draws its own `weights`, so
+/// different searches prefer different kinds of action.
 struct Order<'a> {
     weights: [usize; 5],
     random: &'a mut Random,
 }
 
 impl Order<'_> {
-    /// Sorts the actions so that the first one to try comes last.
+    /// Sorts the actions randomly, biased by the weights. The search pops actions from the end, so
+    /// an action with a high weight tends to be tried first.
     fn sorted(&mut self, mut actions: Vec<Action>) -> Vec<Action> {
         actions.sort_by_cached_key(|action| {
             self.random.below(match action {

@@ -1,4 +1,5 @@
-//! Clients of a cluster and of its copy, while members join and leave. They are the library's `Client`.
+//! Tests the library's `Client` with a cluster and its restored copy on one network. Each client
+//! must stay with its own cluster while members join and leave.
 
 use super::network::{Flag, Network};
 use super::{history, seeds, with_library};
@@ -6,20 +7,20 @@ use dynamo_client::{Client, Key, Value};
 use dynamo_protocol::membership::{Command, Step};
 use std::cell::RefCell;
 
-/// A cluster gets this many rounds of puts to reach a state.
+/// The maximum number of rounds of puts for which `write_until_whole` waits.
 const MAX_ROUNDS: usize = 2_000;
 
 /// A client that puts new keys, one at a time.
 struct Writer {
     client: Client,
-    /// A machine of the client's cluster.
+    /// The index of one machine in the client's cluster. The test queries that machine for checks.
     contact: usize,
     /// The keys of the acknowledged puts.
     stored: Vec<Key>,
 }
 
 impl Writer {
-    /// Gives the client the addresses of `machines`.
+    /// Creates a client that initially knows the addresses of `machines`.
     fn new(network: &RefCell<Network>, machines: &[usize]) -> Writer {
         let mut borrowed = network.borrow_mut();
         let given =
@@ -34,7 +35,7 @@ impl Writer {
         Writer { client, contact: machines[0], stored: Vec::new() }
     }
 
-    /// Returns whether the put is acknowledged.
+    /// Puts a new key, and returns whether the put was acknowledged.
     fn put(&mut self, network: &RefCell<Network>) -> bool {
         let key = Key(network.borrow().now.clock_us.to_be_bytes().into());
         let is_stored = self.client.put(&key, Value::from("v"), None).is_ok();
@@ -45,7 +46,8 @@ impl Writer {
         is_stored
     }
 
-    /// The client must go on storing puts by the present layout, and its cluster must have them.
+    /// Asserts that the client learns its cluster's current layout and can still store puts. Also
+    /// asserts that this cluster has every key whose put was acknowledged.
     fn check(mut self, network: &RefCell<Network>) {
         let view = network.borrow().members(self.contact).unwrap().membership.view();
         let has_followed = (0..300).any(|_| self.put(network) && self.client.view() == Some(view));
@@ -56,7 +58,8 @@ impl Writer {
     }
 }
 
-/// Lets the writers put until the cluster of `contact` is whole, and no change is under way.
+/// Lets the writers put keys until the cluster of the machine `contact` is fully healthy ("whole")
+/// and no layout change is in progress.
 fn write_until_whole(network: &RefCell<Network>, writers: &mut [Writer], contact: usize) {
     for _ in 0..MAX_ROUNDS {
         writers.iter_mut().for_each(|writer| _ = writer.put(network));
@@ -70,7 +73,8 @@ fn write_until_whole(network: &RefCell<Network>, writers: &mut [Writer], contact
     panic!("the cluster of machine {contact} does not become whole");
 }
 
-/// Makes a change while the writers put. `step` is drawn once the cluster is whole.
+/// Performs one layout change while the writers put keys. Waits until the cluster is healthy, calls
+/// `step` to choose the change, commits it, and waits until the change has ended.
 fn change(
     network: &RefCell<Network>,
     writers: &mut [Writer],
@@ -86,7 +90,7 @@ fn change(
     write_until_whole(network, writers, contact);
 }
 
-/// Draws a member other than `contact` that leaves.
+/// Returns the step that removes a random member other than `contact`.
 fn leaver(network: &mut Network, contact: usize) -> Step {
     let known = network.members(contact).unwrap();
     let members = known.membership.members().map(|member| member.id);
@@ -94,7 +98,8 @@ fn leaver(network: &mut Network, contact: usize) -> Step {
     Step::Leave(others[network.draw(others.len())])
 }
 
-/// Starts a copy of the cluster. Returns two of its machines, which may be the same.
+/// Copies the disks of the cluster to new machines, and starts them as a second cluster. Returns
+/// the first of these machines and a random one, which may be the same.
 fn start_copy(network: &mut Network) -> [usize; 2] {
     history(network);
     let copies = network.copy();

@@ -1,5 +1,8 @@
-//! A cluster and its restored copy on one network, and nodes that move. The nodes are the production
-//! shell. `RUNS` sets the number of seeds of each test, and `SEED` the first.
+//! Tests a cluster and a copy of it (restored from its disks) on one simulated network, and nodes
+//! that move to new addresses. The nodes run the production code.
+//!
+//! The environment variable `RUNS` sets the number of seeds for each test, and `SEED` sets the
+//! first seed.
 
 mod clients;
 mod moves;
@@ -34,8 +37,9 @@ fn with_seed(seed: u64, story: fn(&mut Network)) {
     with_library(seed, |network| story(&mut network.borrow_mut()));
 }
 
-/// Runs a story in which clients of the library use the network too. The story must not hold a borrow
-/// of the network while it calls a client.
+/// Founds a cluster and runs the test body `story`, in which the library's `Client` can use the
+/// simulated network too. A client borrows the network when it is called, so `story` must not hold
+/// a borrow of the network during such a call.
 fn with_library(seed: u64, story: impl Fn(&RefCell<Network>)) {
     let network = Rc::new(RefCell::new(Network::new(seed)));
     let _guard = simulate(network.clone());
@@ -55,8 +59,9 @@ fn grow(network: &mut Network, contact: usize) {
     network.change(contact, join);
 }
 
-/// Up to two joins, a move, and a join at the vacated address.
-/// A plan may be left staged, or a change under way.
+/// Gives the cluster a random past: up to two joins, perhaps a node that moves, and perhaps a join
+/// at that node's old address. At the end, a plan may still be staged, or a layout change may be in
+/// progress.
 fn history(network: &mut Network) {
     for _ in 0..network.draw(3) {
         grow(network, 0);
@@ -80,7 +85,8 @@ fn history(network: &mut Network) {
     }
 }
 
-/// One command or accident, at any of these machines, whatever state the cluster is in.
+/// Acts like a careless operator: sends a random admin command to one of `machines`, or stops or
+/// restarts one of them, without checking the cluster's state first.
 fn be_careless(network: &mut Network, machines: &[usize]) {
     let [one, other] = [(); 2].map(|()| machines[network.draw(machines.len())]);
     match network.draw(10) {
@@ -97,7 +103,8 @@ fn be_careless(network: &mut Network, machines: &[usize]) {
         }
         5 => _ = network.commit(one),
         6 => _ = network.tell(one, Command::Down(network.machines[other].id)),
-        // The old plan names n2. A staged address of a silent member is outside the promise.
+        // Never stop n2, because `history` may have staged an address for it. If that member is
+        // silent, the copy may contact the original, a known limit (see `docs/addresses.md`).
         7 if network.machines[one].id != NodeId(2) => network.stop(one),
         _ => network.start(one, Flag::None),
     }
@@ -197,7 +204,8 @@ fn a_withdrawal_ends_once_the_address_of_a_moved_member_is_staged() {
         let other = weight(network);
         assert!(network.tell(0, Command::Stage(other)) && network.commit(0));
         assert!(network.tell(0, Command::Abort));
-        // The file of the moved node does not have this member.
+        // Also stage the new address at n3, the member that joined later. The moved node cannot
+        // contact n3 by itself, because its configuration file does not list n3.
         assert!(network.tell(FOUNDERS, Command::Stage(step.clone())));
         network.wait(30_000);
         network.change(0, step);
@@ -223,7 +231,8 @@ fn a_member_that_a_commit_has_left_without_an_address_is_heard_again() {
     for_seeds(4, |network| {
         grow(network, 0);
         network.stop(FOUNDERS);
-        // The founders have host names, and get new addresses.
+        // Move all founders to new addresses. Update `hosts` on every machine, as if the founders
+        // had host names that now resolve to these addresses.
         for moved in 0..FOUNDERS {
             network.relocate(moved);
             let address = network.machines[moved].address;

@@ -1,4 +1,5 @@
-//! Nodes of one cluster that move. A machine may keep its old address, and a file may have `[hosts]`.
+//! Tests nodes of one cluster that move to new addresses. In some tests a machine also keeps its
+//! old address, or the configuration files list addresses in the table `[hosts]`.
 
 use super::network::{Flag, Network};
 use super::operator::FOUNDERS;
@@ -7,14 +8,16 @@ use dynamo_fixtures::Disk;
 use dynamo_protocol::ids::NodeId;
 use dynamo_protocol::membership::{Command, Step};
 
-/// How many messages all nodes have dropped for their source address.
+/// Returns how many messages the running nodes have dropped because of an unexpected source
+/// address.
 fn dropped(network: &Network) -> u64 {
     let shells = network.machines.iter().filter_map(|it| it.shell.as_ref());
     let counters = shells.flat_map(|it| it.counters().iter());
     counters.filter(|(name, _)| *name == "refused-spoofed").map(|(_, count)| count).sum()
 }
 
-/// Lists `members` under `[hosts]` in each other's files, and restarts them.
+/// Adds the addresses of all `members` to the table `[hosts]` in each one's configuration file, and
+/// restarts these members.
 fn list_as_hosts(network: &mut Network, members: &[usize]) {
     let place = |it: &usize| (network.machines[*it].id, network.machines[*it].address);
     let hosts = Vec::from_iter(members.iter().map(place));
@@ -49,7 +52,8 @@ fn members_that_keep_their_old_addresses_drop_no_messages() {
         network.await_whole(0);
     };
     for_seeds(8, story);
-    // Two members call each other's former addresses at once.
+    // Regression test: with this seed, two members send to each other's former addresses at the
+    // same time.
     with_seed(45, story);
 }
 
@@ -108,7 +112,9 @@ fn a_cluster_is_not_whole_while_it_drops_the_requests_of_a_member() {
         let step = weight(network);
         network.change(0, step);
         network.fill(0);
-        // The members call the second address, and the node sends from the first until they do.
+        // Give n0 a new address, and keep its old one as a second address. The other members still
+        // send to the old address. n0 sends from the new one, unless it remembers which address the
+        // receiver has used.
         let old = network.machines[0].address;
         network.relocate(0);
         network.machines[0].second = Some(old);

@@ -1,4 +1,5 @@
-//! Two clusters with different names take over each other's addresses. Their host names resolve late.
+//! Tests two clusters with different names whose machines take over each other's IP addresses. The
+//! other nodes learn the new addresses late, as with outdated DNS entries.
 
 use super::network::{Flag, Network, Side};
 use super::operator::FOUNDERS;
@@ -8,7 +9,7 @@ use dynamo_shell::internal;
 
 const MACHINES: usize = 2 * FOUNDERS;
 
-/// `machine` looks up the host names of its cluster.
+/// Simulates a DNS lookup: `machine` learns the current address of each machine in its cluster.
 fn resolve(network: &mut Network, machine: usize) {
     let side = network.machines[machine].side;
     let ours = network.machines.iter().filter(|it| it.side == side);
@@ -65,7 +66,8 @@ fn clusters_that_swap_addresses_stay_apart_and_both_can_grow() {
         for machine in 0..MACHINES {
             resolve(network, machine);
         }
-        // A moved node refuses a commit until it has heard a member.
+        // Wait before the next changes, because a node that has moved refuses to commit a change
+        // until it has heard from another member.
         network.wait(3_000);
         for contact in [0, FOUNDERS] {
             network.await_whole(contact);

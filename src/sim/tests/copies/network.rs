@@ -1,4 +1,5 @@
-//! Machines of two clusters on one lossy network. Each machine has its own file.
+//! Simulates the machines of two clusters on one network that loses datagrams. Each machine has its
+//! own configuration file.
 
 use super::sockets::Sockets;
 use dynamo_fixtures::Disk;
@@ -26,32 +27,35 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const TICK_MS: usize = 10;
-/// The index of the operator among the clients.
+/// The index in `Network::clients` of the client that sends the operator's commands.
 const OPERATOR: usize = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Side {
     Original,
     Copy,
-    /// A cluster with another name, but the same node ids and ring.
+    /// An unrelated cluster. It has a different name, but the same node ids and ring as the
+    /// original.
     Neighbour,
 }
 
 impl Side {
-    /// Whether these are two clusters with one identity.
+    /// Whether one side is the original cluster and the other is its copy. These two have the same
+    /// cluster identity, so their nodes cannot tell them apart by it.
     pub(super) fn is_twin_of(self, other: Side) -> bool {
         self != other && ![self, other].contains(&Side::Neighbour)
     }
 }
 
 pub(super) struct Client {
-    /// `None` for the operator, who serves all clusters.
+    /// The cluster that this client belongs to. `None` for the operator, who talks to all clusters.
     side: Option<Side>,
     address: SocketAddr,
     pub(super) endpoint: Endpoint,
 }
 
-/// A datagram with its true origin.
+/// A datagram in flight, with its sender's cluster and address. The tests use `side` to detect
+/// traffic between clusters.
 pub(super) struct Flight {
     pub(super) side: Option<Side>,
     pub(super) from: SocketAddr,
@@ -68,14 +72,16 @@ pub(super) struct Machine {
     pub(super) side: Side,
     pub(super) id: NodeId,
     pub(super) address: SocketAddr,
-    /// Another address of the machine. The node listens on both.
+    /// An optional second address of the machine. The node listens on both addresses.
     pub(super) second: Option<SocketAddr>,
-    /// Chooses among the machine's addresses, as in the real socket.
+    /// Chooses from which of the machine's addresses a datagram is sent, as a real node's socket
+    /// does. It remembers to which address each peer has sent.
     pub(super) sources: internal::Sources<SocketAddr>,
-    /// Whether only immediate answers come from the called address, as behind some NATs.
+    /// Whether `sources` is cleared after each tick. Then only an immediate answer comes from the
+    /// address to which the peer has sent, as behind some NATs.
     pub(super) forgets_callers: bool,
     pub(super) file: File,
-    /// The disk while the node is stopped.
+    /// The node's disk while the node is stopped. While the node runs, `shell` owns the disk.
     pub(super) disk: Disk,
     pub(super) shell: Option<Shell<Disk>>,
 }
@@ -89,7 +95,8 @@ pub(super) enum Flag {
 
 pub(super) struct Network {
     pub(super) machines: Vec<Machine>,
-    /// Whether a datagram may pass between the original and its copy.
+    /// Whether the original cluster and its copy may send datagrams to each other. If false, such a
+    /// datagram fails the test.
     pub(super) may_cross: bool,
     pub(super) now: Now,
     pub(super) random: Xoshiro256PlusPlus,
@@ -97,7 +104,7 @@ pub(super) struct Network {
     pub(super) in_flight: Vec<Flight>,
     pub(super) sockets: Sockets,
     pub(super) clients: Vec<Client>,
-    /// A former address, which the next machine gets.
+    /// An address that a moved node has given up. If set, `new_address` returns it next.
     pub(super) vacated: Option<SocketAddr>,
     last_port: u16,
 }
@@ -111,7 +118,8 @@ pub(super) fn member(id: NodeId, address: SocketAddr) -> Member {
 }
 
 impl Network {
-    /// With every fourth seed, both clusters have the same secrets.
+    /// Creates a network without machines. With every fourth seed, traffic is encrypted, and both
+    /// clusters use the same secrets.
     pub(super) fn new(seed: u64) -> Network {
         let secrets = Secrets::new(vec![Secret::new(Role::Member, [1; 32])]).unwrap();
         let secrets = seed.is_multiple_of(4).then_some(secrets);
@@ -140,7 +148,8 @@ impl Network {
         client
     }
 
-    /// Adds a client that first meets `machine`.
+    /// Adds a client, and lets it ping `machine`, so that the client binds itself to that machine's
+    /// cluster.
     pub(super) fn connect(&mut self, machine: usize) {
         let client = self.add_client(Some(self.machines[machine].side));
         internal::bind(&mut self.clients[client].endpoint, None);
@@ -218,7 +227,8 @@ impl Network {
         }
     }
 
-    /// Sends the operator's `frame` until an answer comes, for five seconds.
+    /// Sends `frame` from the operator to `machine`, and repeats it every 500 ms. Returns the first
+    /// answer, or `None` after five seconds.
     pub(super) fn ask(&mut self, machine: usize, frame: &Frame) -> Option<Frame> {
         for tick in 0..500 {
             if tick % 50 == 0 {
@@ -239,7 +249,8 @@ impl Network {
         self.machines.iter().find(|it| it.is_at(address)).map(|it| it.side)
     }
 
-    /// Returns the frames that reach the operator.
+    /// Advances the time by `TICK_MS`, delivers the datagrams in flight (1 % are lost), and lets
+    /// the nodes work. Returns the frames that the operator receives.
     pub(super) fn tick(&mut self) -> Vec<Frame> {
         self.now.at += Duration::from_millis(TICK_MS as u64);
         self.now.clock_us = self.now.at.as_micros() as u64;

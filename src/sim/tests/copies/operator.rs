@@ -1,4 +1,5 @@
-//! What an operator does to the machines, and asks of them.
+//! The actions of an operator in these tests: founding, moving and copying nodes, sending admin
+//! commands, and checking the cluster's state.
 
 use super::network::{File, Flag, Machine, Network, Side, member};
 use dynamo_fixtures::Disk;
@@ -44,7 +45,8 @@ impl Network {
         self.machines.len() - 1
     }
 
-    /// Starts a new node with the founders from the file of `like`.
+    /// Starts a new node whose configuration file lists the same founders as that of the machine
+    /// `like`. Returns the step that adds the new node to the cluster.
     pub(super) fn joiner(&mut self, like: usize) -> Step {
         let (id, address) = (NodeId(self.machines.len() as u64), self.new_address());
         let Machine { side, file, .. } = &self.machines[like];
@@ -55,7 +57,8 @@ impl Network {
         Step::Join(member(id, address))
     }
 
-    /// Restarts a node at a new address, which only its own file has.
+    /// Restarts a node at a new address, without updating the other nodes' configuration files.
+    /// Returns the step that writes the new address into the layout.
     pub(super) fn relocate(&mut self, machine: usize) -> Step {
         let address = self.new_address();
         let moved = &mut self.machines[machine];
@@ -70,7 +73,8 @@ impl Network {
         Step::Address { node: *id, address: address.to_string() }
     }
 
-    /// Copies all disks to stopped machines with new addresses, and returns those machines.
+    /// Copies the disk of every machine to a new machine with a new address, as in a restore from
+    /// backups. Returns the indexes of the new machines, which are not started yet.
     pub(super) fn copy(&mut self) -> Vec<usize> {
         let mut file = File::default();
         let mut copies = Vec::new();
@@ -98,7 +102,7 @@ impl Network {
         self.status(machine, Digests::Layout)?.members
     }
 
-    /// Returns whether the node obeys.
+    /// Sends an admin command to `machine`, and returns whether the node accepted it.
     pub(super) fn tell(&mut self, machine: usize, command: Command) -> bool {
         let frame = Frame::Command { nonce: self.now.clock_us, command: Box::new(command) };
         let answer = self.ask(machine, &frame);
@@ -109,7 +113,8 @@ impl Network {
     fn request(&mut self, machine: usize, key: &Key, operation: Operation) -> Option<Answer> {
         let client = ClientId(self.now.clock_us);
         let id = RequestId { client, sequence: 1 };
-        // A sloppy get that only fallbacks answer would miss a stored key.
+        // Use a strict quorum for gets. With a sloppy quorum, only fallback nodes might answer, and
+        // the get would miss a stored key.
         let quorum = (operation == Operation::Get).then_some(Quorum::Strict);
         let request = Request { id, key: key.clone(), operation, quorum };
         match self.ask(machine, &Frame::Request(request))? {
@@ -128,7 +133,8 @@ impl Network {
         }
     }
 
-    /// Each client sends a put to a machine of any cluster, and does not wait.
+    /// Lets each client send a put to a random machine, which may be in the other cluster. Does not
+    /// wait for the answers.
     pub(super) fn put_anywhere(&mut self) {
         for client in 1..self.clients.len() {
             let (machine, bytes) = (self.draw(self.machines.len()), [1, 3_000][self.draw(2)]);
@@ -158,7 +164,8 @@ impl Network {
         self.tell(machine, Command::Commit(LayoutHash::of_layout(&layout)))
     }
 
-    /// Makes a change as the manual says.
+    /// Performs a layout change as the operator's manual describes: clears the plan, stages `step`,
+    /// commits, and waits until the cluster is healthy.
     #[track_caller]
     pub(super) fn change(&mut self, machine: usize, step: Step) {
         assert!(self.tell(machine, Command::Clear) && self.tell(machine, Command::Stage(step)));
@@ -166,8 +173,9 @@ impl Network {
         self.await_whole(machine);
     }
 
-    /// The addresses at which a client of `machine` looks for the members. None may belong to the
-    /// other cluster, or stand for two members.
+    /// Returns the member addresses that `machine` gives to its clients. Asserts that no machine's
+    /// address occurs twice, and that the original and its copy do not give out each other's
+    /// addresses (unless `may_cross` is set).
     pub(super) fn check_addresses(&self, machine: usize) -> Vec<SocketAddr> {
         let Some(status) = self.status(machine, Digests::Layout) else { return Vec::new() };
         let Machine { side, address, .. } = &self.machines[machine];
@@ -193,14 +201,16 @@ impl Network {
         self.check_addresses(machine).into_iter().map(ask).collect()
     }
 
-    /// Asks once, like `dynamo status`.
+    /// Asks each member of the cluster of `machine` once for its status, like `dynamo status`.
     pub(super) fn survey(&self, machine: usize) -> Survey {
         let mut survey = Survey::default();
         survey.add(self.ask_members(machine));
         survey
     }
 
-    /// Waits like `dynamo status --wait`, and until no change is under way.
+    /// Waits until the cluster of `machine` is fully healthy ("whole"), like
+    /// `dynamo status --wait`, and until no layout change is in progress. Panics after two
+    /// simulated minutes.
     #[track_caller]
     pub(super) fn await_whole(&mut self, machine: usize) {
         let mut survey = Survey::default();

@@ -1,4 +1,5 @@
-//! The network as the operating system of the client library. Time passes while a client waits.
+//! Lets the client library use the simulated network in place of the operating system's sockets,
+//! clocks and random numbers. Simulated time advances while a client waits for a datagram.
 
 use super::network::{Flight, Network, Side};
 use dynamo_client::internal::SimulatedSystem;
@@ -9,10 +10,11 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 pub(super) struct Sockets {
-    /// Stands for the start of the simulation.
+    /// The `Instant` that represents the simulated time zero.
     start: Instant,
     open: BTreeMap<SocketAddr, Socket>,
-    /// The cluster of the client that opens the next socket.
+    /// The cluster to which the next opened socket belongs. A test sets it before it creates a
+    /// client.
     pub(super) next_side: Side,
 }
 

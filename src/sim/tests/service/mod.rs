@@ -1,5 +1,7 @@
-//! What clients notice of a lossy network and one faulty node. The clients are the library's own
-//! `Client`, in simulated time. `RUNS` sets the number of seeds, and `SEED` the first.
+//! Tests which errors and delays clients see when the network loses datagrams and one node is
+//! faulty. The clients are the library's real `Client`, running in simulated time.
+//!
+//! The environment variable `RUNS` sets the number of seeds, and `SEED` sets the first seed.
 
 mod forwards;
 mod routing;
@@ -19,7 +21,8 @@ fn started(seed: u64, nodes: u32) -> LibraryCluster {
     started_with(seed, nodes, "")
 }
 
-/// Like [`started`], with further `keys` in `[cluster]`, each after a comma.
+/// Like [`started`], but appends the TOML text `keys` to the table `[cluster]`. Each setting must
+/// start with a comma, as in `", partitions = 16"`.
 fn started_with(seed: u64, nodes: u32, keys: &str) -> LibraryCluster {
     let setup = format!(
         "nodes = {nodes}
@@ -32,7 +35,8 @@ fn started_with(seed: u64, nodes: u32, keys: &str) -> LibraryCluster {
     cluster
 }
 
-/// Returns a client that is given all nodes, and prefers `node`.
+/// Returns a client that knows the addresses of all nodes. `node` is first in its list, so the
+/// client prefers that node.
 fn client(cluster: &LibraryCluster, node: u32) -> Client {
     let given =
         (0..cluster.nodes()).map(|next| LibraryCluster::address((node + next) % cluster.nodes()));
@@ -43,7 +47,7 @@ fn client_of_first_node() -> Client {
     Client::connect(&[LibraryCluster::address(0)]).unwrap()
 }
 
-/// Leaves the first node as the only one that clients can reach.
+/// Drops all datagrams from clients to nodes other than n0, so that clients can reach only n0.
 fn hide_other_nodes(cluster: &LibraryCluster) {
     (1..cluster.nodes()).for_each(|node| cluster.lose_from_clients(node, u64::MAX));
 }
@@ -63,8 +67,9 @@ fn seeds(quick: u64) -> std::ops::Range<u64> {
 #[test]
 fn one_faulty_node_and_a_lossy_network_are_invisible() {
     let mut wrong = Vec::new();
-    // With seed 201, a get is lost, and so is a piece of the layout that the client has asked for.
-    // With seed 216, earlier losses must not lengthen the wait for a get that is lost three times.
+    // Two seeds are always added as regression tests. Seed 201 loses a get, and also a fragment of
+    // the layout that the client has requested. Seed 216 loses one get three times, and earlier
+    // losses must not make the client wait longer before it repeats that get.
     for seed in seeds(24).chain([201, 216]) {
         let findings = Story::run(seed);
         if findings != Findings::default() {
@@ -74,8 +79,9 @@ fn one_faulty_node_and_a_lossy_network_are_invisible() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// Slow puts make the client ping less often. One lost ping must still not rule out its node, because
-/// another node could forward the put to an owner that is down.
+/// After slow puts, the client waits longer before it repeats a ping. Even then, one lost ping must
+/// not make the client leave its preferred node, because another node could forward the put to an
+/// owner that is down.
 #[test]
 fn a_put_goes_to_the_preferred_node_although_the_first_ping_is_lost() {
     let cluster = started(0, 3);
@@ -90,7 +96,7 @@ fn a_put_goes_to_the_preferred_node_although_the_first_ping_is_lost() {
     // After this pause, the client has forgotten the stalls.
     cluster.wait(60 * SECOND);
     client.ping().unwrap();
-    // After this pause, the client pings its node before a put.
+    // Wait until the node has been silent for so long that the client pings it before a put.
     cluster.wait(SECOND / 10);
     (1..3).for_each(|node| cluster.lose_from_clients(node, 0));
     cluster.lose_from_clients(0, 1);
@@ -98,7 +104,9 @@ fn a_put_goes_to_the_preferred_node_although_the_first_ping_is_lost() {
     assert_eq!(client.node(), LibraryCluster::address(0));
 }
 
-/// The client hears the node all the time, so it sends no ping before the last put.
+/// A node's *alias* is an id that changes when its disk is replaced, and each put must name it.
+/// This client gets answers all the time, so it sends no ping before the last put. It can learn the
+/// new alias only from the answer to a get.
 #[test]
 fn the_answer_to_a_get_tells_the_alias_of_a_new_disk() {
     let cluster = started(0, 3);
@@ -107,7 +115,7 @@ fn the_answer_to_a_get_tells_the_alias_of_a_new_disk() {
     cluster.replace_disk(0);
     let end = cluster.now() + SECOND;
     while cluster.now() < end {
-        // The node refuses the first gets, while it checks its disk.
+        // Ignore errors: the node refuses the first gets while it is still checking its new disk.
         _ = client.get(&Key::from("0"));
     }
     put(&mut client, 1).unwrap();
@@ -174,7 +182,8 @@ fn a_client_that_reaches_only_one_node_lets_it_forward() {
     assert!(slowest(100..200) < SECOND / 50);
 }
 
-/// The node owns some keys of each batch, and forwards the others.
+/// The client can reach only n0. That node coordinates some puts of each batch itself, and forwards
+/// the others to their owners.
 #[test]
 fn all_lost_puts_of_a_batch_are_repeated_to_the_only_node_within_reach() {
     let cluster = started(0, 5);

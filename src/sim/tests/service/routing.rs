@@ -1,4 +1,5 @@
-//! Tests which nodes a client asks when the nodes differ: in distance, in reach or in their clocks.
+//! Tests to which nodes a client sends its requests when the nodes differ. For example, the client
+//! was given only some of the nodes, one node is cut off, or one has a wrong clock.
 
 use super::{SECOND, client, client_of_first_node, put, seeds, started};
 use dynamo_client::{Client, Count, Key, Read, Value};
@@ -8,7 +9,7 @@ fn key(number: usize) -> Key {
     Key::from(number.to_string().as_str())
 }
 
-/// With three of five nodes, each key has an owner among the given nodes.
+/// The client is given three of five nodes. With N=3, each key has at least one owner among them.
 #[test]
 fn a_client_asks_the_owners_that_it_was_given() {
     let _cluster = started(0, 5);
@@ -38,11 +39,14 @@ fn a_client_that_only_reads_avoids_a_node_that_is_cut_off() {
             assert!(matches!(read, Read::Found { .. }), "key {number}: {read:?}");
         }
     }
-    // The warning comes with the node's first answer.
+    // The cut-off node answers exactly one get. That answer carries a warning that the node reaches
+    // too few members, and the client then avoids the node.
     assert_eq!(answers_of_the_lonely, 1);
 }
 
-/// If both nodes warned, the client would leave its node for the other, which has not warned it yet.
+/// A node warns its clients only if it reaches fewer than half of the members, so one node of two
+/// does not warn. If it did, the client would switch to the other node, which is no better, only
+/// because that node has not warned it yet.
 #[test]
 fn a_client_stays_with_its_node_if_that_is_half_of_the_cluster() {
     let setup = toml::from_str("nodes = 2\ncluster = { n = 2, r = 1, w = 1 }").unwrap();

@@ -1,4 +1,5 @@
-//! One seeded run: clients read old keys and write new ones, before and during a fault.
+//! A random test run (`Story`) that records what clients notice of one faulty node. The clients
+//! read existing keys and write new ones, before and during the fault.
 
 use super::{client, started};
 use dynamo_client::{Client, Count, Key, Put, Read, Value};
@@ -7,26 +8,30 @@ use std::time::Duration;
 
 const OLD_KEYS: usize = 16;
 
-/// The service level of the paper.
+/// A request that takes longer than this counts as late. The Dynamo paper uses 300 ms in its
+/// example of a service level agreement.
 const LATE: Duration = Duration::from_millis(300);
 
-/// The failure detector needs up to 1.5 s.
+/// The time after which the cluster must have detected a fault. The failure detector needs up to
+/// 1.5 s.
 const KNOWN_AFTER: Duration = Duration::from_millis(1_600);
 
-/// The shortest time for which a node is down. No peer suspects it by then.
+/// The downtime of a node that restarts quickly. It is so short that no peer suspects the node.
 const QUICK_RESTART: Duration = Duration::from_millis(100);
 
-/// The index of the client whose puts are forwarded.
+/// The index in `Story::clients` of the client that does not route by key. Its node forwards its
+/// puts to an owner.
 const SERVER_DRIVEN: usize = 3;
 
 /// All that went wrong in a run.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Findings {
-    /// Gets of a key that all owners have had for long, which found nothing.
+    /// Gets that found nothing, although all owners stored the key before the fault.
     missing: Vec<String>,
-    /// Healthy nodes that have suspected a healthy node, with that node.
+    /// False suspicions, as pairs of a healthy node and the healthy peer that it suspected.
     suspicions: Vec<(u32, u32)>,
-    /// Requests that failed or were late, although the fault could be known.
+    /// Requests that failed or were late, either before the fault or after there was enough time to
+    /// detect it.
     noticed: Vec<String>,
 }
 
@@ -34,7 +39,9 @@ pub(super) struct Story {
     clients: Vec<Client>,
     cluster: LibraryCluster,
     fault: Option<NodeFault>,
-    /// Whether a forwarder can know the fault. It learns of no stall and no forgotten session.
+    /// Whether a node that forwards puts can detect this run's fault. It cannot detect that the
+    /// coordinator stalls, or has lost its client sessions with its disk. If false, failures and
+    /// delays of the client `SERVER_DRIVEN` are tolerated.
     forwarders_know: bool,
     findings: Findings,
 }
@@ -80,7 +87,8 @@ impl Story {
         }
     }
 
-    /// Two clients prefer the victim. With the level `one`, a single fallback makes a quorum.
+    /// Creates four clients, two of which prefer `victim`, the node that will fail. The last client
+    /// reads with R=1, so that the answer of a single fallback node could make it miss a key.
     fn add_clients(&mut self, victim: u32) {
         let mut hasty = client(&self.cluster, victim + 1).server_driven();
         hasty.set_read_level(Count::Number(1));
@@ -89,7 +97,9 @@ impl Story {
             vec![client(&self.cluster, victim), client(&self.cluster, victim + 2), aware, hasty];
     }
 
-    /// Sends one request after another. `is_known` says whether the fault can be known.
+    /// Sends random requests, one at a time, for the duration `time`. Failed and late requests
+    /// count as findings only if `is_known` is true. The caller passes false just after the fault
+    /// begins, when it cannot have been detected yet.
     fn load(&mut self, time: Duration, is_known: bool) {
         let end = self.cluster.now() + time;
         while self.cluster.now() < end {
@@ -118,7 +128,7 @@ impl Story {
         }
     }
 
-    /// Puts one new key, or sometimes a batch.
+    /// Puts one new key, or in a quarter of the calls a batch of four new keys.
     fn put(&mut self, client: usize, now: Duration) -> Result<&'static str, String> {
         let count = [1, 1, 1, 4][self.cluster.draw(4)];
         let puts = Vec::from_iter((0..count).map(|number| Put {

@@ -1,4 +1,5 @@
-//! What an operator does to machines and their disks.
+//! The simulated operator's actions on machines and disks, such as stopping a node or restoring a
+//! backup.
 
 use super::id;
 use crate::file::setup::Property;
@@ -27,7 +28,8 @@ impl World {
         }
     }
 
-    /// Tells a node to stop cleanly. Returns whether it has stopped.
+    /// Tells a node to shut down cleanly, as SIGTERM does. Returns whether the node has stopped. If
+    /// it has not, the caller must call this again later.
     pub(super) fn close(&mut self, node: u32) -> bool {
         let host = &mut self.hosts[node as usize];
         if !host.is_up() {
@@ -67,7 +69,7 @@ impl World {
         (host.faults, host.is_restored) = (host.faults - 1, false);
     }
 
-    /// Replaces the disk of a stopped node.
+    /// Replaces the contents of a stopped node's disk with `backup`.
     pub(crate) fn restore(&mut self, node: u32, backup: Backup) {
         self.erase(node);
         let host = &mut self.hosts[node as usize];
@@ -82,7 +84,8 @@ impl World {
         self.look_at_disk(node, false);
     }
 
-    /// Reports a node that has just taken a healthy disk for a backup.
+    /// Checks whether the node has just concluded that its disk is an old backup. If the operator
+    /// has not restored that disk, this is a false alarm, and is reported as a violation.
     pub(crate) fn check_old_disk(&mut self, node: u32) {
         let host = &mut self.hosts[node as usize];
         if std::mem::replace(&mut host.old_disks, host.shell.old_disks()) == host.old_disks {
@@ -95,8 +98,12 @@ impl World {
         host.is_restored &= host.shell.must_stop();
     }
 
-    /// Empties the disks that could bring deleted values back, as the manual says: a backup that its
-    /// node refuses, and the disk of a joiner that keeps hints from its time as a member.
+    /// Erases the disks that could bring deleted values back, as the operator's manual demands, and
+    /// restarts their nodes. There are two cases:
+    ///
+    /// - The disk is a restored backup, and its node refuses to run on it.
+    /// - A former member is joining again after tombstones were removed, and it still has hints
+    ///   from its earlier membership.
     pub(crate) fn wipe_refused_disks(&mut self) {
         for node in 0..self.setup.nodes {
             let host = &self.hosts[node as usize];
@@ -112,8 +119,12 @@ impl World {
         }
     }
 
-    /// Stops each removed node that has no member at any address that it may call. Such a node cannot
-    /// learn of its removal. If its successor has taken its address, it may call only those of its file.
+    /// Stops each removed node that was started again but cannot reach any member. Such a
+    /// *stranded* node can never learn that it was removed, so the run would not converge.
+    ///
+    /// A node normally contacts the addresses in its layout. If that layout does not list the node
+    /// at its current address, for example because its replacement took the old one, the node
+    /// contacts only the addresses in its configuration file.
     pub(crate) fn stop_stranded(&mut self) {
         for node in std::mem::take(&mut self.operator.runbook.booted) {
             let known = self.hosts[node as usize].node().membership();

@@ -1,10 +1,12 @@
-//! The procedures of the operator's manual, each as a list of tasks (`tasks.rs`).
+//! Simulates the procedures of the operator's manual, such as replacing a dead node. Each procedure
+//! is a list of tasks (`tasks.rs`).
 //!
-//! As the manual demands, a procedure begins when the cluster is whole, and gives up at most one
-//! disk at a time. The random faults go on meanwhile. The operator finishes a procedure even after the
-//! clients have stopped.
+//! As the manual demands, a procedure begins only when the cluster is fully healthy ("whole"), and
+//! discards the data of at most one disk at a time. The random faults continue meanwhile. The
+//! operator finishes a procedure even after the clients have stopped.
 //!
-//! `machines.rs` acts on machines and disks, and `moves.rs` on addresses. `pairs.rs` runs two routines in a row.
+//! `machines.rs` has the actions on machines and disks, and `moves.rs` those on addresses.
+//! `pairs.rs` runs two simple operations, such as a restart and a join, one after the other.
 
 mod machines;
 mod moves;
@@ -23,7 +25,9 @@ use std::sync::Arc;
 use tasks::Task;
 
 impl World {
-    /// Decides whether a procedure takes the place of the next change.
+    /// Decides randomly whether the operator's next action is a procedure instead of a plain layout
+    /// change. If so, queues the tasks that wait for a healthy cluster and then choose the
+    /// procedure, and returns true.
     pub(crate) fn opens_runbook(&mut self) -> bool {
         let opens =
             !self.operator.changes.procedures.is_empty() && pick(&mut self.random.changes, 4) > 0;
@@ -33,7 +37,8 @@ impl World {
         opens
     }
 
-    /// Draws a procedure and begins it. Returns `None` if it is impossible now.
+    /// Draws a random procedure, and queues its tasks. Returns `None` if that procedure is
+    /// impossible in the cluster's current state.
     fn begin_procedure(&mut self) -> Option<()> {
         let procedure = self.draw(&self.operator.changes.procedures.clone())?;
         let tasks = self.tasks_of(procedure)?;
@@ -112,7 +117,9 @@ impl World {
         self.layouts.ring.replication(self.files.config.settings()).w > 1
     }
 
-    /// The manual forbids a backup from before a removed tombstone once `reap` is off.
+    /// Whether the operator may restore one node from a backup now. The manual forbids that if
+    /// tombstones were removed earlier and `reap` is now off: the node would accept the backup, and
+    /// deleted values could come back.
     fn may_restore(&self) -> bool {
         self.may_lose_disk() && (!self.files.has_reaped || self.files.config.settings().reap)
     }
@@ -139,7 +146,7 @@ impl World {
         Some(vec![Task::Pause, change(self, &[node])])
     }
 
-    /// After `tasks`, restarts the running nodes one by one.
+    /// Appends to `tasks` a rolling restart of all nodes that the operator has not stopped.
     fn with_restarts(&self, mut tasks: Vec<Task>) -> Vec<Task> {
         let running = (0..self.setup.nodes).filter(|it| !self.hosts[*it as usize].is_stopped);
         tasks.extend(running.flat_map(|node| [Task::Stop(node), Task::Boot(node)]));

@@ -1,4 +1,4 @@
-//! Nodes that move to other machines, and the operator's edits of their files.
+//! Simulates moving nodes to new addresses, and the operator's edits of their configuration files.
 
 use super::id;
 use crate::file::procedure::Procedure;
@@ -12,8 +12,9 @@ impl World {
         self.places.address(Place::Node(self.hosts[node as usize].place))
     }
 
-    /// Gives the founding layout its addresses, as a real file does. Only nodes that move need them, and
-    /// the client library, which routes by the layout.
+    /// Writes the founders' addresses into the first layout, as a real configuration file does.
+    /// This is done only in runs that need the addresses: if nodes move, or if the clients use the
+    /// client library, which routes requests by the layout.
     pub(crate) fn write_addresses(&mut self) {
         let moves = |it: &Procedure| matches!(it, Procedure::MoveFounder | Procedure::MoveAll);
         if self.sockets.is_some() || self.operator.changes.procedures.iter().any(moves) {
@@ -29,7 +30,8 @@ impl World {
         self.layouts.latest = self.files.membership().clone();
     }
 
-    /// Obeys the warning of each former member whose file has only stale addresses.
+    /// Corrects the configuration file of each former member that warns of outdated addresses in
+    /// it, and restarts that node. Until then, the node does not hand off its hints.
     pub(crate) fn correct_stale_files(&mut self) {
         for node in 0..self.setup.nodes {
             let host = &self.hosts[node as usize];
@@ -47,14 +49,16 @@ impl World {
         }
     }
 
-    /// Stops `node`, gives it a new address, and writes that into all files.
+    /// Stops `node`, gives it a new address, and writes that address into the configuration files
+    /// of all nodes.
     pub(super) fn relocate(&mut self, node: u32) {
         self.stop(node);
         self.places.replace(self.hosts[node as usize].place);
         self.files.set_address(id(node), self.address_of(node));
     }
 
-    /// Starts all members on new machines. Without reaping, their disks count as restored.
+    /// Moves all `members` to new addresses, and starts them there. They start with the flag
+    /// `--restored`, unless the cluster has ever removed tombstones.
     pub(super) fn relocate_all(&mut self, members: &[u32]) {
         members.iter().for_each(|node| self.relocate(*node));
         members.iter().for_each(|node| self.boot_as(*node, !self.files.has_reaped));

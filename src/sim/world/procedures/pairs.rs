@@ -1,5 +1,8 @@
-//! One routine after another. Each is safe alone, but the first can leave a node without something
-//! that the second relies on. Writes repair much of that, so the clients may pause.
+//! Simulates two simple operations (*routines*) in a row, such as a disk loss and then a restore.
+//!
+//! Each routine is safe alone, but the first can destroy state that the second relies on. New
+//! writes often repair that state and would hide the bug, so in half of the cases the clients
+//! pause.
 
 use super::id;
 use super::tasks::Task;
@@ -23,7 +26,9 @@ const ROUTINES: [Routine; 7] =
     [Crash, CleanStop, LostDisk, NoticedBackup, UnnoticedBackup, Join, Leave];
 
 impl World {
-    /// The backups are older than both routines, and lack the writes of one pause.
+    /// Returns the tasks for two random routines: one on the node `first`, and one on a random
+    /// member. Both nodes are backed up at the start, in case a routine restores them. The clients
+    /// then write for one `Pause`, so that these backups are outdated.
     pub(super) fn tasks_of_pair(&mut self, first: u32, members: &[u32]) -> Option<Vec<Task>> {
         let second = self.draw(members)?;
         let mut tasks = vec![Task::BackUp(first), Task::BackUp(second), Task::Pause];
@@ -37,7 +42,8 @@ impl World {
         Some(tasks)
     }
 
-    /// Returns `None` if the routine is impossible now.
+    /// Returns the tasks that perform `routine` on `node`, or `None` if the routine is impossible
+    /// in the cluster's current state.
     pub(super) fn tasks_of_routine(&mut self, routine: Routine, node: u32) -> Option<Vec<Task>> {
         use Task::{Boot, BootRestored, Close, Erase, Kill, Restore, Stop};
         let version = self.layouts.latest.version();

@@ -1,4 +1,5 @@
-//! Carries out the tasks of a procedure, at most one at each look of the operator.
+//! Performs the tasks of which an operator's procedure consists. The simulated operator acts at a
+//! fixed interval, and completes at most one task each time.
 
 use super::id;
 use super::pairs::Routine;
@@ -15,17 +16,19 @@ use dynamo_shell::wire::status::Digests;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// A pause lasts between one and three times this long.
+/// The minimum length of `Task::Pause`, in milliseconds. The actual length is random, up to three
+/// times this value.
 const PAUSE_MS: f64 = 1_000.0;
 
 #[derive(Clone, Debug)]
 pub(super) enum Task {
-    /// Runs `dynamo status --wait`.
+    /// Waits until the cluster is fully healthy, like `dynamo status --wait`.
     AwaitWhole,
     /// Chooses the next procedure.
     Choose,
     Pause,
-    /// Stands for the tasks of this routine, which depend on the cluster at that time.
+    /// A placeholder for a routine (see `pairs.rs`) on a node. It is expanded into tasks only when
+    /// it is reached, because these tasks depend on the cluster's state at that time.
     Routine(Routine, u32),
     HoldClients,
     ReleaseClients,
@@ -44,11 +47,12 @@ pub(super) enum Task {
     Restore(u32),
     Fill(u32),
     Free(u32),
-    /// Edits the files of all nodes.
+    /// Turns the removal of tombstones (`reap`) on or off in the configuration files of all nodes.
     SwitchReaping,
-    /// Removes `[hosts]` from all files.
+    /// Removes the table `[hosts]` from the configuration files of all nodes.
     ClearHosts,
-    /// Commits `steps` to the layout `version`, and waits until the change has ended.
+    /// Commits `steps` as a change of the layout with the number `version`, and waits until that
+    /// change has ended.
     Change {
         version: u64,
         steps: Vec<Step>,
@@ -61,16 +65,18 @@ pub(crate) struct Runbook {
     pub(super) tasks: VecDeque<Task>,
     /// The nodes whose disks are full.
     pub(crate) full: BTreeSet<u32>,
-    /// The members of all earlier layouts.
+    /// The nodes that were members in some earlier layout. The procedure `JoinAgain` picks from
+    /// them.
     pub(crate) veterans: BTreeSet<u32>,
-    /// The removed nodes that have started on their old disks.
+    /// The removed nodes that the operator has started again with their old disks.
     pub(super) booted: BTreeSet<u32>,
-    /// The former members whose files the operator has corrected.
+    /// The former members whose outdated configuration files the operator has already corrected.
     pub(super) corrected: BTreeSet<u32>,
     resumes: Time,
     survey: Survey,
     backups: BTreeMap<u32, Backup>,
-    /// While the clients pause: those whose next request is due.
+    /// `Some` while the operator has paused the clients. It lists the clients that wanted to send a
+    /// request during the pause, and that will send it when the pause ends.
     pub(crate) held_clients: Option<Vec<u32>>,
 }
 
@@ -81,7 +87,8 @@ impl Runbook {
 }
 
 impl World {
-    /// Works on the next task. The node `contact` is ready for a command.
+    /// Works on the first task of the current procedure, and removes the task if it is done. Admin
+    /// commands go to the node `contact`, which must be ready to take them.
     pub(crate) fn follow_runbook(&mut self, contact: u32) {
         let runbook = &self.operator.runbook;
         let task = runbook.tasks.front().filter(|_| self.now >= runbook.resumes).cloned();
@@ -91,7 +98,8 @@ impl World {
         }
     }
 
-    /// Returns whether the task is done.
+    /// Performs `task`, or a part of it. Returns whether the task is done; otherwise it is tried
+    /// again later.
     fn perform(&mut self, task: Task, contact: u32) -> bool {
         let runbook = &mut self.operator.runbook;
         match task {
@@ -151,13 +159,15 @@ impl World {
         is_whole
     }
 
-    /// Does what the change needs next: the commit, room on a disk that `dynamo admin` names, or
-    /// `admin down` for a dead member. Returns false if `steps` are not a valid plan.
+    /// Takes the next action that the layout change `steps` needs. It frees a full disk that blocks
+    /// the change, declares a stopped member down, or commits the change. Returns false if there is
+    /// nothing to wait for, because `steps` are invalid or need no commit.
     fn push_change(&mut self, contact: u32, steps: &[Step]) -> bool {
         let latest = Arc::clone(&self.layouts.latest);
         let next = plan(latest.current(), steps).ok().filter(|next| next != latest.current());
         let Some(next) = next else { return false };
-        // Before the first change, it is enough that all members have read the new files.
+        // Until the first layout change, the configuration files define the layout. If they already
+        // describe the wanted layout and all members have read them, no commit is needed.
         let has_read = |host: &Host| host.node().membership() == self.files.config.founding();
         if next == *self.files.founding() && latest.version() == 0 && self.members().all(has_read) {
             self.follow_files();
@@ -180,7 +190,7 @@ impl World {
             self.counters.count("declared-down");
             self.order(contact, [Input::Operator(command)]);
         } else if known.change().is_none() {
-            // If this node refuses, the next look asks another.
+            // Ignore a refusal. The operator tries again at a random node in its next action.
             _ = self.commit(contact, steps);
         }
         true
